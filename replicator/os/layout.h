@@ -20,7 +20,7 @@
 //   clean-stop    primary: file times at a clean stop       primary/capture/
 //   admin.sock    socket for commands to the node's daemon  node/admin_server.h
 //   diverged/     commits that a failover discarded         peer/diverged_tail.h
-//   archived      how far the log has been archived         primary/archive/archive.h
+//   archived      how far archive_command has the log       primary/archive_command/
 //   verified      the last comparison of the replicas       primary/verifier.h
 //   hold          replica: an operator stopped applying     config/hold.h
 //   intent        replica: the LSN of the database          apply/intent.h

@@ -24,7 +24,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/layout.h"
 #include "replicator/peer/log_syncer.h"
-#include "replicator/primary/archive/archive_loop.h"
+#include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture/capturer.h"
 #include "replicator/primary/file_use.h"
 #include "replicator/primary/wal_floor.h"
@@ -42,7 +42,7 @@ struct CaptureLoopOptions {
     // Called on the capture thread when CaptureView::failing has become true.
     std::function<void()> in_trouble = {};
     // Null: the log is not archived. Must outlive the loop.
-    ArchiveLoop* archive = nullptr;
+    ArchiveCommandLoop* archive = nullptr;
     // The engine runs in the application, whose connections hold locks here (shared_lock.h).
     bool in_application = false;
 };

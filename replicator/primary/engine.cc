@@ -13,7 +13,7 @@
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/log_options.h"
 #include "replicator/peer/ship_lock.h"
-#include "replicator/primary/archive/archive_loop.h"
+#include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture/clean_stop.h"
 #include "replicator/primary/capture_loop.h"
 #include "replicator/primary/local_log.h"
@@ -67,7 +67,7 @@ struct Engine::State {
     Control control;
     DeathNotice life;
     std::unique_ptr<Log> log;
-    std::unique_ptr<ArchiveLoop> archive;  // null: nothing is archived
+    std::unique_ptr<ArchiveCommandLoop> archive;  // null: nothing is archived
     std::unique_ptr<CaptureLoop> capture;
     std::unique_ptr<ShipLoop> ship;
     std::unique_ptr<Verifier> verifier;
@@ -213,8 +213,9 @@ void Engine::State::open_archive() {
     control.set_archive("");
     const bool holds = !options.elected || options.holds_epoch;
     if (options.settings.archive.command.empty() || !holds) return;
-    archive = std::make_unique<ArchiveLoop>(
-        ArchiveLoopOptions{layout, options.settings.archive, node.epoch, options.host != nullptr},
+    archive = std::make_unique<ArchiveCommandLoop>(
+        ArchiveCommandLoopOptions{layout, options.settings.archive, node.epoch,
+                                  options.host != nullptr},
         *log, control);
 }
 

@@ -1,7 +1,7 @@
 // The archive: a command of the operator gets each closed segment of a primary's log, once and in
 // order. A segment is retried until the command takes it. This class decides which segment is next,
-// when to retry, what is given up and what is reported. Pure; archive_loop.h runs the command and
-// stores the position.
+// when to retry, what is given up and what is reported. Pure; archive_command_loop.h runs the
+// command and stores the position.
 //
 // A segment counts as archived when the command ended with 0 and the position behind the segment is
 // on the disk. So after a crash the last segment may be handed over again, with the same bytes.
@@ -71,10 +71,10 @@ constexpr Nanos kArchiveRetryLast = std::chrono::seconds(60);
 //   looking, no position stored yet --Looked: Keep the log's beginning--> keeping
 //   running --failed--> resting --Tick, when due: Look--> looking
 //   keeping --failed--> resting --Tick, when due: Keep--> keeping
-class Archive {
+class ArchiveCommand {
   public:
     // `kept`: how far this very history is archived, if known.
-    explicit Archive(std::optional<LogPoint> kept) : kept_(kept) {}
+    explicit ArchiveCommand(std::optional<LogPoint> kept) : kept_(kept) {}
     // Call with Tick when deadline() has passed, or when there may be another closed segment.
     std::vector<ArchiveAction> step(const ArchiveEvent& event, Instant now);
     Instant deadline() const;

@@ -1,4 +1,4 @@
-#include "replicator/primary/archive/archive_loop.h"
+#include "replicator/primary/archive_command/archive_command_loop.h"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -17,7 +17,8 @@ constexpr size_t kFailureBytesMax = 160;  // of a command's output, in the statu
 
 }  // namespace
 
-ArchiveLoop::ArchiveLoop(ArchiveLoopOptions options, Log& log, Control& control)
+ArchiveCommandLoop::ArchiveCommandLoop(ArchiveCommandLoopOptions options, Log& log,
+                                       Control& control)
     : options_(std::move(options)), log_(log), control_(control), archive_(find_kept()) {
     needs_.store(archive_.needs().value);
     publish(options_.runs_commands
@@ -26,7 +27,7 @@ ArchiveLoop::ArchiveLoop(ArchiveLoopOptions options, Log& log, Control& control)
 }
 
 // If the position is damaged or absent, the whole log is archived, perhaps a second time.
-std::optional<LogPoint> ArchiveLoop::find_kept() {
+std::optional<LogPoint> ArchiveCommandLoop::find_kept() {
     auto bytes = read_file(options_.layout.archived(), kArchivedBytesMax);
     const std::optional<LogPoint> kept =
         bytes ? decode_archived(*bytes) : std::optional<LogPoint>();
@@ -41,11 +42,11 @@ std::optional<LogPoint> ArchiveLoop::find_kept() {
     return begin_archive_at(kept, place);
 }
 
-void ArchiveLoop::start() {
+void ArchiveCommandLoop::start() {
     if (options_.runs_commands) thread_ = std::thread([this] { run(); });
 }
 
-void ArchiveLoop::stop() {
+void ArchiveCommandLoop::stop() {
     if (stopping_.exchange(true)) return;
     stop_.signal();
     wake_.signal();
@@ -53,7 +54,7 @@ void ArchiveLoop::stop() {
     control_.set_archive("");
 }
 
-void ArchiveLoop::run() {
+void ArchiveCommandLoop::run() {
     while (!stopping_.load()) {
         step(archive_event::Tick{});
         const Nanos longest = wake_.fd() < 0 ? Nanos(1s) : Nanos(1h);
@@ -63,7 +64,7 @@ void ArchiveLoop::run() {
     log_.give_back();
 }
 
-void ArchiveLoop::step(const ArchiveEvent& event) {
+void ArchiveCommandLoop::step(const ArchiveEvent& event) {
     events_.push_back(event);
     while (!events_.empty() && !stopping_.load()) {
         const ArchiveEvent next = std::move(events_.front());
@@ -78,29 +79,29 @@ void ArchiveLoop::step(const ArchiveEvent& event) {
     }
 }
 
-void ArchiveLoop::perform(const archive_action::Look& action) {
+void ArchiveCommandLoop::perform(const archive_action::Look& action) {
     const Lsn durable(control_->durable_lsn.load(std::memory_order_acquire));
     events_.push_back(archive_event::Looked{log_.lend(action.after, durable)});
 }
 
-void ArchiveLoop::perform(const archive_action::Run& action) {
+void ArchiveCommandLoop::perform(const archive_action::Run& action) {
     std::string failure = hand_over(action.segment);
     log_.give_back();
     events_.push_back(archive_event::Ended{std::move(failure)});
 }
 
-void ArchiveLoop::perform(const archive_action::Keep& action) {
+void ArchiveCommandLoop::perform(const archive_action::Keep& action) {
     Status kept = replace_file(options_.layout.archived(), encode_archived(action.position));
     events_.push_back(
         archive_event::Kept{kept ? "" : "its position is not kept: " + kept.error().message});
 }
 
-void ArchiveLoop::perform(const archive_action::Say& action) {
+void ArchiveCommandLoop::perform(const archive_action::Say& action) {
     note(action.level, action.event, {{"database", options_.layout.db}, {"reason", action.reason}});
 }
 
 // Returns why the command did not take the segment; "": it did.
-std::string ArchiveLoop::hand_over(const ClosedSegment& segment) {
+std::string ArchiveCommandLoop::hand_over(const ClosedSegment& segment) {
     const ArchiveFacts facts{.database = options_.layout.db,
                              .path = options_.layout.log() + "/" + segment.name,
                              .name = segment.name,
@@ -124,7 +125,7 @@ std::string ArchiveLoop::hand_over(const ClosedSegment& segment) {
     return facts.name + ": " + why;
 }
 
-void ArchiveLoop::publish(const std::string& failing) {
+void ArchiveCommandLoop::publish(const std::string& failing) {
     const ArchiveView& view = archive_.view();
     const auto& kept = archive_.kept();
     const nlohmann::ordered_json json = {{"through", kept ? kept->position.lsn.value : 0},

@@ -1,4 +1,4 @@
-#include "replicator/primary/archive/archive.h"
+#include "replicator/primary/archive_command/archive_command.h"
 
 #include <algorithm>
 #include <utility>
@@ -25,29 +25,31 @@ bool is_plain(char c) {
 
 }  // namespace
 
-Instant Archive::deadline() const { return phase_ == Phase::resting ? wake_ : Instant{INT64_MAX}; }
+Instant ArchiveCommand::deadline() const {
+    return phase_ == Phase::resting ? wake_ : Instant{INT64_MAX};
+}
 
-Lsn Archive::needs() const { return kept_ ? kept_->position.lsn.next() : Lsn(1); }
+Lsn ArchiveCommand::needs() const { return kept_ ? kept_->position.lsn.next() : Lsn(1); }
 
-std::vector<ArchiveAction> Archive::step(const ArchiveEvent& event, Instant now) {
+std::vector<ArchiveAction> ArchiveCommand::step(const ArchiveEvent& event, Instant now) {
     Actions out;
     std::visit([&](const auto& e) { on(e, now, out); }, event);
     return out;
 }
 
-void Archive::look(Actions& out) {
+void ArchiveCommand::look(Actions& out) {
     phase_ = Phase::looking;
     out.emplace_back(archive_action::Look{kept_ ? kept_->position.lsn : Lsn(0)});
 }
 
-void Archive::on(const archive_event::Tick&, Instant now, Actions& out) {
+void ArchiveCommand::on(const archive_event::Tick&, Instant now, Actions& out) {
     if (phase_ == Phase::idle) return look(out);
     if (phase_ != Phase::resting || now < wake_) return;
     if (!taken_) return look(out);
     keep(LogPoint(*taken_), out);
 }
 
-void Archive::on(const archive_event::Looked& event, Instant, Actions& out) {
+void ArchiveCommand::on(const archive_event::Looked& event, Instant, Actions& out) {
     if (phase_ != Phase::looking) return;
     if (!event.next) {
         phase_ = Phase::idle;
@@ -70,7 +72,7 @@ void Archive::on(const archive_event::Looked& event, Instant, Actions& out) {
     out.emplace_back(archive_action::Run{*event.next});
 }
 
-void Archive::on(const archive_event::Ended& event, Instant now, Actions& out) {
+void ArchiveCommand::on(const archive_event::Ended& event, Instant now, Actions& out) {
     if (phase_ != Phase::running) return;
     if (!event.failure.empty()) {
         view_.failures += 1;
@@ -80,13 +82,13 @@ void Archive::on(const archive_event::Ended& event, Instant now, Actions& out) {
     keep(handed_, out);
 }
 
-void Archive::keep(const LogPoint& position, Actions& out) {
+void ArchiveCommand::keep(const LogPoint& position, Actions& out) {
     phase_ = Phase::keeping;
     taken_ = position;
     out.emplace_back(archive_action::Keep{position});
 }
 
-void Archive::on(const archive_event::Kept& event, Instant now, Actions& out) {
+void ArchiveCommand::on(const archive_event::Kept& event, Instant now, Actions& out) {
     if (phase_ != Phase::keeping) return;
     if (!event.failure.empty()) return fail(event.failure, now, out);
     kept_ = std::exchange(taken_, std::nullopt);
@@ -100,7 +102,7 @@ void Archive::on(const archive_event::Kept& event, Instant now, Actions& out) {
 }
 
 // Reports one line for as long as the archive fails, however often and for whatever reasons.
-void Archive::fail(const std::string& why, Instant now, Actions& out) {
+void ArchiveCommand::fail(const std::string& why, Instant now, Actions& out) {
     if (view_.failing.empty()) {
         out.emplace_back(archive_action::Say{
             NoteLevel::warning, "the log is not archived; it is tried again and again", why});

@@ -1,4 +1,4 @@
-#include "replicator/primary/archive/archive.h"
+#include "replicator/primary/archive_command/archive_command.h"
 
 #include <doctest/doctest.h>
 
@@ -21,7 +21,7 @@ ClosedSegment segment(uint64_t first, uint64_t last) {
 
 // An archive over a log whose closed segments the test names.
 struct Desk {
-    Archive archive;
+    ArchiveCommand archive;
     std::vector<ClosedSegment> closed;
     std::vector<std::string> run;   // the command, with these segments
     std::vector<uint64_t> kept;     // positions that were written

@@ -1,5 +1,6 @@
 // The archive's thread. It waits for closed segments of the log, runs the command and stores the
-// position in <db>-tanist/archived. archive.h has the rules. Capture never waits for this thread.
+// position in <db>-tanist/archived. archive_command.h has the rules. Capture never waits for this
+// thread.
 #pragma once
 
 #include <atomic>
@@ -11,12 +12,12 @@
 #include "replicator/log/log.h"
 #include "replicator/os/event.h"
 #include "replicator/os/layout.h"
-#include "replicator/primary/archive/archive.h"
+#include "replicator/primary/archive_command/archive_command.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {
 
-struct ArchiveLoopOptions {
+struct ArchiveCommandLoopOptions {
     Layout layout;
     ArchiveSettings settings;  // has a command
     Epoch epoch;
@@ -24,17 +25,17 @@ struct ArchiveLoopOptions {
     bool runs_commands = true;
 };
 
-class ArchiveLoop {
+class ArchiveCommandLoop {
   public:
     // Reads the stored position. The log and the control block must outlive the loop.
-    ArchiveLoop(ArchiveLoopOptions options, Log& log, Control& control);
-    ~ArchiveLoop() { stop(); }
+    ArchiveCommandLoop(ArchiveCommandLoopOptions options, Log& log, Control& control);
+    ~ArchiveCommandLoop() { stop(); }
     void start();
     // Ends a running command. The next engine hands its segment over again.
     void stop();
     // Call when more of the log is durable. Any thread.
     void look_again() { wake_.signal(); }
-    // Any thread. See Archive.
+    // Any thread. See ArchiveCommand.
     Lsn needs() const { return Lsn(needs_.load(std::memory_order_relaxed)); }
     bool at_rest() const { return at_rest_.load(); }
 
@@ -49,10 +50,10 @@ class ArchiveLoop {
     std::string hand_over(const ClosedSegment& segment);
     void publish(const std::string& failing);
 
-    ArchiveLoopOptions options_;
+    ArchiveCommandLoopOptions options_;
     Log& log_;
     Control& control_;
-    Archive archive_;
+    ArchiveCommand archive_;
     std::deque<ArchiveEvent> events_;  // raised by actions
     std::atomic<uint64_t> needs_{1};
     std::atomic<bool> at_rest_{true};
