@@ -368,7 +368,7 @@ void define_log(CLI::App& app, LogCommandOptions& options, Chosen& chosen) {
 
 // The database or directory on this machine that the command is about; "" if there is none. Only
 // the options of one command are filled. `doctor` is left out, because it looks at all processes
-// first, and `backup`, because root writes the copy as root.
+// first, and `backup`, because its user depends on where the copy goes.
 std::string place_of(const Options& options) {
     for (const std::string* named :
          {&options.init.db, &options.members.target, &options.keys.db, &options.keys.directory,

@@ -1,10 +1,29 @@
 #include "failover/cli/commands.h"
 #include "failover/cli/output.h"
+#include "replicator/os/file.h"
+#include "replicator/os/owner.h"
 #include "replicator/peer/backup.h"
 
 namespace tanist {
+namespace {
+
+// In a directory of the database's owner, root works as that user. Elsewhere the copy is root's, so
+// that no third user gets the data.
+Status choose_user(const BackupOptions& options) {
+    if (acting_user() != 0) return ok_status();
+    const Result<uint32_t> from = owner_of(options.db);
+    if (!from) return from.error();
+    if (path_exists(options.out)) return ok_status();  // back_up() refuses it
+    const Result<uint32_t> to = owner_of(options.out);
+    if (!to) return to.error();
+    return *from == *to ? become_owner_of(options.db) : ok_status();
+}
+
+}  // namespace
 
 int run_backup(const BackupOptions& options) {
+    if (Status chosen = choose_user(options); !chosen)
+        return print_error(chosen.error(), options.json);
     const Result<Backup> done = back_up(linked_sqlite(), Layout(options.db),
                                         {.out = options.out, .check = !options.no_check});
     if (!done) return print_error(done.error(), options.json);

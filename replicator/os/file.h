@@ -23,6 +23,7 @@ struct FileStat {
     int64_t changed_ns = 0;  // ctime: cannot be set by a program
     uint32_t mode = 0;
     uint32_t owner = 0;
+    uint32_t group = 0;
 };
 
 class File {
@@ -80,9 +81,10 @@ Status rename_path(const std::string& from, const std::string& to);
 Status rename_to_new(const std::string& from, const std::string& to);
 Status remove_path(const std::string& path);   // may be absent
 Status make_private(const std::string& path);  // mode 0600
-// Gives these permissions, less those that the umask of this process withholds. For programs with
-// one thread, because reading the umask changes it for a moment.
-Status make_accessible(const std::string& path, uint32_t mode);
+// Gives `copy` the group and permissions of `original`, less the umask. If the group cannot be
+// given, only the owner gets rights. For programs with one thread, because reading the umask
+// changes it for a moment.
+Status share_like(File& copy, const FileStat& original);
 Result<uint64_t> free_bytes(const std::string& path);
 Result<Bytes> read_file(const std::string& path, uint64_t bytes_max);
 Result<Bytes> read_all(const File& file, uint64_t bytes_max);

@@ -51,6 +51,7 @@ FileStat from_system(const struct stat& got) {
     out.changed_ns = ns(got.st_ctim);
     out.mode = got.st_mode;
     out.owner = got.st_uid;
+    out.group = got.st_gid;
     return out;
 }
 
@@ -305,11 +306,12 @@ Status make_private(const std::string& path) {
     return os_error("restrict", path, errno);
 }
 
-Status make_accessible(const std::string& path, uint32_t mode) {
+Status share_like(File& copy, const FileStat& original) {
     const mode_t mask = ::umask(077);
     ::umask(mask);
-    if (::chmod(path.c_str(), mode & 0777 & ~mask) == 0) return ok_status();
-    return os_error("give permissions to", path, errno);
+    if (::fchown(copy.fd(), static_cast<uid_t>(-1), original.group) != 0) return ok_status();
+    if (::fchmod(copy.fd(), (original.mode | 0600) & 0666 & ~mask) == 0) return ok_status();
+    return os_error("give permissions to", copy.path(), errno);
 }
 
 Result<uint64_t> free_bytes(const std::string& path) {

@@ -22,7 +22,6 @@ using namespace std::chrono_literals;
 constexpr size_t kBytesTogether = 1u << 20;
 constexpr Nanos kPositionPatience = 2s;
 constexpr Nanos kPositionLook = 50ms;
-constexpr uint8_t kRollbackJournal = 1;
 constexpr uint8_t kWal = 2;
 
 // The database as it is at one moment.
@@ -90,9 +89,10 @@ Status begin(const SqliteApi& api, const Layout& layout, Moment& moment) {
     moment.database = std::move(database).value();
     if (!had_wal) moment.database->leave_no_wal();
     const Result<NodeFile> node = read_node_file(layout.node());
-    if (node && node->role == Role::replica) return begin_on_replica(layout, moment);
+    if (!node || is_copy(layout, *node)) return moment.begin();
+    if (node->role == Role::replica) return begin_on_replica(layout, moment);
     TANIST_TRY(moment.begin());
-    if (node) moment.position = captured_position(layout, moment.pages->shows());
+    moment.position = captured_position(layout, moment.pages->shows());
     return ok_status();
 }
 
@@ -102,7 +102,9 @@ void remove_leftovers(const std::string& prefix) {
     const Result<std::vector<std::string>> names = list_directory(directory);
     for (const std::string& name : names ? *names : std::vector<std::string>{}) {
         const std::string path = directory + "/" + name;
-        if (!path.starts_with(prefix)) continue;
+        if (!path.starts_with(prefix) ||
+            path.find_first_not_of("0123456789", prefix.size()) != std::string::npos)
+            continue;
         Result<File> left = File::open(path, File::Mode::read);
         const Result<bool> free = left ? left->try_lock(true) : Result<bool>(false);
         if (free && *free) static_cast<void>(remove_path(path));
@@ -132,25 +134,27 @@ Result<uint64_t> copy_pages(PageReader& pages, File& out) {
     return uint64_t{count} * page_bytes;
 }
 
-// SQLite needs no WAL beside the copy to check it, if the copy says that it uses a rollback
-// journal.
-Status check_copy(const SqliteApi& api, File& copy) {
-    const uint8_t checked[] = {kRollbackJournal, kRollbackJournal};
-    const uint8_t lasting[] = {kWal, kWal};
-    TANIST_TRY(copy.write_at(kWriteVersionAt, checked));
-    Result<std::string> damage = find_damage(api, copy.path());
+Status check_copy(const SqliteApi& api, const File& copy) {
+    Result<std::string> damage = find_damage_in_copy(api, copy.path());
     if (!damage) return std::move(damage).error();
     if (!damage->empty()) return Error{Errc::corrupt, "integrity_check: " + *damage};
-    return copy.write_at(kWriteVersionAt, lasting);
+    return ok_status();
+}
+
+// SQLite would play an old WAL or journal of that name into the copy.
+Status refuse_taken_name(const std::string& out) {
+    for (const char* suffix : {"", "-wal", "-journal"}) {
+        if (!path_exists(out + suffix)) continue;
+        return Error{Errc::refused,
+                     out + suffix + " exists already; name another file, or remove that one first"};
+    }
+    return ok_status();
 }
 
 }  // namespace
 
 Result<Backup> back_up(const SqliteApi& api, const Layout& layout, const BackupAsk& ask) {
-    if (path_exists(ask.out)) {
-        return Error{Errc::refused,
-                     ask.out + " exists already; name another file, or remove that one first"};
-    }
+    TANIST_TRY(refuse_taken_name(ask.out));
     const std::string out = real_path(ask.out);
     const std::string prefix = out + ".part-";
     remove_leftovers(prefix);
@@ -165,10 +169,14 @@ Result<Backup> back_up(const SqliteApi& api, const Layout& layout, const BackupA
         Result<uint64_t> bytes = copy_pages(*moment.pages, *copy);
         if (!bytes) return std::move(bytes).error();
         done.bytes = *bytes;
-        moment = {};  // SQLite may start the WAL anew
+        {
+            const ActingAsOwner owner(layout.db);
+            moment = {};  // SQLite may start the WAL anew, or remove it
+        }
+        TANIST_TRY(copy->write_at(kWriteVersionAt, ByteView(&kWal, 1)));
         if (ask.check) TANIST_TRY(check_copy(api, *copy));
         const Result<FileStat> original = stat_path(layout.db);
-        if (original) TANIST_TRY(make_accessible(copy->path(), original->mode | 0600));
+        if (original) TANIST_TRY(share_like(*copy, *original));
         TANIST_TRY(copy->sync_data());
         TANIST_TRY(rename_to_new(copy->path(), out));
         return sync_directory(directory_of(out));

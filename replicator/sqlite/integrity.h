@@ -12,5 +12,8 @@ namespace tanist {
 // sound. It reads everything in one read transaction. Errors: SQLite cannot run the check. For
 // example, an index uses a collation that only the application defines.
 Result<std::string> find_damage(const SqliteApi& api, const std::string& path);
+// The same for a file that no other program uses. Nothing is written, and no file beside it is
+// read.
+Result<std::string> find_damage_in_copy(const SqliteApi& api, const std::string& path);
 
 }  // namespace tanist

@@ -128,3 +128,40 @@ TEST_CASE("backup: the copy has the database's permissions, less the umask") {
     REQUIRE(shell(dir, "bash -c 'umask 027; " + kTanist + " backup app.db copy.db'").code == 0);
     CHECK(fs::status(dir.path("copy.db")).permissions() == fs::perms(0640));
 }
+
+TEST_CASE("backup: a replica's copy is writable without the check, too") {
+    Pair pair(rows(3, 40));
+    REQUIRE(pair.equal_soon());
+    REQUIRE(back_up(pair.dir, "replica.db copy.db --no-check").code == 0);
+    CHECK(StockSqlite(pair.dir.path("copy.db")).run("DELETE FROM t") == SQLITE_OK);
+}
+
+TEST_CASE("backup: a name is refused if an old WAL has it") {
+    TempDir dir;
+    StockSqlite(dir.path("app.db")).must("PRAGMA journal_mode=WAL; CREATE TABLE t(x)");
+    write_text(dir.path("copy.db-wal"), "frames of another database");
+    CHECK(back_up(dir, "app.db copy.db").says("copy.db-wal exists already"));
+}
+
+TEST_CASE("backup: the check runs no constraint of the schema") {
+    TempDir dir;
+    StockSqlite(dir.path("app.db"))
+        .must(
+            "PRAGMA journal_mode=WAL; PRAGMA ignore_check_constraints=ON;"
+            "CREATE TABLE t(x CHECK(json(x))); INSERT INTO t VALUES('{')");
+    const Outcome done = back_up(dir, "app.db 'a?b#%41.db'");
+    CHECK_MESSAGE(done.code == 0, done.text);
+}
+
+TEST_CASE(
+    "backup: root's copy is readable for no other group, and is the owner's in his directory") {
+    if (::geteuid() != 0) return;
+    TempDir dir;
+    fs::create_directory(dir.path("home"));
+    StockSqlite(dir.path("home/app.db")).must("PRAGMA journal_mode=WAL; CREATE TABLE t(x)");
+    REQUIRE(shell(dir, "sh -c 'chmod 755 .; chmod 640 home/*; chown -R 65534:7 home'").code == 0);
+    REQUIRE(back_up(dir, "home/app.db copy.db").code == 0);
+    CHECK(shell(dir, "stat -c %u:%g copy.db").text == "0:7\n");
+    REQUIRE(back_up(dir, "home/app.db home/copy.db").code == 0);
+    CHECK(shell(dir, "stat -c %u:%a home/copy.db").text == "65534:600\n");
+}
