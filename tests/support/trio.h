@@ -50,6 +50,7 @@ struct Trio {
         must("members add a.db " + c.endpoint + " --name c");
         a.start(dir);
         if (!equal_soon(a, {&b, &c})) throw std::runtime_error("the replicas do not follow");
+        if (!eventually([&] { return all_stream(a); })) throw std::runtime_error("a sync lasts");
         // Everybody knows everybody before anything happens.
         for (const TrioNode* node : {&b, &c}) {
             if (!eventually([&] { return knows_all(*node); })) {
@@ -66,6 +67,12 @@ struct Trio {
     }
     nlohmann::json json(const std::string& arguments) const {
         return nlohmann::json::parse(run(arguments + " --json").text, nullptr, false);
+    }
+    // A replica has the database before its primary hears that the sync is over.
+    bool all_stream(const TrioNode& primary) const {
+        const nlohmann::json replicas = json("status " + primary.db)["replicas"];
+        return std::all_of(replicas.begin(), replicas.end(),
+                           [](const nlohmann::json& one) { return one["state"] == "streaming"; });
     }
     bool knows_all(const TrioNode& node) const {
         const std::string members = file_text(node.db + "-tanist/members");
