@@ -7,7 +7,6 @@
 #include "replicator/config/trust.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/owner.h"
-#include "replicator/os/random.h"
 #include "replicator/process/unfinished_file.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/database_header.h"
@@ -96,21 +95,6 @@ Status begin(const SqliteApi& api, const Layout& layout, Moment& moment) {
     return ok_status();
 }
 
-// Removes what killed backups to the same name left. A living one holds a lock.
-void remove_leftovers(const std::string& prefix) {
-    const std::string directory = directory_of(prefix);
-    const Result<std::vector<std::string>> names = list_directory(directory);
-    for (const std::string& name : names ? *names : std::vector<std::string>{}) {
-        const std::string path = directory + "/" + name;
-        if (!path.starts_with(prefix) ||
-            path.find_first_not_of("0123456789", prefix.size()) != std::string::npos)
-            continue;
-        Result<File> left = File::open(path, File::Mode::read);
-        const Result<bool> free = left ? left->try_lock(true) : Result<bool>(false);
-        if (free && *free) static_cast<void>(remove_path(path));
-    }
-}
-
 Status has_room(const std::string& out, uint64_t bytes) {
     const Result<uint64_t> room = free_bytes(directory_of(out));
     if (!room || *room >= bytes) return ok_status();
@@ -141,50 +125,26 @@ Status check_copy(const SqliteApi& api, const File& copy) {
     return ok_status();
 }
 
-// SQLite would play an old WAL or journal of that name into the copy.
-Status refuse_taken_name(const std::string& out) {
-    for (const char* suffix : {"", "-wal", "-journal"}) {
-        if (!path_exists(out + suffix)) continue;
-        return Error{Errc::refused,
-                     out + suffix + " exists already; name another file, or remove that one first"};
-    }
-    return ok_status();
-}
-
 }  // namespace
 
 Result<Backup> back_up(const SqliteApi& api, const Layout& layout, const BackupAsk& ask) {
-    TANIST_TRY(refuse_taken_name(ask.out));
-    const std::string out = real_path(ask.out);
-    const std::string prefix = out + ".part-";
-    remove_leftovers(prefix);
+    const Result<std::unique_ptr<UnfinishedFile>> unfinished = UnfinishedFile::create(ask.out);
+    if (!unfinished) return unfinished.error();
+    File& copy = (*unfinished)->file();
     Moment moment;
     TANIST_TRY(begin(api, layout, moment));
-    Result<File> copy = File::open(prefix + std::to_string(random_u64()), File::Mode::create_new);
-    if (!copy) return std::move(copy).error();
-    const UnfinishedFile unfinished(copy->path());
-    Backup done{.position = moment.position};
-    const auto make = [&]() -> Status {
-        static_cast<void>(copy->try_lock(true));
-        Result<uint64_t> bytes = copy_pages(*moment.pages, *copy);
-        if (!bytes) return std::move(bytes).error();
-        done.bytes = *bytes;
-        {
-            const ActingAsOwner owner(layout.db);
-            moment = {};  // SQLite may start the WAL anew, or remove it
-        }
-        TANIST_TRY(copy->write_at(kWriteVersionAt, ByteView(&kWal, 1)));
-        if (ask.check) TANIST_TRY(check_copy(api, *copy));
-        const Result<FileStat> original = stat_path(layout.db);
-        if (original) TANIST_TRY(share_like(*copy, *original));
-        TANIST_TRY(copy->sync_data());
-        TANIST_TRY(rename_to_new(copy->path(), out));
-        return sync_directory(directory_of(out));
-    };
-    if (Status made = make(); !made) {
-        static_cast<void>(remove_path(copy->path()));
-        return std::move(made).error();
+    const Result<uint64_t> bytes = copy_pages(*moment.pages, copy);
+    if (!bytes) return bytes.error();
+    const Backup done{*bytes, moment.position};
+    {
+        const ActingAsOwner owner(layout.db);
+        moment = {};  // SQLite may start the WAL anew, or remove it
     }
+    TANIST_TRY(copy.write_at(kWriteVersionAt, ByteView(&kWal, 1)));
+    if (ask.check) TANIST_TRY(check_copy(api, copy));
+    const Result<FileStat> original = stat_path(layout.db);
+    if (original) TANIST_TRY(share_like(copy, *original));
+    TANIST_TRY((*unfinished)->finish());
     return done;
 }
 

@@ -3,10 +3,7 @@
 // A read transaction is open while the pages are copied. Nobody waits for it, but SQLite cannot
 // start the WAL anew meanwhile. The copy is a plain, writable database: a replica's mark is
 // removed from its first page.
-//
-// The copy is written beside `out`, as `<out>.part-…`, and gets its name when it is complete,
-// checked and durable. If SIGINT, SIGTERM or SIGHUP ends the program, the unfinished copy is
-// removed. What SIGKILL leaves is removed by the next backup to the same name.
+// It gets its name when it is complete, checked and durable (process/unfinished_file.h).
 #pragma once
 
 #include <optional>

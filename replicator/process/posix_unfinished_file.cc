@@ -5,6 +5,7 @@
 #include <array>
 #include <climits>
 
+#include "replicator/os/random.h"
 #include "replicator/process/unfinished_file.h"
 
 namespace tanist {
@@ -23,9 +24,47 @@ void remove_and_end(int number) {
     ::raise(number);  // SA_RESETHAND: this time it ends the program
 }
 
+// Removes what killed copies to the same name left. A living one holds a lock.
+void remove_leftovers(const std::string& prefix) {
+    const std::string directory = directory_of(prefix);
+    const Result<std::vector<std::string>> names = list_directory(directory);
+    for (const std::string& name : names ? *names : std::vector<std::string>{}) {
+        const std::string path = directory + "/" + name;
+        if (!path.starts_with(prefix) ||
+            path.find_first_not_of("0123456789", prefix.size()) != std::string::npos)
+            continue;
+        Result<File> left = File::open(path, File::Mode::read);
+        const Result<bool> free = left ? left->try_lock(true) : Result<bool>(false);
+        if (free && *free) static_cast<void>(remove_path(path));
+    }
+}
+
 }  // namespace
 
-UnfinishedFile::UnfinishedFile(const std::string& path) {
+Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string& out) {
+    for (const char* suffix : {"", "-wal", "-journal"}) {
+        if (!path_exists(out + suffix)) continue;
+        return Error{Errc::refused,
+                     out + suffix + " exists already; name another file, or remove that one first"};
+    }
+    const std::string place = real_path(out);
+    const std::string prefix = place + ".part-";
+    remove_leftovers(prefix);
+    Result<File> file = File::open(prefix + std::to_string(random_u64()), File::Mode::create_new);
+    if (!file) return Error{Errc::io, file.error().message};
+    static_cast<void>(file->try_lock(true));
+    return std::unique_ptr<UnfinishedFile>(new UnfinishedFile(place, std::move(*file)));
+}
+
+Status UnfinishedFile::finish() {
+    TANIST_TRY(file_.sync_data());
+    TANIST_TRY(rename_to_new(file_.path(), out_));
+    return sync_directory(directory_of(out_));
+}
+
+UnfinishedFile::UnfinishedFile(std::string out, File file)
+    : out_(std::move(out)), file_(std::move(file)) {
+    const std::string& path = file_.path();
     std::array<char, PATH_MAX>& kept = path_written();
     if (path.size() >= kept.size()) return;
     std::copy(path.begin(), path.end(), kept.begin());
@@ -42,6 +81,7 @@ UnfinishedFile::UnfinishedFile(const std::string& path) {
 }
 
 UnfinishedFile::~UnfinishedFile() {
+    static_cast<void>(remove_path(file_.path()));  // finish() has renamed it, if it was called
     for (const int number : kSignals) {
         struct sigaction now {};
         ::sigaction(number, nullptr, &now);

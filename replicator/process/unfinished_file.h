@@ -1,17 +1,30 @@
-// Removes a file that is being written if SIGINT, SIGTERM or SIGHUP ends this program meanwhile.
-// For programs that have no other use for these signals. One object at a time.
+// A copy of a database that is being written. It lies beside its place, as `<out>.part-…`, and gets
+// its name when it is complete and durable.
+//
+// The destructor removes an unfinished copy, and so do SIGINT, SIGTERM and SIGHUP. What SIGKILL
+// leaves is removed by the next copy to the same name. For programs that have no other use for
+// these signals. One object at a time.
 #pragma once
 
+#include <memory>
 #include <string>
+
+#include "replicator/os/file.h"
 
 namespace tanist {
 
 class UnfinishedFile {
   public:
-    explicit UnfinishedFile(const std::string& path);
+    // refused: `out` exists, or a WAL or journal that SQLite would play into it.
+    static Result<std::unique_ptr<UnfinishedFile>> create(const std::string& out);
     ~UnfinishedFile();  // the signals end the program as before
-    UnfinishedFile(const UnfinishedFile&) = delete;
-    UnfinishedFile& operator=(const UnfinishedFile&) = delete;
+    File& file() { return file_; }
+    Status finish();  // never replaces a file
+
+  private:
+    UnfinishedFile(std::string out, File file);
+    const std::string out_;
+    File file_;
 };
 
 }  // namespace tanist
