@@ -33,7 +33,7 @@ TEST_CASE("commit settings: what a service was told is read by those who start w
         REQUIRE(keep_rule(db.layout, told(name, value)).ok());
         const auto read = read_settings_with_rule(db.layout);
         REQUIRE(read.ok());
-        CHECK(commit_setting_text(*read, name) == value);
+        CHECK(setting_text(*read, name) == value);
     }
 }
 

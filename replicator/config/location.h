@@ -1,0 +1,24 @@
+// Where a store of files is: a directory, or a prefix in an S3 bucket. Pure.
+#pragma once
+
+#include <string>
+
+#include "replicator/base/result.h"
+
+namespace tanist {
+
+struct Location {
+    std::string bucket;    // "": a directory
+    std::string path;      // the directory, or the prefix in the bucket; no slash at its end
+    std::string endpoint;  // "https://HOST:PORT"; "": from the environment, else Amazon's
+    std::string region;    // "": from the environment
+
+    Location child(const std::string& name) const;
+};
+
+// "DIR", or "s3://BUCKET/PREFIX?endpoint=URL&region=NAME". Prefix and parameters are optional.
+Result<Location> parse_location(const std::string& text);
+// Returns text that parse_location() accepts. It never holds a secret.
+std::string to_string(const Location& location);
+
+}  // namespace tanist
