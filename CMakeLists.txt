@@ -50,6 +50,10 @@ pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET libzmq)
 pkg_check_modules(CPPZMQ REQUIRED IMPORTED_TARGET cppzmq)
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
+pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
+pkg_check_modules(PUGIXML REQUIRED IMPORTED_TARGET pugixml)
+# Only its header: replicator/store/http_client.h says why the library is loaded later.
+pkg_check_modules(CURL REQUIRED libcurl>=7.87)
 # Header-only: the shared libtomlplusplus would otherwise be loaded into every application.
 find_path(TOMLPP_INCLUDE toml++/toml.h REQUIRED)
 find_path(CLI11_INCLUDE CLI/CLI.hpp REQUIRED)
@@ -91,6 +95,10 @@ tanist_folder(replicator/status tanist_config tanist_shm)
 tanist_folder(replicator/http tanist_config)
 tanist_folder(replicator/apply tanist_log tanist_sqlite)
 tanist_folder(replicator/sync tanist_wire tanist_apply)
+tanist_folder(replicator/store tanist_config PkgConfig::PUGIXML ${CMAKE_DL_LIBS})
+target_include_directories(tanist_store SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
+tanist_folder(replicator/archive tanist_store tanist_sync tanist_shm tanist_members tanist_process
+              PkgConfig::ZSTD)
 
 # The failover protocol, pure; and what gives it a disk and a key.
 tanist_folder(failover/core tanist_base)
@@ -102,9 +110,10 @@ tanist_folder(replicator/peer tanist_core tanist_members tanist_process tanist_s
 tanist_folder(replicator/primary/capture tanist_log tanist_sqlite tanist_shm)
 tanist_folder(replicator/primary/ship tanist_wire tanist_log)
 tanist_folder(replicator/primary/archive_command tanist_peer)
-tanist_folder(replicator/primary tanist_capture tanist_ship tanist_archive_command tanist_peer tanist_status)
+tanist_folder(replicator/primary tanist_capture tanist_ship tanist_archive_command tanist_archive
+              tanist_peer tanist_status)
 tanist_folder(replicator/replica/receive tanist_wire tanist_log)
-tanist_folder(replicator/replica tanist_receive tanist_peer tanist_status)
+tanist_folder(replicator/replica tanist_receive tanist_archive tanist_peer tanist_status)
 tanist_folder(replicator/election tanist_adapters tanist_peer tanist_status)
 tanist_folder(replicator/node tanist_primary tanist_replica tanist_election)
 
@@ -142,7 +151,7 @@ if(EXISTS ${CMAKE_SOURCE_DIR}/failover/tanist_main.cc)
   file(GLOB_RECURSE tanist_sources CONFIGURE_DEPENDS failover/cli/*.cc)
   add_executable(tanist failover/tanist_main.cc ${tanist_sources})
   target_include_directories(tanist PRIVATE ${CLI11_INCLUDE} ${JSON_INCLUDE})
-  target_link_libraries(tanist PRIVATE tanist_peer tanist_status tanist_adapters)
+  target_link_libraries(tanist PRIVATE tanist_archive tanist_peer tanist_status tanist_adapters)
 endif()
 
 if(TARGET tanist AND TARGET tanistd AND TARGET tanist_so AND TARGET tanist_ship_so)

@@ -71,6 +71,15 @@ Status add_given_replicas(const DatabaseFile& file) {
     return write_members(file.layout.members(), *members);
 }
 
+// The environment concerns every file that the program opens, the output of VACUUM INTO too. So
+// there a file is restored only from a history of its own path.
+Status restore_if_missing(const DatabaseFile& file) {
+    if (!file.settings.archive.restore_if_missing || !file.role_allows_write()) return ok_status();
+    const Result<FileStat> found = stat_path(file.layout.db);
+    if (found && found->bytes > 0) return ok_status();
+    return run_restore(file.layout, file.settings, file.only_if_main);
+}
+
 }  // namespace
 
 void log_line(DatabaseFile& file, const std::string& sentence) {
@@ -231,9 +240,12 @@ bool DatabaseFile::application_waits() const {
 
 Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, const UriSource& uri) {
     auto file = std::make_unique<DatabaseFile>(path);
+    const bool in_uri = uri("replicas") || uri("archive");
+    const bool in_environment = from_environment("TANIST_REPLICAS") ||
+                                from_environment("TANIST_ARCHIVE").value_or("off") != "off";
     const Result<uint32_t> user = acting_user() == 0 ? owner_of(path) : Result<uint32_t>(0);
     if (!user && user.error().code == Errc::refused) {
-        if (path_exists(file->layout.directory) || uri("replicas")) return user.error();
+        if (in_uri || in_environment || path_exists(file->layout.directory)) return user.error();
         return std::unique_ptr<DatabaseFile>();
     }
     const ActingAsOwner owner(path);
@@ -243,7 +255,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
                      path + " is replicated, and this process cannot know how: " + directory.why};
     }
     if (directory.trust == DirectoryTrust::foreign) {
-        if (uri("replicas")) return Error{Errc::refused, directory.why};
+        if (in_uri) return Error{Errc::refused, directory.why};
         sqlite3_log(SQLITE_WARNING, "tanist: %s", directory.why.c_str());
         return std::unique_ptr<DatabaseFile>();
     }
@@ -255,9 +267,8 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
     } else if (node.error().code != Errc::not_found) {
         return explain(file->layout, std::move(node).error());
     }
-    const auto replicas = uri("replicas");
-    if (file->node_role == Role::unknown && !replicas.has_value()) {
-        if (!from_environment("TANIST_REPLICAS")) return std::unique_ptr<DatabaseFile>();
+    if (file->node_role == Role::unknown && !in_uri) {
+        if (!in_environment) return std::unique_ptr<DatabaseFile>();
         file->only_if_main = true;
     }
     // Without a node file, the directory is not ours: find_node() in members/setup.h.
@@ -267,10 +278,15 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
         file->settings = std::move(*settings);
     }
     TANIST_TRY(apply_environment(file->settings));
-    if (replicas.has_value()) {
-        TANIST_TRY(apply_setting(file->settings, "replicas", *replicas));
+    const auto apply_uri = [&](const char* name) {
+        const auto value = uri(name);
+        return value ? apply_setting(file->settings, name, *value) : ok_status();
+    };
+    for (const char* name : {"replicas", "ship", "restore_if_missing"}) TANIST_TRY(apply_uri(name));
+    for (const char* name : kArchiveSettings) {
+        TANIST_TRY(apply_uri(name));
+        file->sets_archive |= uri(name) || from_environment(environment_name(name));
     }
-    if (const auto ship = uri("ship")) TANIST_TRY(apply_setting(file->settings, "ship", *ship));
     for (const char* name : kCommitSettings) {
         if (const auto said = from_environment(environment_name(name))) file->chosen[name] = *said;
         if (const auto value = uri(name)) file->chosen[name] = *value;
@@ -278,6 +294,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
             TANIST_TRY(apply_setting(file->settings, name, file->chosen[name]));
         }
     }
+    TANIST_TRY(restore_if_missing(*file));
     return file;
 }
 
@@ -289,6 +306,7 @@ Status activate_files(DatabaseFile& file) {
         if (!node.ok()) return std::move(node).error();
         file.node_role = node->role;
         TANIST_TRY(add_given_replicas(file));
+        if (file.sets_archive) TANIST_TRY(keep_archive_rule(file.layout, file.settings));
     }
     auto control = Control::open(file.layout.control(), true, file.node_role == Role::primary);
     if (control.ok()) {

@@ -80,10 +80,15 @@ class SpawnPlan {
             &attributes, static_cast<short>(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
                                             POSIX_SPAWN_SETSID));
     }
+    // Without a `log`, errors go to `output`, too.
     void redirect(int output, const std::string& log) {
         ::posix_spawn_file_actions_adddup2(&actions, output, 1);
         ::posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDWR, 0);
-        ::posix_spawn_file_actions_addopen(&actions, 2, log.c_str(), kLogFlags, 0600);
+        if (log.empty()) {
+            ::posix_spawn_file_actions_adddup2(&actions, 1, 2);
+        } else {
+            ::posix_spawn_file_actions_addopen(&actions, 2, log.c_str(), kLogFlags, 0600);
+        }
     }
 
     posix_spawn_file_actions_t actions;
@@ -155,30 +160,38 @@ Error cannot_start(const Layout& layout, const std::string& why) {
                      layout.db + "`)"};
 }
 
-Status start_daemon(const Layout& layout) {
-    const std::string daemon = daemon_path();
+// Returns the reading end of the daemon's output; the caller closes it.
+Result<int> spawn_tanistd(const std::vector<std::string>& options, const std::string& log) {
+    std::string daemon = daemon_path();
     int news[2];
-    if (::pipe2(news, O_CLOEXEC) != 0) return cannot_start(layout, std::strerror(errno));
+    if (::pipe2(news, O_CLOEXEC) != 0) return Error{Errc::io, std::strerror(errno)};
     SpawnPlan plan;
     plan.reset_signals();
-    plan.redirect(news[1], layout.engine_log());
-    const std::string words[] = {daemon, "--engine", "--detached", "--db", layout.db};
-    std::vector<char*> arguments;
-    for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
+    plan.redirect(news[1], log);
+    std::vector<char*> arguments = {daemon.data()};
+    for (const std::string& word : options) arguments.push_back(const_cast<char*>(word.c_str()));
     arguments.push_back(nullptr);
     const std::vector<char*> environment = daemon_environment();
     const int failed = spawn_apart({daemon.c_str(), &plan, arguments.data(), environment.data()});
     ::close(news[1]);
+    if (failed == 0) return news[0];
+    ::close(news[0]);
+    return Error{Errc::io, daemon + ": " + std::strerror(failed)};
+}
+
+Status start_daemon(const Layout& layout) {
+    const auto output =
+        spawn_tanistd({"--engine", "--detached", "--db", layout.db}, layout.engine_log());
+    if (!output) return cannot_start(layout, output.error().message);
     // The daemon closes its output when others can see it in line for the database, or when it
     // ends.
-    pollfd closed{.fd = news[0], .events = POLLIN, .revents = 0};
-    const bool told = failed == 0 && ::poll(&closed, 1, kBeginsWithinMillis) > 0;
-    ::close(news[0]);
-    if (failed != 0) return cannot_start(layout, daemon + ": " + std::strerror(failed));
+    pollfd closed{.fd = *output, .events = POLLIN, .revents = 0};
+    const bool told = ::poll(&closed, 1, kBeginsWithinMillis) > 0;
+    ::close(*output);
     if (!told || engine_is_in_line(layout.ship_lock()) || engine_lives(layout.ship_lock())) {
         return ok_status();
     }
-    return cannot_start(layout, daemon + " ended at once (see " + layout.engine_log() + ")");
+    return cannot_start(layout, daemon_path() + " ended at once (see " + layout.engine_log() + ")");
 }
 
 Status start_thread(const Layout& layout) {
@@ -200,6 +213,35 @@ Status start_engine(const Layout& layout, ShipHost ship) {
     auto started = start_daemon(layout);
     if (started.ok() || ship == ShipHost::daemon) return started;
     return start_thread(layout).ok() ? ok_status() : started;
+}
+
+Status run_restore(const Layout& layout, const Settings& settings, bool by_path) {
+    constexpr std::string_view kLastLine = "tanistd: ";
+    const std::string failed = layout.db + " is missing and was not restored";
+    std::vector<std::string> options = {"--restore-only", by_path ? "path" : "any", "--db",
+                                        layout.db};
+    if (settings.archive.location) {
+        options.push_back("--archive=" + to_string(settings.archive.location_for(layout.db)));
+    }
+    if (!settings.encrypt_at_rest_key.empty()) {
+        options.push_back("--encrypt-at-rest-key=" + settings.encrypt_at_rest_key);
+    }
+    Result<int> output = spawn_tanistd(options, "");
+    if (!output) return std::move(output).error().in(failed);
+    std::string line;
+    for (char c = 0;;) {
+        const ssize_t got = ::read(*output, &c, 1);
+        if (got < 0 && errno == EINTR) continue;
+        if (got <= 0 || (c == '\n' && line.starts_with(kLastLine))) break;
+        if (c != '\n') {
+            line += c;
+        } else {
+            note_to_sqlite(NoteLevel::warning, std::exchange(line, ""));
+        }
+    }
+    ::close(*output);
+    line = line.starts_with(kLastLine) ? line.substr(kLastLine.size()) : "tanistd ended early";
+    return line == "done" ? ok_status() : Error{Errc::refused, line}.in(failed);
 }
 
 void write_engine_log(const Layout& layout, const std::string& sentence) {

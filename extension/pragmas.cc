@@ -125,7 +125,7 @@ Result<std::string> commit_setting(DatabaseFile& file, const std::string& name,
         file.settings.commit = changed.commit;
         file.chosen[name] = *value;
     }
-    return commit_setting_text(file.settings, name);
+    return setting_text(file.settings, name);
 }
 
 int run_pragma(DatabaseFile& file, char** words) {

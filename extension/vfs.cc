@@ -303,6 +303,7 @@ std::string why_literal(const std::string& name) {
     if (query == std::string::npos) return "";
     const std::string parameters = name.substr(query);
     if (parameters.find("vfs=tanist") == std::string::npos &&
+        parameters.find("archive=") == std::string::npos &&
         parameters.find("replicas=") == std::string::npos) {
         return "";
     }

@@ -26,6 +26,7 @@ struct Options {
     StatusOptions status;
     DoctorOptions doctor;
     BackupOptions backup;
+    RestoreOptions restore;
     VerifyOptions verify;
     HoldOptions hold;
     LogCommandOptions log;
@@ -182,6 +183,33 @@ void define_backup(CLI::App& app, BackupOptions& options, Chosen& chosen) {
     command->add_flag("--no-check", options.no_check, "do not run integrity_check on the copy");
     finish_command(*command, "  tanist backup app.db /backup/app-monday.db\n", options.json);
     command->callback([&] { chosen = [&] { return run_backup(options); }; });
+}
+
+void define_restore(CLI::App& app, RestoreOptions& options, Chosen& chosen) {
+    CLI::App* command =
+        app.add_subcommand("restore", "Make a database from an archive, as it was at any moment");
+    command->add_option("source", options.source, "the archive: DIR, or s3://BUCKET/PREFIX")
+        ->required();
+    CLI::Option* out = command->add_option("out", options.out, "the file to write; must not exist");
+    const auto add_goal = [&](const char* name, std::optional<std::string>& goal,
+                              const char* help) {
+        return command->add_option_function<std::string>(
+            name, [&goal](const std::string& text) { goal = text; }, help);
+    };
+    add_goal("--to-time", options.to_time, "the last commit up to this time, which names its zone")
+        ->excludes(add_goal("--to-position", options.to_position, "this commit: EPOCH:LSN"));
+    command->add_option("--key-file", options.key_files, "key of an encrypted archive (repeatable)")
+        ->allow_extra_args(false);
+    command->add_flag("--list", options.list, "show what can be restored")->excludes(out);
+    command->add_flag("--check", options.check, "run integrity_check on the result")
+        ->excludes(command->add_flag("--dry-run", options.dry_run, "show the plan and do nothing"));
+    finish_command(*command,
+                   "  tanist restore /backup/app app.db\n"
+                   "  tanist restore --list s3://backups/app\n"
+                   "  tanist restore s3://backups/app before.db --to-time '10min ago'\n"
+                   "  tanist restore s3://backups/app before.db --to-time 2031-05-04T17:30:00Z\n",
+                   options.json);
+    command->callback([&] { chosen = [&] { return run_restore(options); }; });
 }
 
 void define_verify(CLI::App& app, VerifyOptions& options, Chosen& chosen) {
@@ -404,6 +432,7 @@ int run(int argc, char** argv) {
     define_status(app, options.status, chosen);
     define_doctor(app, options.doctor, chosen);
     define_backup(app, options.backup, chosen);
+    define_restore(app, options.restore, chosen);
     define_verify(app, options.verify, chosen);
     define_hold(app, options.hold, chosen);
     define_log(app, options.log, chosen);

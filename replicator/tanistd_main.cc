@@ -4,8 +4,10 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <filesystem>
 #include <optional>
 
+#include "replicator/archive/restore.h"
 #include "replicator/base/exit_code.h"
 #include "replicator/base/printable.h"
 #include "replicator/config/commit_settings.h"
@@ -32,7 +34,7 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
+using namespace std::literals;
 
 constexpr auto kDrainPatience = 10s;
 constexpr auto kHandOverPatience = 5s;
@@ -54,6 +56,7 @@ Examples:
   tanistd --db app.db                                       (the engine of a primary)
   tanistd --db app.db --listen tcp://0.0.0.0:7400 --failover automatic
   tanistd --db w.db --witness --listen tcp://0.0.0.0:7400   (votes, holds no data)
+  tanistd --db app.db --archive s3://backups/app --restore-if-missing true
   tanistd --config /etc/tanist/app.toml
 
 SIGTERM and SIGINT finish what has arrived and exit with 0. An elected primary hands over first.
@@ -67,7 +70,7 @@ struct SettingOption {
     const char* setting;
     const char* help;
 };
-constexpr std::array<SettingOption, 26> kSettingOptions = {{
+constexpr auto kSettingOptions = std::to_array<SettingOption>({
     {"--log-level", "log_level", "info, warning or error"},
     {"--log-segment-bytes", "log_segment_bytes", "size of one file of the log"},
     {"--log-bytes-max", "log_bytes_max", "most that the log may hold"},
@@ -83,6 +86,11 @@ constexpr std::array<SettingOption, 26> kSettingOptions = {{
     {"--on-demote", "on_demote", "run this when it has become a replica"},
     {"--on-fence", "on_fence", "run this when it refuses writes from now on"},
     {"--hook-timeout", "hook_timeout", "end a hook that runs longer"},
+    {"--archive", "archive", "keep the history here: DIR, or s3://BUCKET/PREFIX?endpoint=URL"},
+    {"--archive-every", "archive_every", "send a commit to the archive at most this late: 10s"},
+    {"--base-every", "base_every", "copy the database to the archive at least this often: 1d"},
+    {"--keep", "keep", "how far back the archive can restore: 30d"},
+    {"--restore-if-missing", "restore_if_missing", "true: restore a missing database first"},
     {"--archive-command", "archive_command", "run this for each closed file of the log (%p, %n)"},
     {"--archive-timeout", "archive_timeout", "end one that runs longer, and try again"},
     {"--verify-every", "verify_every", "compare the replicas with the primary: 24h, or off"},
@@ -94,7 +102,7 @@ constexpr std::array<SettingOption, 26> kSettingOptions = {{
     {"--max-lag-on-failover", "max_lag_on_failover", "what an election may lose: \"1000 commits\""},
     {"--priority", "priority", "of this node in elections, 0 to 1000"},
     {"--nofailover", "nofailover", "true: this node is never elected"},
-}};
+});
 
 struct Arguments {
     std::string db;
@@ -103,6 +111,7 @@ struct Arguments {
     std::vector<std::string> listen;
     std::vector<std::string> replicas;
     std::array<std::string, kSettingOptions.size()> settings;
+    std::string restore_only;  // "any" or "path": see restore_missing()
     bool engine = false;
     bool detached = false;
     bool replace = false;
@@ -137,6 +146,7 @@ void define_options(CLI::App& app, Arguments& arguments) {
                  "as the extension starts it: in the background, until nobody needs it");
     app.add_flag("--detached", arguments.detached, "the caller has put it in the background")
         ->group("");
+    app.add_option("--restore-only", arguments.restore_only, "for the extension")->group("");
     for (size_t i = 0; i < kSettingOptions.size(); ++i) {
         app.add_option(kSettingOptions[i].option, arguments.settings[i], kSettingOptions[i].help)
             ->type_name("VALUE");
@@ -200,6 +210,11 @@ Status apply_options(const Arguments& arguments, Settings& settings) {
     for (size_t i = 0; i < kSettingOptions.size(); ++i) {
         if (arguments.settings[i].empty()) continue;
         TANIST_TRY(apply_setting(settings, kSettingOptions[i].setting, arguments.settings[i]));
+        // On the command line, a relative path starts at the working directory.
+        std::optional<Location>& archive = settings.archive.location;
+        if (kSettingOptions[i].setting == "archive"sv && archive && archive->bucket.empty()) {
+            archive->path = std::filesystem::absolute(archive->path);
+        }
     }
     return ok_status();
 }
@@ -372,8 +387,10 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
     return run_until_stopped(std::move(node).value(), std::move(options), stop_fd);
 }
 
-// True if the database is marked as a replica's. Without its directory it may be synced, too.
+// True if a sync loses nothing of this database: it is marked as a replica's, or it is still as it
+// came from an archive.
 bool holds_replica(const std::string& db) {
+    if (read_restored_mark(db).unchanged) return true;
     const Result<FileStat> file = stat_path(db);
     if (!file || file->bytes == 0) return false;
     const Result<bool> marked = is_marked_read_only(linked_sqlite(), db);
@@ -428,6 +445,43 @@ std::optional<Error> why_unfit(const Layout& layout, const NodeFile& node,
     return std::nullopt;
 }
 
+// For restore_if_missing. A node that listens and names no replicas joins a cluster, whose primary
+// may live. So it never becomes a primary here, and the archive only shortens its first sync.
+Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
+                                    const Settings& settings, Arguments& arguments) {
+    const bool is_new = node.role == Role::unknown && !arguments.witness;
+    if (!is_new && node.role != Role::primary) return node;
+    const Result<bool> restored = restore_missing(layout, settings, false);
+    if (!is_new || settings.listen.empty() || !settings.replicas.empty()) {
+        return restored ? set_up_primary(layout) : restored.error();
+    }
+    if (!restored)
+        note(NoteLevel::warning, "nothing is restored", {{"reason", restored.error().message}});
+    arguments.replace = arguments.replace || (restored && *restored);
+    return node;
+}
+
+// The extension reads the last line of the output.
+int restore_for_extension(const Layout& layout, const Settings& settings, bool by_path) {
+    set_note_level(NoteLevel::warning);
+    const Result<bool> restored = restore_missing(layout, settings, by_path);
+    if (!restored) return fail(restored.error());
+    say_ready("done");
+    return kExitDone;
+}
+
+// Until its first sync, a restored file would take writes that the sync then undoes.
+Result<NodeFile> set_up_follower(const Layout& layout, const Arguments& arguments) {
+    if (arguments.witness) return set_up_witness(layout);
+    Result<NodeFile> node = set_up_replica(layout, arguments.replace || holds_replica(layout.db));
+    if (!node || !read_restored_mark(layout.db).unchanged) return node;
+    note(NoteLevel::info, "a restored database waits for its primary",
+         {{"otherwise", "to begin a new cluster, stop this, remove " + layout.directory +
+                            " and run: tanist init " + layout.db}});
+    TANIST_TRY(mark_read_only(linked_sqlite(), layout.db, kDrainPatience));
+    return node;
+}
+
 int serve(Arguments& arguments) {
     if (!arguments.config.empty()) {
         Settings ignored;
@@ -448,15 +502,18 @@ int serve(Arguments& arguments) {
         return fail(settings.error(), unsafe ? kExitRefused : kExitUsage);
     }
     set_note_level(settings->log_level);
+    if (!arguments.restore_only.empty()) {
+        return restore_for_extension(layout, *settings, arguments.restore_only == "path");
+    }
+    if (settings->archive.restore_if_missing && !arguments.engine) {
+        node = fill_empty_machine(layout, *node, *settings, arguments);
+        if (!node) return fail(node.error());
+    }
     if (std::optional<Error> unfit = why_unfit(layout, *node, arguments, *settings)) {
         return fail(*unfit, unfit->code == Errc::refused ? kExitRefused : kExitUsage);
     }
-    if (node->role == Role::unknown) {
-        const bool replace = arguments.replace || holds_replica(layout.db);
-        Result<NodeFile> made =
-            arguments.witness ? set_up_witness(layout) : set_up_replica(layout, replace);
-        if (!made) return fail(made.error());
-    }
+    if (node->role == Role::unknown) node = set_up_follower(layout, arguments);
+    if (!node) return fail(node.error());
     std::optional<PlaceInLine> place;
     if (arguments.engine) {
         // Take the place before this process ends or detaches, so that the process that started it

@@ -146,6 +146,10 @@ std::string render_archive(const Json& status) {
     const Json archive = child(status, "archive");
     if (!archive.is_object()) return "";
     std::string out = "  archive    through record " + std::to_string(number(archive, "through"));
+    if (archive.contains("base")) {
+        out += archive["base"].is_null() ? ", NO BASE YET"
+                                         : ", base at " + std::to_string(number(archive, "base"));
+    }
     if (const uint64_t lost = number(archive, "lost"); lost > 0) {
         out += ", " + std::to_string(lost) + " records left the log before";
     }

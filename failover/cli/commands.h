@@ -2,7 +2,9 @@
 // its answer and returns the exit code (base/exit_code.h).
 #pragma once
 
+#include <optional>
 #include <string>
+#include <vector>
 
 namespace tanist {
 
@@ -60,6 +62,20 @@ struct BackupOptions {
     bool json = false;
 };
 int run_backup(const BackupOptions& options);
+
+struct RestoreOptions {
+    std::string source;  // an archive, or one folder in it
+    std::string out;     // must not exist
+    // An empty value is an error, as from a script's unset variable.
+    std::optional<std::string> to_time;
+    std::optional<std::string> to_position;
+    std::vector<std::string> key_files;
+    bool list = false;
+    bool dry_run = false;
+    bool check = false;  // run integrity_check
+    bool json = false;
+};
+int run_restore(const RestoreOptions& options);
 
 struct VerifyOptions {
     std::string target;  // the primary's database, or its tanist:// address

@@ -9,24 +9,47 @@
 namespace tanist {
 namespace {
 
-Status apply_rule(const Layout& layout, Settings& settings) {
-    Result<std::vector<TomlEntry>> entries = read_toml(layout.rule());
+using Names = std::span<const char* const>;
+
+Status apply_rule(const std::string& path, Names names, Settings& settings) {
+    Result<std::vector<TomlEntry>> entries = read_toml(path);
     if (!entries) return std::move(entries).error();
     for (const TomlEntry& entry : *entries) {
         const auto* text = std::get_if<std::string>(&entry.value);
-        const bool known = std::find(kCommitSettings.begin(), kCommitSettings.end(), entry.key) !=
-                           kCommitSettings.end();
-        if (text == nullptr || !known) {
-            return toml_error(layout.rule(), entry.line, "unknown field " + entry.key);
+        if (text == nullptr || std::find(names.begin(), names.end(), entry.key) == names.end()) {
+            return toml_error(path, entry.line, "unknown field " + entry.key);
         }
         TANIST_TRY(apply_setting(settings, entry.key, *text));
     }
     return ok_status();
 }
 
+Status keep_differences(const std::string& path, Names names, const Settings& file,
+                        const Settings& told) {
+    std::string text;
+    for (const char* name : names) {
+        const std::string value = setting_text(told, name);
+        if (value == setting_text(file, name)) continue;
+        text += std::string(name) + " = " + toml_quote(value) + "\n";
+    }
+    if (text.empty()) return remove_path(path);
+    text =
+        "# Written by Tanist: settings that go before those of tanist.toml. Do not edit.\n" + text;
+    const Result<Bytes> before = read_file(path, text.size());
+    if (before && std::ranges::equal(*before, view_of(text))) return ok_status();
+    return replace_file(path, view_of(text));
+}
+
 }  // namespace
 
-std::string commit_setting_text(const Settings& settings, const std::string& name) {
+std::string setting_text(const Settings& settings, const std::string& name) {
+    const ArchiveSettings& archive = settings.archive;
+    if (name == "archive") return archive.location ? to_string(*archive.location) : "off";
+    if (name == "archive_every") return duration_text(archive.every);
+    if (name == "base_every") return duration_text(archive.base_every);
+    if (name == "keep") return duration_text(archive.keep);
+    if (name == "encrypt_at_rest") return settings.encrypt_at_rest ? "true" : "false";
+    if (name == "encrypt_at_rest_key") return settings.encrypt_at_rest_key;
     const CommitPolicy& commit = settings.commit;
     if (name == "ack") return to_string(commit.rule);
     if (name == "commit_mode") return to_string(commit.mode);
@@ -38,27 +61,22 @@ std::string commit_setting_text(const Settings& settings, const std::string& nam
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
     Result<Settings> settings = read_settings(layout.settings(), role);
     if (!settings) return settings;
-    TANIST_TRY(apply_rule(layout, *settings));
+    TANIST_TRY(apply_rule(layout.rule(), kCommitSettings, *settings));
+    TANIST_TRY(apply_rule(layout.archive_rule(), kArchiveSettings, *settings));
     return settings;
 }
 
 Status keep_rule(const Layout& layout, const Settings& service) {
-    Result<Settings> file = read_settings(layout.settings());
-    if (!file) return std::move(file).error();
-    std::string text;
-    for (const char* name : kCommitSettings) {
-        const std::string told = commit_setting_text(service, name);
-        if (told == commit_setting_text(*file, name)) continue;
-        text += std::string(name) + " = " + toml_quote(told) + "\n";
-    }
-    if (text.empty()) return remove_path(layout.rule());
-    text = "# Written by tanistd: what its own settings say of commits. Do not edit.\n" + text;
-    Result<Bytes> before = read_file(layout.rule(), 4096);
-    const ByteView now = view_of(text);
-    if (before && std::equal(before->begin(), before->end(), now.begin(), now.end())) {
-        return ok_status();
-    }
-    return replace_file(layout.rule(), now);
+    const Result<Settings> file = read_settings(layout.settings());
+    return file ? keep_differences(layout.rule(), kCommitSettings, *file, service) : file.error();
+}
+
+Status keep_archive_rule(const Layout& layout, const Settings& settings) {
+    const Result<Settings> file = read_settings(layout.settings());
+    if (!file) return file.error();
+    const bool archives = settings.archive.location || file->archive.location;
+    return keep_differences(layout.archive_rule(), kArchiveSettings, *file,
+                            archives ? settings : *file);
 }
 
 }  // namespace tanist

@@ -5,6 +5,9 @@
 // So a service writes these settings to <db>-tanist/rule. The extension, and an engine that the
 // extension starts, read that file after tanist.toml. While an engine runs, the control block has
 // the settings in force.
+//
+// The settings of the archive are kept in the same way, in <db>-tanist/archive-rule. Otherwise an
+// engine that another program starts would archive nothing, or without encryption.
 #pragma once
 
 #include <array>
@@ -17,12 +20,16 @@ namespace tanist {
 
 constexpr std::array<const char*, 5> kCommitSettings = {"ack", "commit_mode", "ack_timeout",
                                                         "on_timeout", "max_lag"};
-// Requires: `name` is in kCommitSettings. Returns the text that apply_setting() accepts.
-std::string commit_setting_text(const Settings& settings, const std::string& name);
-// Reads tanist.toml, then the commit settings that the last service wrote.
+constexpr std::array<const char*, 6> kArchiveSettings = {
+    "archive", "archive_every", "base_every", "keep", "encrypt_at_rest", "encrypt_at_rest_key"};
+// Requires: `name` is in one of these lists. Returns the text that apply_setting() accepts.
+std::string setting_text(const Settings& settings, const std::string& name);
+// Reads tanist.toml, then what the two functions below wrote.
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role::unknown);
 // Writes the commit settings in which `service` differs from tanist.toml. If there are none,
 // removes the file.
 Status keep_rule(const Layout& layout, const Settings& service);
+// The same for the settings of the archive.
+Status keep_archive_rule(const Layout& layout, const Settings& settings);
 
 }  // namespace tanist

@@ -8,6 +8,7 @@
 #include "replicator/base/limits.h"
 #include "replicator/config/reachable.h"
 #include "replicator/config/toml_text.h"
+#include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 
 namespace tanist {
@@ -20,6 +21,7 @@ constexpr uint64_t kSegmentBytesCeiling = 1u << 30;
 constexpr milliseconds kInviteCeiling = std::chrono::hours(24 * 30);
 constexpr milliseconds kHookCeiling = std::chrono::minutes(10);
 constexpr milliseconds kArchiveCeiling = std::chrono::hours(24);
+constexpr milliseconds kKeepCeiling = std::chrono::days(36'500);
 constexpr size_t kCommandBytesMax = 4096;
 constexpr unsigned kPriorityCeiling = 1000;
 constexpr milliseconds kApplyDelayCeiling = std::chrono::hours(24 * 30);
@@ -111,18 +113,9 @@ Result<bool> parse_flag(const std::string& text) {
     return invalid("\"" + text + "\" is neither true nor false");
 }
 
-Status set_curve(Settings& settings, const std::string& text) {
-    Result<bool> flag = parse_flag(text);
-    if (!flag) return std::move(flag).error();
-    settings.curve = *flag;
-    return ok_status();
-}
-
-Status set_status_open(Settings& settings, const std::string& text) {
-    Result<bool> flag = parse_flag(text);
-    if (!flag) return std::move(flag).error();
-    settings.status_open = *flag;
-    return ok_status();
+template <auto kField>
+Status set_flag(Settings& settings, const std::string& text) {
+    return set_parsed(settings.*kField, parse_flag, text);
 }
 
 Status set_invite_expires(Settings& settings, const std::string& text) {
@@ -130,13 +123,6 @@ Status set_invite_expires(Settings& settings, const std::string& text) {
     if (!duration) return std::move(duration).error();
     if (*duration > kInviteCeiling) return invalid(text + " is longer than 30 days");
     settings.invite_expires = *duration;
-    return ok_status();
-}
-
-Status set_encrypt_at_rest(Settings& settings, const std::string& text) {
-    Result<bool> flag = parse_flag(text);
-    if (!flag) return std::move(flag).error();
-    settings.encrypt_at_rest = *flag;
     return ok_status();
 }
 
@@ -156,7 +142,7 @@ Status set_command(std::string& field, const std::string& text) {
     return ok_status();
 }
 
-Status set_command_timeout(milliseconds& field, milliseconds most, const std::string& text) {
+Status set_duration(milliseconds& field, milliseconds most, const std::string& text) {
     Result<milliseconds> duration = parse_duration(text);
     if (!duration) return std::move(duration).error();
     if (duration->count() == 0 || *duration > most) {
@@ -164,6 +150,17 @@ Status set_command_timeout(milliseconds& field, milliseconds most, const std::st
     }
     field = *duration;
     return ok_status();
+}
+
+template <auto kField>
+Status set_archive_time(Settings& settings, const std::string& text) {
+    return set_duration(settings.archive.*kField, kKeepCeiling, text);
+}
+
+Status set_archive(Settings& settings, const std::string& text) {
+    settings.archive.location.reset();
+    if (text.empty() || text == "off") return ok_status();
+    return set_parsed(settings.archive.location, parse_location, text);
 }
 
 Status set_archive_command(Settings& settings, const std::string& text) {
@@ -243,7 +240,7 @@ Status set_apply_delay(Settings& settings, const std::string& text) {
     return ok_status();
 }
 
-const std::array<Row, 35> kRows = {{
+const Row kRows[] = {
     {"replicas", Role::primary, true, "Endpoints of replicas; they join those of `tanist members`.",
      "[]",
      [](Settings& s, const std::string& text) { return set_endpoints(s.replicas, text, true); }},
@@ -319,11 +316,11 @@ const std::array<Row, 35> kRows = {{
     {"curve", Role::unknown, false,
      "Keys that you exchange on ipc and loopback endpoints too, for a peer that runs as another\n"
      "# user; elsewhere they are always used.",
-     "false", set_curve},
+     "false", set_flag<&Settings::curve>},
     {"status_open", Role::unknown, false,
      "Whether anybody who reaches an endpoint may ask for the status; by default on ipc and\n"
      "# loopback only.",
-     "true", set_status_open},
+     "true", set_flag<&Settings::status_open>},
     {"invite_expires", Role::replica, false,
      "How long the invitation that a new replica prints is good.", "\"1h\"", set_invite_expires},
     {"http", Role::unknown, false,
@@ -335,9 +332,9 @@ const std::array<Row, 35> kRows = {{
          return ok_status();
      }},
     {"encrypt_at_rest", Role::unknown, false,
-     "Encrypt the log, diverged commits and a delta sync's pages on the disk; the database\n"
+     "Encrypt the log, the archive, diverged commits and a delta sync's pages; the database\n"
      "# itself stays as SQLite writes it.",
-     "false", set_encrypt_at_rest},
+     "false", set_flag<&Settings::encrypt_at_rest>},
     {"encrypt_at_rest_key", Role::unknown, false,
      "The key's file, made when it is absent: an absolute path on another disk; by default\n"
      "# log.key beside the log, which protects copies of the log only.",
@@ -354,7 +351,24 @@ const std::array<Row, 35> kRows = {{
     {"hook_timeout", Role::unknown, false,
      "A hook that runs longer is ended. A change of role never waits for one.", "\"5s\"",
      [](Settings& s, const std::string& text) {
-         return set_command_timeout(s.hooks.timeout, kHookCeiling, text);
+         return set_duration(s.hooks.timeout, kHookCeiling, text);
+     }},
+    {"archive", Role::unknown, false,
+     "Where the history is kept for `tanist restore`: a directory, or\n"
+     "# \"s3://BUCKET/PREFIX?endpoint=URL&region=NAME\". Give all nodes the same one.",
+     "\"off\"", set_archive},
+    {"archive_every", Role::unknown, false, "A commit is sent to the archive at most this late.",
+     "\"10s\"", set_archive_time<&ArchiveSettings::every>},
+    {"base_every", Role::unknown, false,
+     "A database that has changed is copied to the archive at least this often.", "\"1d\"",
+     set_archive_time<&ArchiveSettings::base_every>},
+    {"keep", Role::unknown, false,
+     "The archive keeps what a restore to any moment within this time needs.", "\"30d\"",
+     set_archive_time<&ArchiveSettings::keep>},
+    {"restore_if_missing", Role::unknown, false,
+     "If the database is missing, it is restored from the archive before it is served.", "false",
+     [](Settings& s, const std::string& text) {
+         return set_parsed(s.archive.restore_if_missing, parse_flag, text);
      }},
     {"archive_command", Role::unknown, false,
      "A shell command that the primary's tanistd runs for each closed file of the log: %p is its\n"
@@ -363,7 +377,7 @@ const std::array<Row, 35> kRows = {{
     {"archive_timeout", Role::unknown, false,
      "An archive_command that runs longer is ended, and tried again.", "\"5min\"",
      [](Settings& s, const std::string& text) {
-         return set_command_timeout(s.archive.timeout, kArchiveCeiling, text);
+         return set_duration(s.archive.timeout, kArchiveCeiling, text);
      }},
     {"verify_every", Role::unknown, false,
      "How often the primary compares its replicas' databases with its own: \"24h\", or \"off\".",
@@ -408,14 +422,15 @@ const std::array<Row, 35> kRows = {{
      "Of this node: among equals, the higher is elected; 0 to 1000.", "\"100\"", set_priority},
     {"nofailover", Role::unknown, false, "This node is never elected, unless an operator names it.",
      "false",
-     [](Settings& s,
-        const std::string& text) { return set_parsed(s.failover.nofailover, parse_flag, text); }},
-}};
+     [](Settings& s, const std::string& text) {
+         return set_parsed(s.failover.nofailover, parse_flag, text);
+     }},
+};
 
 const Row* row_of(const std::string& name) {
-    auto found =
-        std::find_if(kRows.begin(), kRows.end(), [&](const Row& row) { return name == row.name; });
-    return found == kRows.end() ? nullptr : &*found;
+    auto found = std::find_if(std::begin(kRows), std::end(kRows),
+                              [&](const Row& row) { return name == row.name; });
+    return found == std::end(kRows) ? nullptr : found;
 }
 
 // True for settings whose value a shell runs. Neither the file beside the database nor an
@@ -480,6 +495,13 @@ Status apply_entry(Settings& settings, const std::string& path, const TomlEntry&
 }
 
 }  // namespace
+
+Location ArchiveSettings::location_for(const std::string& db) const {
+    Location place = *location;
+    if (place.bucket.empty() && place.path[0] != '/')
+        place.path = directory_of(db) + "/" + place.path;
+    return place;
+}
 
 Result<Settings> read_settings(const std::string& toml_path, Role role) {
     Result<std::vector<TomlEntry>> entries = read_toml(toml_path);

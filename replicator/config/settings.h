@@ -12,6 +12,7 @@
 #include "replicator/base/ack_rule.h"
 #include "replicator/base/result.h"
 #include "replicator/base/role.h"
+#include "replicator/config/location.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {
@@ -26,8 +27,16 @@ struct HookSettings {
     std::chrono::milliseconds timeout{5'000};
 };
 
-// The command that the primary's engine runs for each closed segment of the log.
 struct ArchiveSettings {
+    std::optional<Location> location;  // nothing: no archive
+    std::chrono::milliseconds every = std::chrono::seconds(10);
+    std::chrono::milliseconds base_every = std::chrono::days(1);
+    std::chrono::milliseconds keep = std::chrono::days(30);
+    bool restore_if_missing = false;
+    // A relative path starts at the directory of the database. Requires: `location`.
+    Location location_for(const std::string& db) const;
+
+    // The command that the primary's engine runs for each closed segment of the log.
     std::string command;  // "": none
     std::chrono::milliseconds timeout{300'000};
 };

@@ -99,14 +99,17 @@ void add_archive(Exposition& out, const Json& archive) {
     if (!archive.is_object()) return;
     out.one("archived_lsn", "gauge", "last record of the log that is archived",
             at(archive, "through"));
-    out.one("archive_failing", "gauge", "1 while the archive's command fails",
+    out.one("archive_failing", "gauge", "1 while archiving fails",
             Json(!text(archive, "failing").empty()));
     out.one("archived_segments_total", "counter", "segments archived since the engine started",
             at(archive, "segments"));
-    out.one("archive_failures_total", "counter", "how often the archive's command failed",
+    out.one("archive_failures_total", "counter", "how often archiving failed",
             at(archive, "failures"));
     out.one("archive_lost_records_total", "counter", "records that left the log unarchived",
             at(archive, "lost"));
+    if (!archive.contains("base")) return;
+    out.one("archive_restorable", "gauge", "1 if a base leads to the end of the archive",
+            Json(!archive["base"].is_null()));
 }
 
 void add_peers(Exposition& out, const Json& replicas) {

@@ -3,6 +3,7 @@
 //
 //   tanist.toml   settings, edited by people                config/settings.h
 //   rule          commit settings from a service's options  config/commit_settings.h
+//   archive-rule  the same for the archive                  config/commit_settings.h
 //   identity      this node's Ed25519 seed, 0600            members/identity.h
 //   node          role, cluster and group ids, epoch; text  config/node_file.h
 //   members       the replicas of this primary; text        members/members.h
@@ -47,6 +48,7 @@ struct Layout {
     explicit Layout(const std::string& db_path);  // resolves symbolic links
     std::string settings() const { return directory + "/tanist.toml"; }
     std::string rule() const { return directory + "/rule"; }
+    std::string archive_rule() const { return directory + "/archive-rule"; }
     std::string identity() const { return directory + "/identity"; }
     std::string node() const { return directory + "/node"; }
     std::string members() const { return directory + "/members"; }

@@ -399,8 +399,9 @@ void CaptureLoop::maintain() {
 // The oldest record that a replica, the verifier, the archive or (after a power cut) this node
 // needs. Zero: unknown.
 Lsn CaptureLoop::needed() const {
-    const Lsn here = std::min(
+    Lsn here = std::min(
         {Lsn{view_.needed_lsn.load()}, Lsn{view_.verifier_lsn.load()}, wal_floor_.needed()});
+    if (options_.settings.archive.location) here = std::min(here, options_.archiver_needs());
     return options_.archive == nullptr ? here : std::min(here, options_.archive->needs());
 }
 

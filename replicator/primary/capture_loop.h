@@ -41,10 +41,12 @@ struct CaptureLoopOptions {
     bool barrier = false;                 // see CaptureOptions
     // Called on the capture thread when CaptureView::failing has become true.
     std::function<void()> in_trouble = {};
-    // Null: the log is not archived. Must outlive the loop.
+    // Null: no archive_command. Must outlive the loop.
     ArchiveCommandLoop* archive = nullptr;
     // The engine runs in the application, whose connections hold locks here (shared_lock.h).
     bool in_application = false;
+    // If the settings name an archive: the oldest record that it may lack.
+    std::function<Lsn()> archiver_needs = {};
 };
 
 // What other threads read.

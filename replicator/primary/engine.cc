@@ -16,6 +16,7 @@
 #include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture/clean_stop.h"
 #include "replicator/primary/capture_loop.h"
+#include "replicator/primary/engine_archive.h"
 #include "replicator/primary/local_log.h"
 #include "replicator/primary/ship_loop.h"
 #include "replicator/primary/verifier.h"
@@ -67,10 +68,11 @@ struct Engine::State {
     Control control;
     DeathNotice life;
     std::unique_ptr<Log> log;
-    std::unique_ptr<ArchiveCommandLoop> archive;  // null: nothing is archived
+    std::unique_ptr<ArchiveCommandLoop> archive;  // null: no archive_command
     std::unique_ptr<CaptureLoop> capture;
     std::unique_ptr<ShipLoop> ship;
     std::unique_ptr<Verifier> verifier;
+    std::unique_ptr<Archiver> archiver;  // null: no archive
     bool stopped = false;
     bool rests = false;  // the engine leaves because nobody uses the database
     std::atomic<bool> superseded{false};
@@ -83,7 +85,8 @@ struct Engine::State {
     Status run(const SqliteApi& api);
     void begin_acks();
     void publish_rule();
-    void open_archive();
+    void open_archive_command();
+    Status open_archiver(const SqliteApi& api);
     bool stopped_cleanly() const;
     Result<bool> catch_up_with_own_log(const SqliteApi& api);
     bool idle_long_enough();
@@ -209,8 +212,8 @@ void Engine::State::begin_acks() {
 
 // Only an engine that holds the epoch archives. Inside an application no process may be started, so
 // there the log only keeps what a tanistd must archive.
-void Engine::State::open_archive() {
-    control.set_archive("");
+void Engine::State::open_archive_command() {
+    control.set_archive(ArchiveKind::command, {});
     const bool holds = !options.elected || options.holds_epoch;
     if (options.settings.archive.command.empty() || !holds) return;
     archive = std::make_unique<ArchiveCommandLoop>(
@@ -219,17 +222,24 @@ void Engine::State::open_archive() {
         *log, control);
 }
 
+Status Engine::State::open_archiver(const SqliteApi& api) {
+    control.set_archive(ArchiveKind::store, {});
+    if (!options.settings.archive.location || !options.holds_epoch) return ok_status();
+    auto made = archiver_of_primary(api, layout, options.settings, *log, control, *capture);
+    if (!made) return std::move(made).error();
+    archiver = std::move(made).value();
+    return ok_status();
+}
+
 // Called before writes are allowed, so that no connection commits by an older rule. Settings of an
 // application concern its own connections, so only a service's settings are stored.
 void Engine::State::publish_rule() {
     control.set_commit_rule(options.settings.commit, options.settings.max_lag);
-    if (options.leave_when_idle) return;
-    if (auto kept = keep_rule(layout, options.settings); !kept) {
-        note(NoteLevel::warning,
-             "the rule for commits is not known to engines started without this "
-             "service",
-             {{"reason", kept.error().message}});
-    }
+    Status kept = keep_archive_rule(layout, options.settings);
+    if (kept && !options.leave_when_idle) kept = keep_rule(layout, options.settings);
+    if (kept) return;
+    note(NoteLevel::warning, "engines that start without this one's settings will not know them",
+         {{"reason", kept.error().message}});
 }
 
 Status Engine::State::run(const SqliteApi& api) {
@@ -238,7 +248,7 @@ Status Engine::State::run(const SqliteApi& api) {
     auto caught_up = catch_up_with_own_log(api);
     if (!caught_up) return std::move(caught_up).error();
     if (!options.database_is_at_log_end) control->role.store(static_cast<uint32_t>(node.role));
-    open_archive();
+    open_archive_command();
     capture = std::make_unique<CaptureLoop>(
         api,
         CaptureLoopOptions{layout, options.settings, node.epoch,
@@ -247,7 +257,8 @@ Status Engine::State::run(const SqliteApi& api) {
                            [this] {
                                if (options.host != nullptr) options.host->epoch_guard().notify();
                            },
-                           archive.get(), options.host == nullptr},
+                           archive.get(), options.host == nullptr,
+                           [this] { return archiver ? archiver->needs() : Lsn(1); }},
         *log, control, [this] {
             if (ship) ship->log_grew();
         });
@@ -271,9 +282,11 @@ Status Engine::State::run(const SqliteApi& api) {
         api, layout, options.settings.verify_every,
         [this](const auto& endpoint, Body message) { ship->tell(endpoint, std::move(message)); },
         *log, control, *capture);
+    TANIST_TRY(open_archiver(api));
     TANIST_TRY(capture->start());
     TANIST_TRY(ship->start());
     if (archive) archive->start();
+    if (archiver) archiver->start();
     if (options.holds_epoch) verifier->start();
     control->engine_state.store(static_cast<uint32_t>(EngineState::running));
     note(NoteLevel::info, "engine runs",
@@ -288,8 +301,8 @@ bool Engine::State::idle_long_enough() {
     Instant now = boot_now();
     Nanos quiet = now - Instant{capture->view().last_commit_ns.load()};
     bool idle = quiet > options.settings.engine_idle_exit && ship->all_shipped() &&
-                (!archive || archive->at_rest()) && !verifier->at_work() &&
-                control.nobody_present();
+                (!archive || archive->at_rest()) && (!archiver || archiver->at_rest()) &&
+                !verifier->at_work() && control.nobody_present();
     if (!idle) idle_since = now;
     return now - idle_since >= options.settings.engine_idle_exit;
 }
@@ -354,6 +367,10 @@ void Engine::stop(Nanos patience) {
         state_->control->engine_state.store(static_cast<uint32_t>(EngineState::draining));
     if (state_->verifier) state_->verifier->stop();
     if (state_->archive) state_->archive->stop();
+    if (state_->archiver && patience > Nanos(0)) {
+        drain_archiver(*state_->archiver, *state_->capture, patience / 2);
+    }
+    if (state_->archiver) state_->archiver->stop();
     if (state_->capture) state_->capture->stop();
     if (state_->ship) state_->ship->stop(patience, state_->rests);
     if (state_->log)

@@ -84,7 +84,9 @@ Status ApplyLoop::begin_anew(const std::string& happened) {
     note(NoteLevel::warning, "a delta sync makes the replica anew", {{"reason", not_ours_}});
     shared_.control.set_problem(not_ours_);  // until the sync is installed
     intent_.speaks_of(shared_.layout.db);
-    return intent_.write({.syncing = true}, true);
+    Status noted = intent_.write({.syncing = true}, true);
+    shared_.leave_database_version();
+    return noted;
 }
 
 // The operator of this machine may restore the database at any time. An idle loop checks in each
@@ -316,6 +318,7 @@ void ApplyLoop::try_install() {
     Lsn durable{shared_.sync_durable_lsn.load()};
     if (durable < end_->end.lsn) return;
     shared_.installing.store(true);
+    shared_.leave_database_version();
     auto installed = sink_->install(*sync_reader_, end_->end.lsn, intent_, applier_.get());
     if (!installed) return install_failed(installed.error());
     if (sink_->replaced_database()) applier_.reset();

@@ -249,7 +249,8 @@ void LogWriter::retain() {
     Lsn needed{shared_.keep_from_lsn.load()};
     // Keeps the whole log: if the primary is lost, this node archives what the primary had not
     // archived.
-    const bool archives = !shared_.settings.archive.command.empty();
+    const bool archives =
+        shared_.settings.archive.location || !shared_.settings.archive.command.empty();
     // What a late replica has not applied is in this log alone, so only the disk limits it.
     const bool late = shared_.applies_late();
     const uint64_t most = shared_.settings.log_bytes_max;

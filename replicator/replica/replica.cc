@@ -71,6 +71,8 @@ Status Replica::State::open(bool replace) {
         static_cast<uint64_t>(Nanos(shared.settings.apply_delay).count()));
     shared.control.set_problem("");
     shared.control.set_notice("");
+    shared.control.set_archive(ArchiveKind::store, {});
+    shared.control.set_archive(ArchiveKind::command, {});
     // When this node becomes primary again, it archives everything that its log has then.
     TANIST_TRY(remove_path(shared.layout.archived()));
     TANIST_TRY(remove_path(shared.layout.verified()));  // it speaks of this node's replicas
@@ -188,6 +190,7 @@ void Replica::stop(Nanos) {
     state_->store.stop();
     state_->apply.stop();
     state_->net.stop();
+    if (state_->shared.archiver) state_->shared.archiver->stop();
     state_->shared.control->engine_state.store(static_cast<uint32_t>(EngineState::none));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replicator/peer/log_options.h"
+#include "replicator/replica/replica_archive.h"
 
 namespace tanist {
 
@@ -18,7 +19,16 @@ Status ReplicaShared::open_log(GroupId group) {
     durable_lsn.store(end);
     control->durable_lsn.store(end);
     log_is_open.store(true, std::memory_order_release);
+    if (settings.archive.location && !archiver) {
+        archiver = archiver_of_replica(*this, group, *options);
+        archiver->start();
+    }
     return ok_status();
+}
+
+void ReplicaShared::leave_database_version() {
+    const std::lock_guard lock(database_in_use);
+    database_version.fetch_add(1);
 }
 
 LogPoint ReplicaShared::log_end() const {

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <variant>
 
+#include "replicator/archive/archiver.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/settings.h"
 #include "replicator/log/log.h"
@@ -124,6 +125,13 @@ struct ReplicaShared {
     std::atomic<bool> held{false};      // apply nothing, by order of an operator
     std::atomic<bool> holding{false};   // apply writes: `held`, as it obeys it
     bool applies_late() const { return held.load() || settings.apply_delay.count() != 0; }
+
+    // apply: the database is about to change in a way that the log does not describe. Waits until
+    // the archiver has closed it.
+    void leave_database_version();
+    std::atomic<uint64_t> database_version{0};
+    std::mutex database_in_use;          // held by the archiver while it has the database open
+    std::unique_ptr<Archiver> archiver;  // null: no archive; set with the log
 
   private:
     mutable std::mutex exchanging_;  // guards the pointer `log` against log_end()

@@ -274,16 +274,29 @@ std::string Control::failover() const {
     return whole ? json : std::string();
 }
 
-void Control::set_archive(const std::string& json) {
-    SequenceWriter writer(block_->archive_sequence);
-    set_text(block_->archive, sizeof(block_->archive), json);
+void Control::set_archive(ArchiveKind kind, const std::optional<ArchiveReport>& report) {
+    ControlArchive& slot = block_->archive[static_cast<size_t>(kind)];
+    SequenceWriter writer(slot.sequence);
+    put(slot.active, uint32_t{report.has_value()});
+    if (!report) return;
+    put(slot.through, report->through.value);
+    put(slot.base, report->base.value);
+    put(slot.files, report->files);
+    put(slot.failures, report->failures);
+    put(slot.lost, report->lost);
+    set_text(slot.failing, sizeof slot.failing, report->failing);
 }
 
-std::string Control::archive() const {
-    std::string json;
-    const bool whole = read_consistently(
-        block_->archive_sequence, [&] { json = text(block_->archive, sizeof(block_->archive)); });
-    return whole ? json : std::string();
+std::optional<ArchiveReport> Control::archive(ArchiveKind kind) const {
+    const ControlArchive& slot = block_->archive[static_cast<size_t>(kind)];
+    if (get(slot.active) == 0) return {};
+    ArchiveReport report;
+    const bool whole = read_consistently(slot.sequence, [&] {
+        report = {Lsn(get(slot.through)), Lsn(get(slot.base)),
+                  get(slot.files),        get(slot.failures),
+                  get(slot.lost),         text(slot.failing, sizeof slot.failing)};
+    });
+    return whole ? report : ArchiveReport();
 }
 
 LeaseGate lease_gate(const ControlBlock& block, Instant now) {

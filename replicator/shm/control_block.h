@@ -153,6 +153,17 @@ constexpr uint64_t kNoDatabase = ~uint64_t{0};
 // A lease deadline that has passed. 0 would mean that leases are off.
 constexpr int64_t kLeaseOver = 1;
 
+// The settings `archive` and `archive_command`.
+enum class ArchiveKind { store, command };
+
+// An ArchiveReport, under a sequence word.
+struct ControlArchive {
+    std::atomic<uint32_t> sequence;
+    std::atomic<uint32_t> active;
+    std::atomic<uint64_t> through, base, files, failures, lost;
+    std::atomic<uint8_t> failing[kArchiveTextBytes];
+};
+
 struct ControlBlock {
     std::atomic<uint32_t> magic;
     std::atomic<uint32_t> version;
@@ -268,9 +279,7 @@ struct ControlBlock {
     // The engine's notice of its death (base/death_notice.h).
     std::atomic<uint32_t> engine_life;
 
-    // State of the log's archive, for status. JSON; "" without an archive.
-    std::atomic<uint32_t> archive_sequence;
-    std::atomic<uint8_t> archive[kArchiveTextBytes];
+    uint8_t reserved6[1028];
 
     // Boot clock: when a committer last began to wait for `received` acknowledgements. Set before
     // the committer wakes the engine, so that the ship thread asks for receipts at once.
@@ -303,9 +312,21 @@ struct ControlBlock {
     // Primary: bit i is set if the replica in peer[i] applies late on purpose.
     std::atomic<uint64_t> late_peers;
     static_assert(limits::kMembersMax <= 64);
+
+    ControlArchive archive[2];  // by ArchiveKind
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);
+
+// The counts are those since the daemon took its role.
+struct ArchiveReport {
+    Lsn through;  // the last archived record
+    Lsn base;     // of the base from which the archive leads to `through`; zero: none
+    uint64_t files = 0;
+    uint64_t failures = 0;
+    uint64_t lost = 0;    // records that left the log before they were archived
+    std::string failing;  // why archiving fails now; "": it does not
+};
 
 // A consistent copy of the capture group.
 struct CapturedPoint {
@@ -416,8 +437,9 @@ class Control {
     std::string notice() const;
     void set_failover(const std::string& json);  // the failover host
     std::string failover() const;
-    void set_archive(const std::string& json);  // the archive's thread
-    std::string archive() const;
+    // Nothing: this kind of archive is not in use. One thread at a time sets each kind.
+    void set_archive(ArchiveKind kind, const std::optional<ArchiveReport>& report);
+    std::optional<ArchiveReport> archive(ArchiveKind kind) const;
     // Requires: index < limits::kMembersMax. Does not change `peers`.
     void set_peer(size_t index, const PeerReport& report);  // engine
     PeerReport peer(size_t index) const;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "replicator/config/alarm.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/config/node_file.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/status/said.h"
@@ -112,6 +113,41 @@ std::string why_unequal(const Json& status) {
     return "";
 }
 
+// Null: nothing is archived. With both kinds of archive, the worse values count. "base" is absent
+// for archive_command, and null while nothing can be restored.
+Json archive_json(const Control& control) {
+    const std::optional<ArchiveReport> store = control.archive(ArchiveKind::store);
+    const std::optional<ArchiveReport> command = control.archive(ArchiveKind::command);
+    if (!store && !command) return {};
+    const ArchiveReport& a = store ? *store : *command;
+    const ArchiveReport& b = command ? *command : *store;
+    Json json{{"through", std::min(a.through, b.through).value},
+              {"segments", std::min(a.files, b.files)},
+              {"failures", std::max(a.failures, b.failures)},
+              {"lost", std::max(a.lost, b.lost)},
+              {"failing", a.failing.empty() ? b.failing : a.failing}};
+    if (store) json["base"] = store->base.value == 0 ? Json() : Json(store->base.value);
+    return json;
+}
+
+// "" if archiving works, or is not wanted.
+std::string why_unarchived(const Control& control, const Layout& layout, Role role) {
+    const Json archive = archive_json(control);
+    if (archive.is_object() && archive["failing"] != "") {
+        return "archiving fails: " + archive["failing"].get<std::string>();
+    }
+    const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
+    if (role != Role::primary || !runs || archive.contains("base") ||
+        lease_gate(*control, boot_now()) != LeaseGate::open) {
+        return "";
+    }
+    const Result<Settings> settings = read_settings_with_rule(layout);
+    if (!settings || !settings->archive.location) return "";
+    return "nothing is archived, because the engine began before `archive` was set; restart "
+           "process " +
+           std::to_string(control->engine_pid.load());
+}
+
 void add_primary(Json& json, const Control& control, const Layout& layout, uint64_t end,
                  Instant now, bool live) {
     std::vector<PeerReport> peers = peers_of(control);
@@ -129,9 +165,7 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
         {"unconfirmed", control->degraded_commits.load()}};
     json["commit_rule"] = commit_rule(control);
     json["data_at_risk"] = live ? data_at_risk(control.at_risk(now)) : Json();
-    // Null: no archive command is set, or no engine runs.
-    Json archive = live ? Json::parse(control.archive(), nullptr, false) : Json();
-    json["archive"] = archive.is_object() ? std::move(archive) : Json();
+    json["archive"] = live ? archive_json(control) : Json();
     json["verified"] = verified_json(layout);
     json["commits"] = control->commits_captured.load();
     json["rebases"] = control->gaps.load();
@@ -268,6 +302,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         json["problem"] = "fenced: every write is refused; `tanist unfence " + layout.db +
                           "` restores it, when this node is still the rightful primary";
     }
+    if (json["problem"] == "") json["problem"] = why_unarchived(control, layout, role);
 }
 
 }  // namespace

@@ -33,6 +33,8 @@ Result<std::unique_ptr<SyncPageSource>> SyncPageSource::open(std::unique_ptr<Sql
         new SyncPageSource(std::make_unique<State>(std::move(handle), std::move(reader).value())));
 }
 
+PageReader& SyncPageSource::pages() { return state_->reader; }
+
 uint32_t SyncPageSource::page_bytes() const { return state_->reader.page_bytes(); }
 
 Result<uint32_t> SyncPageSource::db_pages() {

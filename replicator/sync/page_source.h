@@ -14,7 +14,7 @@
 #include <memory>
 #include <span>
 
-#include "replicator/sqlite/sqlite_handle.h"
+#include "replicator/sync/page_reader.h"
 #include "replicator/wire/message.h"
 
 namespace tanist {
@@ -24,6 +24,7 @@ class SyncPageSource {
     // Only this object uses `handle`.
     static Result<std::unique_ptr<SyncPageSource>> open(std::unique_ptr<SqliteHandle> handle);
     ~SyncPageSource();
+    PageReader& pages();
     uint32_t page_bytes() const;
     Result<uint32_t> db_pages();
     // See sync/page_hashes.h.

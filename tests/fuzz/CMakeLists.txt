@@ -4,7 +4,7 @@
 file(GLOB fuzz_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_fuzz.cc)
 # A target needs the libraries of the folder it fuzzes; those that exist are linked.
 set(fuzz_libraries)
-foreach(name node http peer adapters core sync apply receive ship wire capture log members config shm sqlite os base)
+foreach(name node archive http peer adapters core sync apply receive ship wire capture log members config shm sqlite os base)
   if(TARGET tanist_${name})
     list(APPEND fuzz_libraries tanist_${name})
   endif()

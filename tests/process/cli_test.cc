@@ -48,9 +48,10 @@ struct Cli {
 
 TEST_CASE("cli: every command explains itself with an example and its exit codes") {
     Cli cli;
-    for (const char* command : {"init", "members list", "members add", "members remove", "status",
-                                "doctor", "keys show", "keys make", "keys rotate", "log dump",
-                                "log verify", "log stat", "backup", "verify", "resync", "hold"}) {
+    for (const char* command :
+         {"init", "members list", "members add", "members remove", "status", "doctor", "keys show",
+          "keys make", "keys rotate", "log dump", "log verify", "log stat", "backup", "restore",
+          "verify", "resync", "hold"}) {
         Outcome help = cli.tanist(std::string(command) + " --help");
         INFO(command);
         CHECK(help.code == 0);

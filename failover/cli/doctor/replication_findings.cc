@@ -60,9 +60,7 @@ void find_failover(const Layout& layout, Findings& findings) {
 }
 
 void find_archive(const Layout& layout, Findings& findings) {
-    Result<Control> control = Control::open(layout.control(), false, false);
-    if (!control || !engine_lives(layout.ship_lock())) return;
-    const Json archive = Json::parse(control->archive(), nullptr, false);
+    const Json archive = Json::parse(status_json(layout)).value("archive", Json());
     if (!archive.is_object()) return;
     const std::string failing = archive.value("failing", "");
     const uint64_t lost = archive.value("lost", uint64_t{0});
@@ -74,7 +72,9 @@ void find_archive(const Layout& layout, Findings& findings) {
         findings.push_back(
             {"archive", FindingLevel::fail,
              std::to_string(lost) + " records left the log before they were archived",
-             "copy the database as a new start of what can be restored"});
+             archive.contains("base")
+                 ? "a new base follows by itself; raise log_bytes_max"
+                 : "copy the database as a new start of what can be restored"});
     }
     if (failing.empty() && lost == 0) {
         findings.push_back(

@@ -1,7 +1,6 @@
 #include "replicator/primary/archive_command/archive_command_loop.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
 #include "replicator/base/printable.h"
 #include "replicator/peer/ship_lock.h"
@@ -51,7 +50,7 @@ void ArchiveCommandLoop::stop() {
     stop_.signal();
     wake_.signal();
     if (thread_.joinable()) thread_.join();
-    control_.set_archive("");
+    control_.set_archive(ArchiveKind::command, {});
 }
 
 void ArchiveCommandLoop::run() {
@@ -128,13 +127,13 @@ std::string ArchiveCommandLoop::hand_over(const ClosedSegment& segment) {
 void ArchiveCommandLoop::publish(const std::string& failing) {
     const ArchiveView& view = archive_.view();
     const auto& kept = archive_.kept();
-    const nlohmann::ordered_json json = {{"through", kept ? kept->position.lsn.value : 0},
-                                         {"segments", view.segments},
-                                         {"failures", view.failures},
-                                         {"lost", view.lost},
-                                         {"failing", failing}};
-    control_.set_archive(
-        json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
+    control_.set_archive(ArchiveKind::command,
+                         ArchiveReport{.through = kept ? kept->position.lsn : Lsn(0),
+                                       .base = Lsn(0),
+                                       .files = view.segments,
+                                       .failures = view.failures,
+                                       .lost = view.lost,
+                                       .failing = failing});
 }
 
 }  // namespace tanist

@@ -1,0 +1,183 @@
+#include <algorithm>
+#include <ranges>
+
+#include "failover/cli/commands.h"
+#include "failover/cli/output.h"
+#include "replicator/archive/restore.h"
+#include "replicator/members/log_key.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/file.h"
+#include "replicator/sqlite/integrity.h"
+
+namespace tanist {
+namespace {
+
+Result<RestoreTarget> target_of(const RestoreOptions& options) {
+    if (options.to_position) {
+        if (const auto position = parse_position(*options.to_position))
+            return RestoreTarget(*position);
+        return invalid("\"" + *options.to_position +
+                       "\" is no position; write EPOCH:LSN, as in 3:104512");
+    }
+    if (!options.to_time) return RestoreTarget();
+    const std::string& text = *options.to_time;
+    if (const auto time = parse_utc_time(text)) return RestoreTarget(*time);
+    const auto age = parse_duration(text.ends_with(" ago") ? text.substr(0, text.size() - 4) : "");
+    if (age) return RestoreTarget(utc_time_of(unix_now_ns()) - *age);
+    return invalid("\"" + text +
+                   "\" is no time with a zone; write 2031-05-04T17:30:00Z, \"2031-05-04 "
+                   "19:30+02:00\" or \"10min ago\"");
+}
+
+Result<OpenArchive> open_source(const RestoreOptions& options) {
+    Result<Location> source = parse_location(options.source);
+    if (!source) return std::move(source).error();
+    if (source->bucket.empty()) source->path = real_path(source->path);
+    ArchiveKeys keys;
+    for (const std::string& path : options.key_files) {
+        const auto key = load_log_key(path);
+        if (!key) return key.error();
+        keys.push_back(*key);
+    }
+    Result<OpenArchive> archive = open_archive(*source, keys);
+    if (!archive || !archive->histories.empty()) return archive;
+    return Error{
+        Errc::not_found,
+        options.source + " holds no archive; name the place that the setting `archive` has"};
+}
+
+Json moment_json(const ArchivedFile& file) {
+    return {{"position", to_string(file.last.position)}, {"time", to_string(file.time)}};
+}
+
+// Each timeline can be restored from its first base on. A branch is listed from where it leaves.
+Json ranges_json(const Catalog& catalog) {
+    Json ranges = Json::array();
+    const std::vector<Timeline> timelines = timelines_of(catalog);
+    for (const Timeline& timeline : timelines | std::views::reverse) {
+        const ArchivedFile& end = *timeline.logs.back();
+        const ArchivedFile* begin = timeline.first_base(catalog);
+        const char* state = begin == nullptr ? "no base" : timeline.shared > 0 ? "branch" : "ok";
+        if (begin == nullptr) begin = timeline.logs.front();
+        if (timeline.shared > 0 && begin->last < timeline.logs[timeline.shared - 1]->last) {
+            begin = timeline.logs[timeline.shared - 1];
+        }
+        ranges.push_back(
+            {{"from", moment_json(*begin)}, {"to", moment_json(end)}, {"state", state}});
+        if (begin->time > end.time) ranges.back()["from"]["time"] = to_string(end.time);
+    }
+    return ranges;
+}
+
+void print_history(const Json& history) {
+    print_line(text(history, "folder"));
+    print_line("  database   " + text(history, "database"));
+    print_line("  holds      " + say_bytes(history["bytes"]) +
+               "; bases: " + std::to_string(history["bases"].size()) + ", log files: " +
+               history["log_files"].dump() + (history["encrypted"] ? ", encrypted" : ""));
+    for (const Json& range : history["ranges"]) {
+        const auto say = [&](const char* end) {
+            return text(range[end], "time") + " (" + text(range[end], "position") + ")";
+        };
+        print_line((range["state"] == "ok"       ? "  restores   "
+                    : range["state"] == "branch" ? "  branch     "
+                                                 : "  NO BASE    ") +
+                   say("from") + " to " + say("to"));
+    }
+}
+
+int list_archive(const OpenArchive& archive, bool json) {
+    Json histories = Json::array();
+    for (const HistorySpan& span : archive.histories) {
+        const Result<Catalog> listed = span.history.list(HistoryFolder::Extent::all);
+        if (!listed) return print_error(listed.error(), json);
+        const Catalog catalog = listed->complete();
+        Json bases = Json::array();
+        for (const ArchivedFile& base : catalog.bases) bases.push_back(moment_json(base));
+        histories.push_back({{"folder", span.history.where()},
+                             {"database", span.origin.database},
+                             {"bytes", catalog.stored_bytes},
+                             {"encrypted", catalog.tip() != nullptr && catalog.tip()->key != 0},
+                             {"bases", bases},
+                             {"log_files", catalog.logs.size()},
+                             {"ranges", ranges_json(catalog)}});
+        if (!json) print_history(histories.back());
+    }
+    if (json) print_json({{"histories", histories}});
+    return kExitDone;
+}
+
+Status check_integrity(const std::string& copy) {
+    const Result<std::string> damage = find_damage_in_copy(linked_sqlite(), copy);
+    if (!damage) return damage.error();
+    if (damage->empty()) return ok_status();
+    return Error{Errc::corrupt,
+                 "the primary's database was damaged at that position; try an "
+                 "earlier one. integrity_check: " +
+                     *damage};
+}
+
+Result<RestorePlan> carry_out(const RestoreOptions& options, const HistoryFolder& history,
+                              const RestoreTarget& target) {
+    if (!options.dry_run) {
+        return restore(history, {target, options.out, options.check ? check_integrity : nullptr});
+    }
+    const Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
+    if (!catalog) return catalog.error();
+    Result<RestorePlan> plan = plan_restore(history, catalog->complete(), target);
+    if (plan) TANIST_TRY(history.read_part(plan->base.name()));  // proves the key
+    return plan;
+}
+
+void print_restored(const RestoreOptions& options, const HistorySpan& span,
+                    const RestorePlan& plan) {
+    if (options.json) {
+        return print_json({{"out", options.dry_run ? Json() : Json(options.out)},
+                           {"database", span.origin.database},
+                           {"folder", span.history.where()},
+                           {"position", to_string(plan.target)},
+                           {"time", to_string(plan.time)},
+                           {"base", moment_json(plan.base)},
+                           {"log_files", plan.logs.size()},
+                           {"checked", options.check}});
+    }
+    print_line((options.dry_run ? "A restore would give " : options.out + " is ") +
+               (span.origin.database.empty() ? "the database" : span.origin.database) +
+               " at position " + to_string(plan.target) + ", " + to_string(plan.time) +
+               (options.check ? "; integrity_check passed" : ""));
+    print_line("  base       " + to_string(plan.base.last.position) + ", " +
+               say_bytes(plan.base.bytes));
+    print_line("  log files  " + std::to_string(plan.logs.size()));
+}
+
+}  // namespace
+
+int run_restore(const RestoreOptions& options) {
+    const Result<RestoreTarget> target = target_of(options);
+    if (!target) return print_error(target.error(), options.json, kExitUsage);
+    if (options.out.empty() && !options.list && !options.dry_run) {
+        return print_error(invalid("name the file to write, or say --list"), options.json,
+                           kExitUsage);
+    }
+    set_note_level(NoteLevel::warning);
+    const Result<OpenArchive> archive = open_source(options);
+    if (!archive) return print_error(archive.error(), options.json);
+    if (options.list) return list_archive(*archive, options.json);
+    const Result<const HistorySpan*> span = history_for(archive->histories, *target);
+    if (!span) return print_error(span.error(), options.json);
+    const Result<RestorePlan> plan = carry_out(options, (*span)->history, *target);
+    const std::string list = "tanist restore --list '" + options.source + "'";
+    if (!plan && plan.error().code == Errc::not_found) {
+        return print_error(
+            {Errc::refused, plan.error().message + "; choose a moment from: " + list},
+            options.json);
+    }
+    if (!plan) return print_error(plan.error(), options.json);
+    print_restored(options, **span, *plan);
+    if (archive->histories.size() > 1 && !options.json) {
+        print_line("The archive has the histories of other clusters, too: " + list);
+    }
+    return kExitDone;
+}
+
+}  // namespace tanist

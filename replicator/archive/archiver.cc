@@ -1,0 +1,224 @@
+#include "replicator/archive/archiver.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "replicator/archive/lineage.h"
+#include "replicator/archive/log_file.h"
+#include "replicator/os/notes.h"
+#include "replicator/os/priority.h"
+
+namespace tanist {
+namespace {
+
+using namespace std::chrono_literals;
+
+// The log is polled, so that a commit wakes no further thread.
+constexpr Nanos kPollBusy = 50ms;
+constexpr Nanos kPollIdle = 1s;
+constexpr Nanos kLogRetryFirst = 250ms;
+constexpr Nanos kLogRetryLast = 10s;
+
+Result<ArchivePoint> point_in_log(const Log& log, LogReader& reader, Lsn lsn) {
+    if (const LogPoint base = log.base(); base.position.lsn == lsn) return ArchivePoint::of(base);
+    const Result<RecordHeader> record = reader.header_of(lsn);
+    if (!record) return record.error();
+    return point_of(*record);
+}
+
+// A lost origin is written again with the time of the oldest base, so that histories keep their
+// order.
+Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const std::string& db) {
+    const Result<Origin> origin = history.read_origin();
+    if (origin) return ok_status();
+    if (origin.error().code != Errc::corrupt) return origin.error();
+    const UtcTime began =
+        catalog.bases.empty() ? utc_time_of(unix_now_ns()) : catalog.bases.front().time;
+    return history.write_origin({began, db, read_restored_mark(db).history});
+}
+
+}  // namespace
+
+Archiver::Archiver(ArchiverOptions options, Control& control)
+    : options_(std::move(options)),
+      control_(control),
+      store_(open_store(options_.settings.location_for(options_.db), stop_.fd())),
+      history_(*store_, options_.settings.location_for(options_.db), options_.group, options_.keys),
+      schedule_(options_.settings.base_every) {
+    publish();
+}
+
+void Archiver::start() {
+    if (options_.primary) log_thread_ = std::thread([this] { run_log(); });
+    base_thread_ = std::thread([this] { run_bases(); });
+}
+
+void Archiver::drain(Nanos patience) {
+    Lock lock(mutex_);
+    const Lsn end = committed();
+    const uint64_t failures = failures_;
+    urgent_ = std::max(urgent_, end);
+    drains_ = true;
+    changed_.notify_all();
+    const auto is_safe = [&] { return through_ >= end.value && surveyed_ == breaks_ && base_; };
+    changed_.wait_for(lock, patience, [&] { return is_safe() || failures_ != failures; });
+    if (is_safe()) return;
+    note(NoteLevel::warning, "the archive lacks the last commits; the next start adds them",
+         {{"database", options_.db}});
+}
+
+void Archiver::stop() {
+    if (const Lock lock(mutex_); std::exchange(stopping_, true)) return;
+    stop_.signal();
+    changed_.notify_all();
+    if (log_thread_.joinable()) log_thread_.join();
+    if (base_thread_.joinable()) base_thread_.join();
+    control_.set_archive(ArchiveKind::store, {});
+}
+
+Status Archiver::pause(Nanos time) {
+    Lock lock(mutex_);
+    if (!changed_.wait_for(lock, time, [&] { return stopping_; })) return ok_status();
+    return Error{Errc::busy, "the daemon stops"};
+}
+
+bool Archiver::at_rest() const {
+    const Lock lock(mutex_);
+    return through_ >= committed().value && surveyed_ == breaks_ && base_ && !base_is_due_;
+}
+
+// The daemon's log gets one line when something begins to fail, and one when it works again.
+void Archiver::report(std::string& failure, const Status& outcome) {
+    if (stopping_) return;
+    if (!outcome && failure.empty()) {
+        note(NoteLevel::warning, "archiving fails; it is tried again and again",
+             {{"database", options_.db}, {"reason", outcome.error().message}});
+    } else if (outcome && !failure.empty()) {
+        note(NoteLevel::info, "archiving works again", {{"database", options_.db}});
+    }
+    failure = outcome ? "" : outcome.error().message;
+    failures_ += outcome ? 0 : 1;
+    publish();
+}
+
+void Archiver::publish() {
+    const std::string& failure = log_failure_.empty() ? base_failure_ : log_failure_;
+    const bool has_base = base_ && surveyed_ == breaks_;
+    control_.set_archive(ArchiveKind::store,
+                         ArchiveReport{.through = Lsn(through_),
+                                       .base = has_base ? base_->last.lsn() : Lsn(0),
+                                       .files = files_,
+                                       .failures = failures_,
+                                       .lost = lost_,
+                                       .failing = failure.empty() ? conflict_ : failure});
+    changed_.notify_all();
+}
+
+// Files are at least `every` apart, and no record waits longer than that.
+void Archiver::run_log() {
+    give_way(kShippingGivesWay);
+    const ArchivedLog& source = *options_.primary;
+    const Nanos every = options_.settings.every;
+    Instant due = boot_now();
+    uint64_t full_at = 0;
+    Nanos retry = kLogRetryFirst;
+    for (Lock lock(mutex_); !stopping_;) {
+        if (std::exchange(resume_due_, false)) after_.reset();
+        const bool waiting = !after_ || after_->lsn < committed();
+        const bool hurry = !after_ || after_->lsn < urgent_ || source.bytes_appended() >= full_at;
+        const Instant now = boot_now();
+        const bool last_try = std::exchange(drains_, false);
+        if (!waiting || !(now >= due || last_try || (hurry && log_failure_.empty()))) {
+            changed_.wait_for(
+                lock, waiting ? std::min(kPollBusy, due - now) : std::min(kPollIdle, every));
+            continue;
+        }
+        full_at = source.bytes_appended() + source.file_bytes;
+        lock.unlock();
+        const Status done = archive_log();
+        lock.lock();
+        report(log_failure_, done);
+        if (!done) after_.reset();
+        due = done ? now + every : boot_now() + retry;
+        retry = done ? kLogRetryFirst : std::min(retry * 2, kLogRetryLast);
+    }
+}
+
+Status Archiver::archive_log() {
+    Log& log = options_.primary->log;
+    // A replica that was promoted right after a sync has no record yet.
+    if (committed() <= log.base().position.lsn) {
+        options_.primary->append_record();
+        return pause(kPollBusy);
+    }
+    const std::unique_ptr<LogReader> reader = log.reader();
+    bool broken = !after_;
+    if (broken) TANIST_TRY(resume(*reader));
+    for (const Lsn end = committed(); broken || after_->lsn < end; broken = false) {
+        const bool writes = after_->lsn < end;
+        if (writes) {
+            TANIST_TRY(pause(Nanos(0)));
+            auto file = write_log_file(history_, *reader, *after_, end, ++sequence_);
+            if (!file &&
+                (file.error().code == Errc::not_found || file.error().code == Errc::corrupt)) {
+                TANIST_TRY(skip_to_end(*reader, after_->lsn));
+                file = write_log_file(history_, *reader, *after_, after_->lsn.next(), sequence_);
+                broken = true;
+            }
+            if (!file) return std::move(file).error();
+            broken = broken || file->begins_with_gap();
+            after_ = file->last.position;
+        }
+        const Lock lock(mutex_);
+        through_ = after_->lsn.value;
+        breaks_ += broken ? 1 : 0;
+        files_ += writes ? 1 : 0;
+        publish();
+    }
+    return ok_status();
+}
+
+Status Archiver::resume(LogReader& reader) {
+    const Log& log = options_.primary->log;
+    Lsn archived = committed();
+    for (const HistoryFolder::Extent extent :
+         {HistoryFolder::Extent::recent, HistoryFolder::Extent::all}) {
+        Result<Catalog> catalog = history_.list(extent);
+        if (!catalog) return std::move(catalog).error();
+        TANIST_TRY(ensure_origin(history_, *catalog, options_.db));
+        std::vector<ArchivedFile> files = catalog->complete().logs;
+        std::ranges::sort(files, precedes);
+        for (const ArchivedFile& file : catalog->logs)
+            sequence_ = std::max(sequence_, file.sequence);
+        for (auto file = files.rbegin(); file != files.rend(); ++file) {
+            const Result<ArchivePoint> ours = point_in_log(log, reader, file->last.lsn());
+            if (!ours || *ours != file->last) continue;
+            after_ = file->last.position;
+            // The archive ends with records that this node lacks. Only a new file can say so.
+            if (file != files.rbegin() && after_->lsn == committed())
+                options_.primary->append_record();
+            return ok_status();
+        }
+        if (!files.empty()) archived = files.back().last.lsn();
+    }
+    return skip_to_end(reader, archived);
+}
+
+// Goes on with the last committed record. Earlier ones are useless without a base before them.
+Status Archiver::skip_to_end(LogReader& reader, Lsn archived) {
+    const Lsn before(committed().value - 1);
+    const Result<ArchivePoint> point = point_in_log(options_.primary->log, reader, before);
+    if (!point) return point.error();
+    after_ = point->position;
+    const Lsn first = std::max(archived, std::exchange(skipped_, before)).next();
+    if (first > before) return ok_status();
+    note(NoteLevel::error, "the archive has a gap; a new base follows it",
+         {{"database", options_.db},
+          {"records", std::to_string(first.value) + " to " + std::to_string(before.value)},
+          {"reason", "the log lost one of them before it was archived; see log_bytes_max"}});
+    const Lock lock(mutex_);
+    lost_ += before.value - first.value + 1;
+    return ok_status();
+}
+
+}  // namespace tanist

@@ -1,0 +1,112 @@
+// The threads that write a node's history to its archive. No commit waits for them.
+//
+// On a primary one thread archives the log. A second one makes bases and removes expired files. On
+// a replica only the second one runs, and it only makes bases. What fails is tried again for ever
+// and shown in the status.
+//
+// The position of the archive is not stored here. After a start and after each failure, the archive
+// is listed, and archiving goes on after the newest file whose end this node's log has.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <mutex>
+#include <thread>
+
+#include "replicator/archive/base_file.h"
+#include "replicator/log/log.h"
+#include "replicator/os/event.h"
+#include "replicator/shm/control_block.h"
+
+namespace tanist {
+
+// What the archiver needs of a primary's engine. The functions are called on its threads.
+struct ArchivedLog {
+    Log& log;
+    uint64_t file_bytes;                       // so many new bytes of records are archived at once
+    std::function<uint64_t()> bytes_appended;  // a running total
+    std::function<void()> append_record;       // soon; one without pages
+};
+
+struct ArchiverOptions {
+    std::string db;
+    ArchiveSettings settings;  // has a location
+    GroupId group;
+    ArchiveKeys keys;  // one, or none
+    std::unique_ptr<LiveDatabase> database;
+    std::optional<ArchivedLog> primary;  // nothing: this node is a replica
+};
+
+// Any thread may call the methods.
+class Archiver {
+  public:
+    // `control` and what `options` refer to must outlive stop().
+    Archiver(ArchiverOptions options, Control& control);
+    ~Archiver() { stop(); }
+    void start();
+    // Waits until everything that is committed in the log now can be restored, or archiving fails.
+    void drain(Nanos patience);
+    void stop();  // breaks off what is under way
+    // The oldest record that is not known to be archived. Retention of the log keeps it.
+    Lsn needs() const { return Lsn(through_.load() + 1); }
+    bool at_rest() const;  // everything is archived, and no base is due
+
+  private:
+    using Lock = std::unique_lock<std::mutex>;
+    Lsn committed() const { return Lsn(control_->committed_lsn.load(std::memory_order_acquire)); }
+    Status pause(Nanos time);                                  // busy: the archiver stops
+    void report(std::string& failure, const Status& outcome);  // requires mutex_
+    void publish();                                            // requires mutex_
+
+    // archiver.cc: the thread of the log
+    void run_log();
+    Status archive_log();
+    Status resume(LogReader& reader);
+    Status skip_to_end(LogReader& reader, Lsn archived);
+
+    // archiver_bases.cc: the other thread
+    void run_bases();
+    Status maintain_bases();
+    Result<Survey> survey_and_publish();
+    Status make_base();
+    Status wait_for_log(Lsn lsn);
+    Status maintain_histories(const Survey& found);
+    Nanos patience_for_replicas() const;
+
+    const ArchiverOptions options_;
+    Control& control_;
+    Event stop_;
+    const std::unique_ptr<Store> store_;
+    const HistoryFolder history_;
+    std::atomic<uint64_t> through_{0};  // the last archived LSN; changed under mutex_
+    std::atomic<bool> base_is_due_{true};
+
+    // Of the thread of the log.
+    std::optional<Position> after_;  // the next file begins here; nothing: ask the archive
+    uint64_t sequence_ = 0;          // of the last file
+    Lsn skipped_;                    // the end of the last gap that was reported
+    // Of the other thread.
+    BaseSchedule schedule_;
+    int surveys_ = 0;  // since the last retention
+
+    mutable std::mutex mutex_;  // guards what follows
+    std::condition_variable changed_;
+    bool stopping_ = false;
+    bool drains_ = false;               // try now, even if the last try has just failed
+    Lsn urgent_;                        // archive the log through here without waiting
+    bool resume_due_ = false;           // the archive lacks a file that was written
+    uint64_t breaks_ = 0;               // how often the log files resumed, or began with a gap
+    uint64_t surveyed_ = 0;             // breaks_ before the last survey
+    std::optional<ArchivedFile> base_;  // leads to the end of the history
+    std::string conflict_;              // with another primary or cluster
+    std::string log_failure_;           // "": the last try succeeded
+    std::string base_failure_;
+    uint64_t files_ = 0;
+    uint64_t failures_ = 0;
+    uint64_t lost_ = 0;  // records that left the log before they were archived
+
+    std::thread log_thread_;
+    std::thread base_thread_;
+};
+
+}  // namespace tanist

@@ -1,0 +1,61 @@
+// Decides when a base is due and who makes it, and copies a live database into one.
+//
+// Nodes do not talk about bases. Each one lists the archive now and then. A replica begins a base
+// as soon as one is due; a primary with replicas waits for that first. Two bases at once cost
+// space, and nothing else.
+#pragma once
+
+#include "replicator/archive/plan.h"
+#include "replicator/base/instant.h"
+#include "replicator/config/settings.h"
+#include "replicator/sync/page_reader.h"
+
+namespace tanist {
+
+// How often a node lists the archive.
+Nanos survey_interval(const ArchiveSettings& settings);
+
+struct Survey {
+    Catalog catalog;  // HistoryFolder::Extent::recent
+    // Nothing: the end of the history cannot be restored with this node's key.
+    std::optional<RestorePlan> latest;
+};
+Result<Survey> survey(const HistoryFolder& history);
+
+// Pure.
+class BaseSchedule {
+  public:
+    enum class Verdict { not_due, leave_to_others, make };
+    explicit BaseSchedule(std::chrono::milliseconds every) : every_(every) {}
+    // A base is due when the last one is old, or when replaying the log takes longer than reading
+    // it. This node makes it if nobody else has worked on one for `patience`.
+    Verdict step(const Survey& survey, Nanos patience, UtcTime today, Instant now);
+
+  private:
+    std::chrono::milliseconds every_;
+    uint64_t due_after_ = 0;  // id of the base whose successor is due
+    Instant idle_since_;      // no other node was seen at work on it since
+    size_t unfinished_ = 0;   // objects of such work at the last step
+};
+
+// Waits for a time. busy: the work is to be broken off.
+using Pause = std::function<Status(Nanos)>;
+
+// A database whose pages are read without a lock or a transaction (sync/page_source.h). busy: the
+// database cannot be read now, or was replaced meanwhile. One thread.
+class LiveDatabase {
+  public:
+    virtual ~LiveDatabase() = default;
+    // A point whose commits the database has. Called before the first page is read.
+    virtual Result<LogPoint> at_least() = 0;
+    // Opens the database for one piece of work. It is closed while the store is waited for.
+    virtual Status read(const std::function<Status(PageReader&)>& work) = 0;
+    // A point beyond which no page that was read can be. Called after the last one.
+    virtual Result<LogPoint> at_most(const Pause& pause) = 0;
+};
+
+// Copies all pages that the database has at first; those that it gains are in the log. After each
+// piece, `worked` gets the time that it took.
+Status copy_pages(LiveDatabase& database, FileWriter& out, const Pause& worked);
+
+}  // namespace tanist

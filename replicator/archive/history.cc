@@ -1,0 +1,216 @@
+#include "replicator/archive/history.h"
+
+#include <algorithm>
+#include <set>
+
+#include "replicator/os/clock.h"
+#include "replicator/os/random.h"
+
+namespace tanist {
+namespace {
+
+constexpr const char* kOriginName = "origin";
+constexpr size_t kPathBytesMax = 4096;
+constexpr size_t kRecentBases = 2;
+// A log repeats its pages with small changes, and zstd finds them only within one block. A base
+// repeats nothing, and a block that fits into the processor's cache is restored faster.
+constexpr int kLogLevel = 3;
+constexpr int kBaseLevel = 1;
+constexpr size_t kBaseBlockBytes = 512u << 10;
+constexpr int kRandomIdBits = 22;
+
+uint64_t new_file_id() {
+    const auto ms = static_cast<uint64_t>(unix_now_ns() / 1'000'000);
+    return ms << kRandomIdBits | random_u64() >> (64 - kRandomIdBits);
+}
+
+}  // namespace
+
+bool precedes(const ArchivedFile& a, const ArchivedFile& b) {
+    return std::tuple(a.last.position.epoch, a.sequence, a.last.lsn(), a.id) <
+           std::tuple(b.last.position.epoch, b.sequence, b.last.lsn(), b.id);
+}
+
+Catalog Catalog::complete() const {
+    const auto lacks_part = [&](const ArchivedFile& file) {
+        const auto found = parts.find(file.id);
+        return (found == parts.end() ? 0 : found->second.size()) + 1 < file.parts;
+    };
+    Catalog rest = *this;
+    std::erase_if(rest.bases, lacks_part);
+    std::erase_if(rest.logs, lacks_part);
+    return rest;
+}
+
+const ArchivedFile* Catalog::tip() const {
+    return logs.empty() ? nullptr : &*std::ranges::max_element(logs, precedes);
+}
+
+std::vector<uint64_t> Catalog::unfinished() const {
+    std::set<uint64_t> ids;
+    for (const auto& [id, objects] : parts) ids.insert(id);
+    for (const ArchivedFile& file : bases) ids.erase(file.id);
+    for (const ArchivedFile& file : logs) ids.erase(file.id);
+    return {ids.begin(), ids.end()};
+}
+
+std::string HistoryFolder::where() const { return to_string(archive_.child(to_string(group_))); }
+
+std::string HistoryFolder::where(const std::string& name) const {
+    return to_string(archive_.child(to_string(group_)).child(name));
+}
+
+Result<std::vector<HistoryFolder>> HistoryFolder::siblings() const {
+    const Result<std::vector<StoredObject>> folders = store_->list("", "");
+    if (!folders) return folders.error();
+    std::vector<HistoryFolder> histories;
+    for (const StoredObject& folder : *folders) {
+        GroupId group;
+        if (!parse_hex(folder.name, group.bytes.data(), group.bytes.size())) continue;
+        histories.emplace_back(*store_, archive_, group, keys_);
+    }
+    return histories;
+}
+
+// Objects with unknown names are not ours, and are left alone.
+Status HistoryFolder::list_folder(const std::string& folder, const std::string& after,
+                                  Catalog& catalog) const {
+    const auto objects = store_->list(to_string(group_) + "/" + folder, after);
+    if (!objects) return objects.error();
+    for (const StoredObject& object : *objects) {
+        const std::string name = folder + "/" + object.name;
+        catalog.stored_bytes += object.bytes;
+        if (const std::optional<ArchivedFile> file = parse_archived_name(name)) {
+            (file->kind == ArchivedFile::Kind::base ? catalog.bases : catalog.logs)
+                .push_back(*file);
+        } else if (const auto id = id_of_part(object.name); id && folder == "part") {
+            catalog.parts[*id].push_back(object);
+        } else if (name.find(".zst.new-") != std::string::npos) {
+            catalog.temporary.push_back({name, object.bytes, object.written});
+        }
+    }
+    return ok_status();
+}
+
+// The folders are listed in the opposite order of writing, so that what a listed file needs is
+// listed, too.
+Result<Catalog> HistoryFolder::list(Extent extent) const {
+    Catalog catalog;
+    TANIST_TRY(list_folder("base", "", catalog));
+    std::ranges::sort(catalog.bases, {}, &ArchivedFile::id);
+    Position since;
+    uint64_t first_id = 0;
+    if (extent == Extent::recent && catalog.bases.size() >= kRecentBases) {
+        const auto recent = std::span(catalog.bases).last(kRecentBases);
+        since = std::ranges::min(recent, {}, &ArchivedFile::from).from.position;
+        first_id = recent.front().id;
+    }
+    TANIST_TRY(list_folder("log", name_prefix(since), catalog));
+    for (const ArchivedFile& file : catalog.logs) first_id = std::min(first_id, file.id);
+    TANIST_TRY(list_folder("part", part_prefix(first_id), catalog));
+    return catalog;
+}
+
+Result<PartReader> HistoryFolder::read_part(const std::string& name) const {
+    Result<Bytes> object = store_->get(to_string(group_) + "/" + name, kPartBytesMax);
+    if (!object && object.error().code == Errc::not_found) {
+        return Error{Errc::corrupt, where(name) + " is missing"};
+    }
+    if (!object) return std::move(object).error();
+    Result<PartReader> part = PartReader::open(std::move(*object), name, keys_);
+    if (part) return part;
+    // The key concerns the whole archive.
+    const std::string what = part.error().code == Errc::refused ? to_string(archive_) : where(name);
+    return Error{part.error().code, what + " " + part.error().message};
+}
+
+Status HistoryFolder::write_part(const std::string& name, PartBuilder& part) const {
+    const LogCipher* cipher = keys_.empty() ? nullptr : keys_.front().get();
+    return store_->put(to_string(group_) + "/" + name,
+                       part.finish(name, cipher, random_id<SealNonce>()));
+}
+
+Result<Origin> HistoryFolder::read_origin() const {
+    Result<PartReader> part = read_part(kOriginName);
+    if (!part) return std::move(part).error();
+    Bytes content;
+    const bool has_content = !part->at_end() && part->next(content);
+    ByteReader in(content);
+    Origin origin;
+    origin.began = utc_time_of(in.i64());
+    in.into(origin.parent.bytes);
+    origin.database = in.text(kPathBytesMax);
+    if (!has_content || !in.ok()) return Error{Errc::corrupt, where(kOriginName) + " is damaged"};
+    return origin;
+}
+
+// Never encrypted: an archive can be listed without its key.
+Status HistoryFolder::write_origin(const Origin& origin) const {
+    Bytes content;
+    ByteWriter out(content);
+    out.i64(Nanos(origin.began.time_since_epoch()).count());
+    out.from(origin.parent.bytes);
+    out.text(origin.database);
+    PartBuilder part(kBaseLevel);
+    TANIST_TRY(part.add(content));
+    return HistoryFolder(*store_, archive_, group_, {}).write_part(kOriginName, part);
+}
+
+Status HistoryFolder::remove(const std::string& name) const {
+    return store_->remove(to_string(group_) + "/" + name);
+}
+
+Status HistoryFolder::remove(const ArchivedFile& file) const {
+    for (uint64_t left = file.parts; left > 0; --left) TANIST_TRY(remove(file.part_name(left - 1)));
+    return ok_status();
+}
+
+FileWriter::FileWriter(const HistoryFolder& history, ArchivedFile::Kind kind)
+    : history_(history),
+      block_bytes_(kind == ArchivedFile::Kind::base ? kBaseBlockBytes : kBlockBytesMax),
+      part_(kind == ArchivedFile::Kind::base ? kBaseLevel : kLogLevel) {
+    file_.kind = kind;
+    file_.key = history.key();
+    file_.id = new_file_id();
+}
+
+FileWriter::~FileWriter() {
+    if (file_.parts != 0) return;
+    while (parts_written_ > 0 && history_.remove(file_.part_name(--parts_written_))) {
+    }
+}
+
+Status FileWriter::write(ByteView content) {
+    file_.bytes += content.size();
+    while (!content.empty()) {
+        if (block_.size() == block_bytes_) TANIST_TRY(add_block());
+        const size_t bytes = std::min(content.size(), block_bytes_ - block_.size());
+        ByteWriter(block_).raw(content.first(bytes));
+        content = content.subspan(bytes);
+    }
+    return ok_status();
+}
+
+Status FileWriter::add_block() {
+    if (part_.is_full()) TANIST_TRY(history_.write_part(file_.part_name(parts_written_++), part_));
+    TANIST_TRY(part_.add(block_));
+    block_.clear();
+    return ok_status();
+}
+
+Result<ArchivedFile> FileWriter::finish(ArchivePoint from, ArchivePoint last, UtcTime time,
+                                        uint64_t sequence) {
+    TANIST_TRY(add_block());
+    file_.from = from;
+    file_.last = last;
+    file_.time = time;
+    file_.sequence = sequence;
+    file_.parts = parts_written_ + 1;
+    const Status written = history_.write_part(file_.name(), part_);
+    if (written) return file_;
+    // After other errors the name may still appear, and then needs its parts.
+    if (written.error().code == Errc::no_space) static_cast<void>(history_.remove(file_));
+    return written.error();
+}
+
+}  // namespace tanist

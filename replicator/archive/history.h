@@ -1,0 +1,100 @@
+// The folder of one cluster in an archive. It has the name of the cluster's group id, so two
+// clusters never write or remove each other's files by accident.
+//
+// Nobody remembers what a folder holds: writers and readers list it. Any thread.
+#pragma once
+
+#include <map>
+
+#include "replicator/archive/archived_file.h"
+#include "replicator/archive/part.h"
+#include "replicator/store/store.h"
+
+namespace tanist {
+
+// Where a history comes from.
+struct Origin {
+    UtcTime began;
+    std::string database;  // its path on the node that began the history
+    GroupId parent;        // the history from which that database was restored; zero: none
+};
+
+struct Catalog {
+    std::vector<ArchivedFile> bases;
+    std::vector<ArchivedFile> logs;
+    // By ArchivedFile::id. Unfinished files have parts, too.
+    std::map<uint64_t, std::vector<StoredObject>> parts;
+    // What a killed writer left in a directory. The names include the folder.
+    std::vector<StoredObject> temporary;
+    uint64_t stored_bytes = 0;
+
+    // The same without the files of which a part is missing.
+    Catalog complete() const;
+    // The end of the history: the last log file of the highest epoch. Null: there is none.
+    const ArchivedFile* tip() const;
+    // The ids in `parts` that belong to no file.
+    std::vector<uint64_t> unfinished() const;
+};
+// The order of tip(): true if `a` was written before `b`, or in an earlier epoch.
+bool precedes(const ArchivedFile& a, const ArchivedFile& b);
+
+class HistoryFolder {
+  public:
+    // `store` is at `archive` and must outlive this object. The first of `keys` encrypts new files.
+    HistoryFolder(Store& store, Location archive, GroupId group, ArchiveKeys keys)
+        : store_(&store), archive_(std::move(archive)), group_(group), keys_(std::move(keys)) {}
+    GroupId group() const { return group_; }
+    uint64_t key() const { return keys_.empty() ? 0 : keys_.front()->id(); }
+    // For messages: where the folder is, and where one of its objects is.
+    std::string where() const;
+    std::string where(const std::string& name) const;
+    // All histories of the archive; this one, too, if it has a folder.
+    Result<std::vector<HistoryFolder>> siblings() const;
+
+    // recent: all bases, but only the log files and parts since the last two. The number of
+    // requests then does not grow with `keep`.
+    enum class Extent { recent, all };
+    Result<Catalog> list(Extent extent) const;
+    // corrupt: the object is damaged or missing. The message names it.
+    Result<PartReader> read_part(const std::string& name) const;
+    Status write_part(const std::string& name, PartBuilder& part) const;
+    Result<Origin> read_origin() const;
+    Status write_origin(const Origin& origin) const;
+    Status remove(const std::string& name) const;
+    // Removes the name first, so that a listed file stays complete.
+    Status remove(const ArchivedFile& file) const;
+
+  private:
+    Status list_folder(const std::string& folder, const std::string& after, Catalog& catalog) const;
+
+    Store* store_;
+    Location archive_;
+    GroupId group_;
+    ArchiveKeys keys_;
+};
+
+// Writes one file of any size in bounded memory. One thread.
+class FileWriter {
+  public:
+    // `history` must outlive the writer.
+    FileWriter(const HistoryFolder& history, ArchivedFile::Kind kind);
+    // Removes the parts of an unfinished file, as far as the store lets it.
+    ~FileWriter();
+    Status write(ByteView content);
+    uint64_t bytes() const { return file_.bytes; }
+    // Gives the file its name. After an error the file may exist.
+    Result<ArchivedFile> finish(ArchivePoint from, ArchivePoint last, UtcTime time,
+                                uint64_t sequence);
+
+  private:
+    Status add_block();
+
+    const HistoryFolder& history_;
+    ArchivedFile file_;
+    size_t block_bytes_;
+    PartBuilder part_;
+    Bytes block_;
+    uint64_t parts_written_ = 0;
+};
+
+}  // namespace tanist

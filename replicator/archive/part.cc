@@ -1,0 +1,139 @@
+#include "replicator/archive/part.h"
+
+#include <zstd.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "replicator/base/hash.h"
+
+namespace tanist {
+namespace {
+
+// The header is a skippable frame of zstd (RFC 8878, 3.1.2), so the `zstd` program reads a part.
+constexpr uint32_t kSkippableMagic = 0x184D'2A54;
+constexpr uint32_t kPartMagic = 0x5041'4E54;  // "TNAP"
+constexpr uint32_t kPartVersion = 1;
+constexpr size_t kPartChecksumAt = 48;
+constexpr size_t kFullAtBytes = 8u << 20;
+constexpr size_t kFullAtContentBytes = 64u << 20;
+static_assert(kFullAtBytes + ZSTD_COMPRESSBOUND(kBlockBytesMax) + kSealTagBytes <= kPartBytesMax);
+
+// What checksum and seal cover beside the frames.
+Bytes bound_bytes(ByteView part, const std::string& name) {
+    Bytes bound(part.begin(), part.begin() + kPartChecksumAt);
+    ByteWriter(bound).raw(view_of(name));
+    return bound;
+}
+
+Hash128 checksum_of(ByteView part, const std::string& name) {
+    Hasher128 hasher;
+    hasher.update(bound_bytes(part, name));
+    hasher.update(part.subspan(kPartHeaderBytes));
+    return hasher.digest();
+}
+
+Error damaged_part(const std::string& how) { return {Errc::corrupt, "is damaged: " + how}; }
+
+}  // namespace
+
+PartBuilder::PartBuilder(int zstd_level)
+    : zstd_(ZSTD_createCCtx(), ZSTD_freeCCtx), level_(zstd_level), part_(kPartHeaderBytes) {}
+
+Status PartBuilder::add(ByteView block) {
+    if (!zstd_) return Error{Errc::io, "no memory is left to compress"};
+    const size_t at = part_.size();
+    const size_t room = ZSTD_compressBound(block.size());
+    part_.resize(at + room);
+    const size_t bytes =
+        ZSTD_compressCCtx(zstd_.get(), &part_[at], room, block.data(), block.size(), level_);
+    if (ZSTD_isError(bytes)) return Error{Errc::io, ZSTD_getErrorName(bytes)}.in("zstd");
+    part_.resize(at + bytes);
+    content_bytes_ += block.size();
+    return ok_status();
+}
+
+bool PartBuilder::is_full() const {
+    return part_.size() >= kFullAtBytes || content_bytes_ >= kFullAtContentBytes;
+}
+
+Bytes PartBuilder::finish(const std::string& name, const LogCipher* cipher,
+                          const SealNonce& nonce) {
+    Bytes header;
+    ByteWriter out(header);
+    out.u32(kSkippableMagic);
+    out.u32(kPartHeaderBytes - 8);
+    out.u32(kPartMagic);
+    out.u32(kPartVersion);
+    out.u64(offset_);
+    out.u64(cipher != nullptr ? cipher->id() : 0);
+    out.from(cipher != nullptr ? nonce.bytes : SealNonce().bytes);
+    std::ranges::copy(header, part_.begin());
+    if (cipher != nullptr) {
+        const size_t plain_bytes = part_.size() - kPartHeaderBytes;
+        part_.resize(part_.size() + kSealTagBytes);
+        const MutableBytes body = MutableBytes(part_).subspan(kPartHeaderBytes);
+        cipher->seal(nonce, 0, bound_bytes(part_, name), body.first(plain_bytes), body);
+    }
+    std::ranges::copy(checksum_of(part_, name).bytes, part_.begin() + kPartChecksumAt);
+    offset_ += std::exchange(content_bytes_, 0);
+    return std::exchange(part_, Bytes(kPartHeaderBytes));
+}
+
+PartReader::PartReader() : zstd_(ZSTD_createDCtx(), ZSTD_freeDCtx) {}
+
+Result<PartReader> PartReader::open(Bytes object, const std::string& name,
+                                    const ArchiveKeys& keys) {
+    PartReader reader;
+    if (!reader.zstd_) return Error{Errc::io, "cannot be read: no memory is left"};
+    ByteReader in(object);
+    in.raw(12);  // constants; the checksum covers them
+    const uint32_t version = in.u32();
+    reader.offset_ = in.u64();
+    const uint64_t key = in.u64();
+    SealNonce nonce;
+    Hash128 checksum;
+    in.into(nonce.bytes);
+    in.into(checksum.bytes);
+    if (!in.ok() || checksum != checksum_of(object, name)) {
+        return damaged_part("its checksum is wrong");
+    }
+    if (version != kPartVersion) {
+        return Error{Errc::version, "has version " + std::to_string(version) +
+                                        ", and this Tanist knows version 1; upgrade it"};
+    }
+    if (key != 0) {
+        const auto cipher = std::ranges::find(keys, key, &LogCipher::id);
+        if (cipher == keys.end()) {
+            return Error{
+                Errc::refused,
+                std::string(keys.empty() ? "is encrypted" : "is encrypted with another key") +
+                    "; name the key of the node that wrote it: tanist restore --key-file "
+                    "FILE, or the setting encrypt_at_rest_key"};
+        }
+        const MutableBytes body = MutableBytes(object).subspan(kPartHeaderBytes);
+        const bool opened = body.size() >= kSealTagBytes &&
+                            (*cipher)->open(nonce, 0, bound_bytes(object, name), body,
+                                            body.first(body.size() - kSealTagBytes));
+        if (!opened) return damaged_part("its seal is broken");
+        object.resize(object.size() - kSealTagBytes);
+    }
+    reader.part_ = std::move(object);
+    return reader;
+}
+
+Status PartReader::next(Bytes& block) {
+    const ByteView rest = ByteView(part_).subspan(at_);
+    const size_t stored = ZSTD_findFrameCompressedSize(rest.data(), rest.size());
+    const auto bytes = ZSTD_getFrameContentSize(rest.data(), rest.size());
+    if (ZSTD_isError(stored) || bytes > kBlockBytesMax) return damaged_part("a frame is not valid");
+    block.resize(bytes);
+    if (ZSTD_decompressDCtx(zstd_.get(), block.data(), bytes, rest.data(), stored) != bytes) {
+        return damaged_part("a frame cannot be decompressed");
+    }
+    at_ += stored;
+    offset_ += bytes;
+    return ok_status();
+}
+
+}  // namespace tanist

@@ -1,0 +1,202 @@
+#include "replicator/archive/plan.h"
+
+#include <algorithm>
+#include <ranges>
+#include <set>
+
+#include "replicator/archive/log_file.h"
+
+namespace tanist {
+namespace {
+
+struct RecordMark {
+    ArchivePoint point;
+    UtcTime time;
+};
+
+RecordMark end_of(const ArchivedFile& file) { return {file.last, file.time}; }
+
+std::string say(const RecordMark& mark) {
+    return to_string(mark.point.position) + " (" + to_string(mark.time) + ")";
+}
+
+// The file whose name allows that it has the record at `position`.
+const ArchivedFile* file_at(const Timeline& timeline, Position position) {
+    const auto found = std::ranges::partition_point(
+        timeline.logs, [&](const ArchivedFile* file) { return file->last.lsn() < position.lsn; });
+    if (found == timeline.logs.end()) return nullptr;
+    const ArchivedFile& file = **found;
+    const bool fits = file.from.lsn() < position.lsn && file.from.position < position &&
+                      position <= file.last.position;
+    return fits ? &file : nullptr;
+}
+
+class Planner {
+  public:
+    Planner(const HistoryFolder& history, const Catalog& catalog)
+        : history_(history), catalog_(catalog), timelines_(timelines_of(catalog)) {}
+
+    Result<RestorePlan> operator()(Latest) const {
+        if (timelines_.empty()) return missing("has no log files");
+        return plan(timelines_.front(), end_of(*timelines_.front().logs.back()));
+    }
+
+    Result<RestorePlan> operator()(Position wanted) const {
+        for (const Timeline& timeline : timelines_) {
+            const Result<std::optional<RecordMark>> mark = find(timeline, wanted);
+            if (!mark) return mark.error();
+            if (*mark) return plan(timeline, **mark);
+        }
+        for (const ArchivedFile& base : catalog_.bases) {
+            const bool exact = base.from == base.last && base.last.position == wanted;
+            if (exact) return RestorePlan{base, {}, wanted, base.time};
+        }
+        for (const Timeline& timeline : timelines_ | std::views::reverse) {
+            if (wanted <= timeline.logs.front()->from.position) return gap_before(timeline);
+        }
+        return missing("has no record " + to_string(wanted));
+    }
+
+    Result<RestorePlan> operator()(UtcTime wanted) const {
+        const Timeline* later = nullptr;
+        for (const Timeline& timeline : timelines_) {
+            if (timeline.shared != 0) continue;
+            if (later != nullptr && timeline.logs.back()->time < wanted) break;
+            const Result<std::optional<RecordMark>> mark = find(timeline, wanted);
+            if (!mark) return mark.error();
+            if (*mark) return plan(timeline, **mark);
+            later = &timeline;
+        }
+        return later == nullptr ? missing("has no log files") : gap_before(*later);
+    }
+
+  private:
+    Status read_marks(const ArchivedFile& file,
+                      const std::function<void(const RecordMark&)>& visit) const {
+        return read_log_file(history_, file, history_.read_part(file.part_name(0)),
+                             {.record = [&](const RecordHeader& record) {
+                                 visit({point_of(record), utc_time_of(record.commit_time_ns)});
+                             }});
+    }
+
+    Result<std::optional<RecordMark>> find(const Timeline& timeline, Position wanted) const {
+        std::optional<RecordMark> found;
+        const ArchivedFile* file = file_at(timeline, wanted);
+        if (file == nullptr) return found;
+        if (file->last.position == wanted) return std::optional(end_of(*file));
+        TANIST_TRY(read_marks(*file, [&](const RecordMark& mark) {
+            if (mark.point.position == wanted) found = mark;
+        }));
+        return found;
+    }
+
+    // Searches from the end, so that a clock that was once far ahead does not hide what came later.
+    Result<std::optional<RecordMark>> find(const Timeline& timeline, UtcTime wanted) const {
+        size_t count = timeline.logs.size();
+        while (count > 0 && timeline.logs[count - 1]->time > wanted) --count;
+        std::optional<RecordMark> found;
+        if (count > 0) found = end_of(*timeline.logs[count - 1]);
+        if (count == timeline.logs.size()) return found;
+        TANIST_TRY(read_marks(*timeline.logs[count], [&](const RecordMark& mark) {
+            if (mark.time <= wanted) found = mark;
+        }));
+        return found;
+    }
+
+    Result<RestorePlan> plan(const Timeline& timeline, const RecordMark& target) const {
+        std::vector<ArchivedFile> bases = catalog_.bases;
+        std::ranges::stable_sort(bases, {}, &ArchivedFile::from);
+        for (const ArchivedFile& base : bases | std::views::reverse) {
+            if (base.last.lsn() > target.point.lsn() || !timeline.spans(base)) continue;
+            if (base.last != timeline.logs.front()->from) {
+                const Result<std::optional<RecordMark>> mark = find(timeline, base.last.position);
+                if (!mark) return mark.error();
+                if (!*mark || (*mark)->point != base.last) continue;
+            }
+            RestorePlan plan{base, {}, target.point.position, target.time};
+            for (const ArchivedFile* file : timeline.logs) {
+                const Lsn after = std::max(file->from.lsn(), base.from.lsn());
+                if (after < std::min(file->last.lsn(), plan.target.lsn)) plan.logs.push_back(*file);
+            }
+            const ArchivedFile* oldest =
+                plan.logs.empty() ? file_at(timeline, plan.target) : &plan.logs.front();
+            if (oldest != nullptr) plan.oldest_log = *oldest;
+            return plan;
+        }
+        return gap_before(timeline);
+    }
+
+    // Describes the states between the timeline before this one and the first base of this one.
+    Error gap_before(const Timeline& timeline) const {
+        const ArchivedFile* base = timeline.first_base(catalog_);
+        const auto earlier = std::find_if(&timeline + 1, timelines_.data() + timelines_.size(),
+                                          [](const Timeline& one) { return one.shared == 0; });
+        if (earlier == timelines_.data() + timelines_.size()) {
+            return missing(base == nullptr ? "has no base from which its log files lead on"
+                                           : "begins at " + say(end_of(*base)));
+        }
+        const ArchivedFile& before = *earlier->logs.back();
+        const ArchivedFile& after = *timeline.logs.front();
+        const std::string cause =
+            before.last.lsn() < after.from.lsn()
+                ? "records " + std::to_string(before.last.lsn().next().value) + " to " +
+                      std::to_string(after.from.lsn().value) + " are missing"
+                : "the database was replaced, or changed while no engine ran";
+        return missing(
+            "has a gap after " + say(end_of(before)) + ": " + cause + ", and " +
+            (base == nullptr ? "no base follows" : "the next base is at " + say(end_of(*base))));
+    }
+
+    Error missing(const std::string& what) const {
+        return {Errc::not_found, history_.where() + " " + what};
+    }
+
+    const HistoryFolder& history_;
+    const Catalog& catalog_;
+    std::vector<Timeline> timelines_;
+};
+
+}  // namespace
+
+bool Timeline::spans(const ArchivedFile& base) const {
+    const auto has = [&](const ArchivePoint& point) {
+        return point == logs.front()->from || file_at(*this, point.position) != nullptr;
+    };
+    return has(base.from) && has(base.last);
+}
+
+const ArchivedFile* Timeline::first_base(const Catalog& catalog) const {
+    const ArchivedFile* first = nullptr;
+    for (const ArchivedFile& base : catalog.bases) {
+        if (spans(base) && (first == nullptr || base.last < first->last)) first = &base;
+    }
+    return first;
+}
+
+std::vector<Timeline> timelines_of(const Catalog& catalog) {
+    std::vector<const ArchivedFile*> files;
+    for (const ArchivedFile& file : catalog.logs) files.push_back(&file);
+    std::ranges::sort(files, [](auto* a, auto* b) { return precedes(*b, *a); });
+    std::map<ArchivePoint, const ArchivedFile*> ending_at;
+    for (const ArchivedFile* file : files) ending_at.emplace(file->last, file);
+    std::set<ArchivePoint> reached;
+    std::vector<Timeline> timelines;
+    for (const ArchivedFile* file : files) {
+        if (reached.contains(file->last)) continue;
+        Timeline& timeline = timelines.emplace_back();
+        for (auto at = ending_at.find(file->last); at != ending_at.end();
+             at = ending_at.find(at->second->from)) {
+            timeline.logs.push_back(at->second);
+            if (!reached.insert(at->first).second) ++timeline.shared;
+        }
+        std::ranges::reverse(timeline.logs);
+    }
+    return timelines;
+}
+
+Result<RestorePlan> plan_restore(const HistoryFolder& history, const Catalog& catalog,
+                                 const RestoreTarget& target) {
+    return std::visit(Planner(history, catalog), target);
+}
+
+}  // namespace tanist

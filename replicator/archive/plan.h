@@ -1,0 +1,47 @@
+// Decides which files lead to a wanted state of the database, or says what is missing.
+//
+// Log files form a tree: each begins where another one ends, unless there is a gap. A failover that
+// discards commits makes a branch. Retention and restore use the same plans, so retention never
+// removes what a restore needs.
+#pragma once
+
+#include <variant>
+
+#include "replicator/archive/history.h"
+
+namespace tanist {
+
+// A path through that tree, from a root to a leaf.
+struct Timeline {
+    std::vector<const ArchivedFile*> logs;  // never empty; they point into the Catalog
+    // The first `shared` files belong to a later timeline, too. The history did not go on with the
+    // others.
+    size_t shared = 0;
+
+    // Whether the names allow that `base` belongs to this timeline. Only the records can prove it.
+    bool spans(const ArchivedFile& base) const;
+    const ArchivedFile* first_base(const Catalog& catalog) const;  // that it spans; null: none
+};
+// The first one ends at Catalog::tip(). Pure.
+std::vector<Timeline> timelines_of(const Catalog& catalog);
+
+// The end of the history; the last record up to a time; or a position. Commits that a failover
+// discarded are found only by their position.
+struct Latest {};
+using RestoreTarget = std::variant<Latest, UtcTime, Position>;
+
+struct RestorePlan {
+    ArchivedFile base;
+    std::vector<ArchivedFile> logs;  // with the records after base.from, through `target`
+    Position target;
+    UtcTime time;  // of the record at `target`
+    // The first of `logs`, or else the file with `target`. No later target needs an earlier file.
+    ArchivedFile oldest_log = {};
+};
+
+// Reads the log files in which the target and the base lie. not_found: the archive cannot lead
+// there; the message says where the gap is.
+Result<RestorePlan> plan_restore(const HistoryFolder& history, const Catalog& catalog,
+                                 const RestoreTarget& target);
+
+}  // namespace tanist

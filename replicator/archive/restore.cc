@@ -1,0 +1,223 @@
+#include "replicator/archive/restore.h"
+
+#include <algorithm>
+#include <deque>
+#include <future>
+
+#include "replicator/archive/log_file.h"
+#include "replicator/members/log_key.h"
+#include "replicator/members/setup.h"
+#include "replicator/os/disk.h"
+#include "replicator/os/notes.h"
+#include "replicator/os/owner.h"
+#include "replicator/process/progress.h"
+#include "replicator/process/unfinished_file.h"
+#include "replicator/sqlite/database_header.h"
+
+namespace tanist {
+namespace {
+
+// So many parts are under way at once, to use several processors and to hide a server's latency.
+constexpr size_t kBasePartsAhead = 4;
+constexpr size_t kLogFilesAhead = 16;
+
+// Runs produce(0), produce(1), … on other threads, and gives the results to `consume` in order.
+template <class Produce, class Consume>
+Status in_order(size_t count, size_t ahead, Produce produce, Consume consume) {
+    std::deque<std::future<decltype(produce(0))>> begun;
+    for (size_t done = 0; done < count; ++done, begun.pop_front()) {
+        while (begun.size() < std::min(ahead, count - done)) {
+            begun.push_back(std::async(produce, done + begun.size()));
+        }
+        TANIST_TRY(consume(done, begun.front().get()));
+    }
+    return ok_status();
+}
+
+// Carries one plan out.
+class Replay {
+  public:
+    Replay(const HistoryFolder& history, const RestorePlan& plan, File& out, Progress& progress)
+        : history_(history), plan_(plan), out_(out), progress_(progress), total_(plan.base.bytes) {
+        for (const ArchivedFile& file : plan.logs) total_ += file.bytes;
+    }
+
+    Status copy_base() {
+        TANIST_TRY(out_.truncate(0));
+        TANIST_TRY(out_.allocate(plan_.base.bytes));
+        TANIST_TRY(in_order(
+            plan_.base.parts, kBasePartsAhead, [&](size_t index) { return copy_part(index); },
+            [&](size_t, Result<uint64_t> bytes) {
+                return bytes ? advance(*bytes) : bytes.error();
+            }));
+        if (done_ == plan_.base.bytes) return ok_status();
+        return Error{Errc::corrupt, history_.where(plan_.base.name()) + " has a wrong length"};
+    }
+
+    // The file keeps its greatest length until the end, as the primary's does between checkpoints.
+    Status replay_logs() {
+        uint64_t db_bytes = plan_.base.bytes;
+        const LogVisitor visitor{
+            .page = [&](const RecordHeader& record, Pgno page, ByteView image) {
+                if (record.lsn <= plan_.base.from.lsn() || record.lsn > plan_.target.lsn)
+                    return ok_status();
+                db_bytes = uint64_t{record.db_pages} * record.page_bytes;
+                return out_.write_at(uint64_t{page.value - 1} * record.page_bytes, image);
+            }};
+        TANIST_TRY(in_order(
+            plan_.logs.size(), kLogFilesAhead,
+            [&](size_t index) { return history_.read_part(plan_.logs[index].part_name(0)); },
+            [&](size_t index, Result<PartReader> first) -> Status {
+                const ArchivedFile& file = plan_.logs[index];
+                const Status read = read_log_file(history_, file, std::move(first), visitor);
+                if (read) return advance(file.bytes);
+                if (read.error().code != Errc::corrupt) return read;
+                return Error{Errc::corrupt, read.error().message +
+                                                "; the last position before it is " +
+                                                to_string(file.from.position)};
+            }));
+        TANIST_TRY(out_.truncate(db_bytes));
+        // A fence marks page 1 as read-only by a commit.
+        const uint8_t wal_mode[] = {2, 2};
+        return out_.write_at(kWriteVersionAt, wal_mode);
+    }
+
+  private:
+    // Any thread. Returns the number of bytes.
+    Result<uint64_t> copy_part(size_t index) {
+        const std::string name = plan_.base.part_name(index);
+        Result<PartReader> part = history_.read_part(name);
+        if (!part) return std::move(part).error();
+        const uint64_t first = part->offset();
+        for (Bytes block; !part->at_end() && part->offset() < plan_.base.bytes;) {
+            const uint64_t at = part->offset();
+            if (const Status read = part->next(block); !read) {
+                return Error{Errc::corrupt, history_.where(name) + " " + read.error().message};
+            }
+            TANIST_TRY(out_.write_at(at, block));
+        }
+        begin_writeback(out_.fd(), first, part->offset() - first);
+        return part->offset() - first;
+    }
+
+    Status advance(uint64_t bytes) {
+        done_ += bytes;
+        progress_.update(done_, total_, done_);
+        return ok_status();
+    }
+
+    const HistoryFolder& history_;
+    const RestorePlan& plan_;
+    File& out_;
+    Progress& progress_;
+    uint64_t total_;
+    uint64_t done_ = 0;
+};
+
+Result<RestorePlan> restore_into(const HistoryFolder& history, const RestoreTarget& target,
+                                 File& out, Progress& progress) {
+    Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
+    if (!catalog) return std::move(catalog).error();
+    for (std::optional<Error> damage;;) {
+        Result<RestorePlan> plan = plan_restore(history, *catalog, target);
+        if (!plan) return damage.value_or(plan.error());
+        if (damage) note(NoteLevel::warning, damage->message + "; an earlier base is taken");
+        Replay replay(history, *plan, out, progress);
+        const Status copied = replay.copy_base();
+        if (!copied && copied.error().code == Errc::corrupt) {
+            damage = copied.error();
+            std::erase(catalog->bases, plan->base);
+            continue;
+        }
+        TANIST_TRY(copied);
+        TANIST_TRY(replay.replay_logs());
+        return plan;
+    }
+}
+
+bool has_content(const std::string& path) {
+    const Result<FileStat> file = stat_path(path);
+    return file ? file->bytes > 0 : file.error().code != Errc::not_found;
+}
+
+}  // namespace
+
+Result<OpenArchive> open_archive(const Location& source, const ArchiveKeys& keys) {
+    Location archive = source;
+    OpenArchive open{open_store(archive, -1), {}};
+    Result<std::vector<HistoryFolder>> histories =
+        HistoryFolder(*open.store, archive, {}, keys).siblings();
+    if (!histories) return std::move(histories).error();
+    const size_t name_at = source.path.rfind('/') + 1;  // npos + 1 is 0
+    GroupId group;
+    if (histories->empty() &&
+        parse_hex(source.path.substr(name_at), group.bytes.data(), group.bytes.size())) {
+        archive.path.resize(name_at == 0 ? 0 : name_at - 1);
+        open.store = open_store(archive, -1);
+        histories->emplace_back(*open.store, archive, group, keys);
+    }
+    Result<std::vector<HistorySpan>> spans = read_spans(*histories);
+    if (!spans) return std::move(spans).error();
+    open.histories = std::move(*spans);
+    return open;
+}
+
+Result<const HistorySpan*> history_for(const std::vector<HistorySpan>& histories,
+                                       const RestoreTarget& target) {
+    const UtcTime* time = std::get_if<UtcTime>(&target);
+    auto chosen = choose_history(histories, time != nullptr ? *time : UtcTime::max());
+    for (const HistorySpan& span : histories) {
+        if (!chosen || span.has_base || span.ended < (*chosen)->ended) continue;
+        note(NoteLevel::warning, span.history.where() + " has no base, so its commits until " +
+                                     to_string(span.ended) + " cannot be restored");
+    }
+    return chosen;
+}
+
+Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask) {
+    std::optional<ActingAsOwner> owner(std::in_place, ask.out);
+    Result<std::unique_ptr<UnfinishedFile>> copy = UnfinishedFile::create(ask.out);
+    if (!copy) return std::move(copy).error();
+    owner.reset();  // the archive and its credentials may be root's
+    File& file = (*copy)->file();
+    Progress progress;
+    progress.begin("restore of " + ask.out);
+    Result<RestorePlan> plan = restore_into(history, ask.target, file, progress);
+    progress.end(plan ? "done at " + to_string(plan->target) : "failed");
+    owner.emplace(ask.out);
+    if (!plan) return plan;
+    if (ask.accept) TANIST_TRY(ask.accept(file.path()));
+    mark_restored(file, history.group());
+    TANIST_TRY((*copy)->finish());
+    return plan;
+}
+
+Result<bool> restore_missing(const Layout& layout, const Settings& settings, bool by_path) {
+    if (has_content(layout.db)) return false;
+    if (!settings.archive.location) return invalid("restore_if_missing needs the setting archive");
+    if (const auto members = read_members(layout.members()); members && !members->empty()) {
+        return Error{Errc::refused, layout.db +
+                                        " is missing, and its replicas may have more than the "
+                                        "archive; promote one of them, or run: tanist restore"};
+    }
+    Result<File> lock = Error{Errc::busy, ""};
+    while (!lock && lock.error().code == Errc::busy) lock = lock_directory(directory_of(layout.db));
+    if (!lock) return std::move(lock).error();
+    if (has_content(layout.db)) return false;
+    const auto key = find_log_cipher(layout, settings);
+    if (!key) return key.error();
+    const auto archive = open_archive(settings.archive.location_for(layout.db),
+                                      *key ? ArchiveKeys{*key} : ArchiveKeys{});
+    if (!archive) return archive.error();
+    std::vector<HistorySpan> histories = lineage_of(archive->histories, layout.db);
+    if (histories.empty() && !by_path) histories = archive->histories;
+    if (histories.empty()) return false;
+    const Result<const HistorySpan*> chosen = history_for(histories, Latest{});
+    if (!chosen) return chosen.error();
+    if (has_content(layout.db)) return false;
+    TANIST_TRY(remove_path(layout.db));
+    TANIST_TRY(restore((*chosen)->history, {Latest{}, layout.db}));
+    return true;
+}
+
+}  // namespace tanist

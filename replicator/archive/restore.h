@@ -1,0 +1,41 @@
+// Makes a database from an archive. The result is a plain, writable SQLite file that belongs to no
+// cluster. Every byte that goes into it has passed a checksum.
+#pragma once
+
+#include "replicator/archive/lineage.h"
+#include "replicator/archive/plan.h"
+#include "replicator/config/settings.h"
+#include "replicator/os/layout.h"
+
+namespace tanist {
+
+struct OpenArchive {
+    std::unique_ptr<Store> store;
+    std::vector<HistorySpan> histories;
+};
+// `source` is an archive, or the folder of one history in it.
+Result<OpenArchive> open_archive(const Location& source, const ArchiveKeys& keys);
+// As choose_history(), and reports later histories without a base as notes.
+Result<const HistorySpan*> history_for(const std::vector<HistorySpan>& histories,
+                                       const RestoreTarget& target);
+
+struct RestoreAsk {
+    RestoreTarget target;
+    std::string out;  // appears when it is complete and durable; only its owner can read it
+    // Called with the path of the complete copy, before it gets its name.
+    std::function<Status(const std::string& copy)> accept = {};
+};
+// If root calls this, `out` belongs to the owner of its directory.
+//
+// If a base is damaged, reports that as a note and takes an earlier one. refused: `out` exists, or
+// a key is missing. not_found: a gap. corrupt: a file is damaged; the message names it. After an
+// error nothing is left.
+Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask);
+
+// For restore_if_missing: restores the newest state, unless the path has a database. With
+// `by_path`, only a history of a database at this very path counts. False: nothing was restored,
+// because there is a database, or because the archive has none. Several processes may call this at
+// once.
+Result<bool> restore_missing(const Layout& layout, const Settings& settings, bool by_path);
+
+}  // namespace tanist

@@ -1,0 +1,78 @@
+#include "replicator/archive/retention.h"
+
+#include <algorithm>
+
+namespace tanist {
+namespace {
+
+// A living writer adds a part much more often.
+constexpr std::chrono::hours kAbandonedAfter{1};
+
+Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, UtcTime before) {
+    const auto is_old = [&](const StoredObject& object) { return object.written < before; };
+    for (const uint64_t id : catalog.unfinished()) {
+        const std::vector<StoredObject>& parts = catalog.parts.at(id);
+        if (!std::ranges::all_of(parts, is_old)) continue;
+        for (const StoredObject& part : parts) TANIST_TRY(history.remove("part/" + part.name));
+    }
+    for (const StoredObject& object : catalog.temporary) {
+        if (is_old(object)) TANIST_TRY(history.remove(object.name));
+    }
+    return ok_status();
+}
+
+}  // namespace
+
+std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
+                                        UtcTime horizon, UtcTime now) {
+    Catalog kept;
+    std::vector<ArchivedFile> logs;
+    for (const ArchivedFile& file : catalog.logs) {
+        const bool earlier = precedes(file, oldest.oldest_log);
+        // A deposed primary went on for a while. Its branch may need any of the earlier files.
+        if (earlier && file.time > horizon && file.time <= now) return {};
+        (earlier ? logs : kept.logs).push_back(file);
+    }
+    const std::vector<Timeline> timelines = timelines_of(kept);
+    std::vector<ArchivedFile> expired;
+    for (const ArchivedFile& base : catalog.bases) {
+        const auto spans = [&](const Timeline& timeline) { return timeline.spans(base); };
+        if (base.time <= horizon && std::ranges::none_of(timelines, spans)) expired.push_back(base);
+    }
+    std::ranges::sort(logs, precedes);
+    expired.insert(expired.end(), logs.begin(), logs.end());
+    return expired;
+}
+
+// Only a full listing proves that a part belongs to no file.
+Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
+                      UtcTime now) {
+    const bool has_old_base = recent.bases.size() > 1 && recent.bases[1].time <= horizon;
+    if (!has_old_base && recent.unfinished().empty() && recent.temporary.empty())
+        return ok_status();
+    const Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
+    if (!catalog) return catalog.error();
+    TANIST_TRY(remove_unfinished(history, *catalog, now - kAbandonedAfter));
+    // If the horizon lies in a gap, or in files that cannot be read, everything stays for now.
+    const Result<RestorePlan> oldest = plan_restore(history, catalog->complete(), horizon);
+    if (!oldest) return ok_status();
+    for (const ArchivedFile& file : expired_files(*catalog, *oldest, horizon, now)) {
+        TANIST_TRY(history.remove(file));
+    }
+    return ok_status();
+}
+
+Status remove_history(const HistoryFolder& history) {
+    const Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
+    if (!catalog) return catalog.error();
+    TANIST_TRY(remove_unfinished(history, *catalog, UtcTime::max()));
+    for (const ArchivedFile& file : catalog->bases) TANIST_TRY(history.remove(file));
+    for (const ArchivedFile& file : catalog->logs) TANIST_TRY(history.remove(file));
+    TANIST_TRY(history.remove("origin"));
+    // In a directory the folders remain. They stay if somebody else has put a file there.
+    for (const char* folder : {"base", "log", "part", ""})
+        static_cast<void>(history.remove(folder));
+    return ok_status();
+}
+
+}  // namespace tanist

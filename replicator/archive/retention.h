@@ -1,0 +1,19 @@
+// Removes what no restore to a moment after `horizon` needs. The last state of a history is never
+// removed by its own writer, however old it is.
+#pragma once
+
+#include "replicator/archive/plan.h"
+
+namespace tanist {
+
+// The files that are not needed if `oldest` is the plan for `horizon`: bases first, then log files
+// from the oldest on. If their removal is cut short, the rest has no gap. Pure.
+std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
+                                        UtcTime horizon, UtcTime now);
+// Removes these files, and what writers left unfinished an hour ago. `recent` is a listing of
+// `history`.
+Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
+                      UtcTime now);
+Status remove_history(const HistoryFolder& history);
+
+}  // namespace tanist

@@ -1,0 +1,92 @@
+#include "replicator/primary/engine_archive.h"
+
+#include "replicator/members/log_key.h"
+#include "replicator/os/notes.h"
+#include "replicator/primary/page_access.h"
+
+namespace tanist {
+namespace {
+
+constexpr Nanos kBarrierPoll = std::chrono::milliseconds(2);
+constexpr Nanos kBarrierPatience = std::chrono::minutes(1);
+constexpr Nanos kLastBarrierPatience = std::chrono::seconds(1);
+
+// Waits until the log has everything that is visible now.
+Status wait_for_capture(CaptureLoop& capture, Nanos patience, const Pause& pause) {
+    const uint64_t barrier = capture.request_barrier();
+    for (const Instant give_up = boot_now() + patience; !capture.barrier_passed(barrier);) {
+        if (boot_now() >= give_up)
+            return Error{Errc::busy, "the log does not get what was committed"};
+        TANIST_TRY(pause(kBarrierPoll));
+    }
+    return ok_status();
+}
+
+// If another file takes the database's place meanwhile, the log gets a GAP between the two points.
+// No plan uses such a base.
+class PrimaryDatabase final : public LiveDatabase {
+  public:
+    PrimaryDatabase(const SqliteApi& api, std::string db, Log& log, Control& control,
+                    CaptureLoop& capture)
+        : api_(api), db_(std::move(db)), log_(log), control_(control), capture_(capture) {}
+
+    Result<LogPoint> at_least() override {
+        const auto record = log_.reader()->header_of(Lsn(control_->committed_lsn.load()));
+        if (!record) return record.error();
+        return LogPoint{record->position(), record->chain};
+    }
+
+    Status read(const std::function<Status(PageReader&)>& work) override {
+        PageAccess access(api_, db_, capture_.file_use());
+        const Result<SyncPageSource*> source = access.open();
+        return source ? work((*source)->pages()) : source.error();
+    }
+
+    Result<LogPoint> at_most(const Pause& pause) override {
+        TANIST_TRY(wait_for_capture(capture_, kBarrierPatience, pause));
+        return log_.end();
+    }
+
+  private:
+    const SqliteApi& api_;
+    const std::string db_;
+    Log& log_;
+    Control& control_;
+    CaptureLoop& capture_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, const Layout& layout,
+                                                      const Settings& settings, Log& log,
+                                                      Control& control, CaptureLoop& capture) {
+    const auto key = log_cipher(layout, settings);
+    if (!key) return key.error();
+    if (settings.encrypt_at_rest && settings.encrypt_at_rest_key.empty()) {
+        note(NoteLevel::warning,
+             "the archive is useless without its key; keep a copy on another machine",
+             {{"key", layout.log_key()}});
+    }
+    return std::make_unique<Archiver>(
+        ArchiverOptions{
+            .db = layout.db,
+            .settings = settings.archive,
+            .group = log.group(),
+            .keys = settings.encrypt_at_rest ? ArchiveKeys{*key} : ArchiveKeys{},
+            .database = std::make_unique<PrimaryDatabase>(api, layout.db, log, control, capture),
+            .primary = ArchivedLog{log, settings.log_segment_bytes,
+                                   [&capture] { return capture.view().log_bytes.load(); },
+                                   [&capture] { capture.request_epoch_record(); }}},
+        control);
+}
+
+void drain_archiver(Archiver& archiver, CaptureLoop& capture, Nanos patience) {
+    static_cast<void>(
+        wait_for_capture(capture, std::min(patience, kLastBarrierPatience), [](Nanos time) {
+            pause_for(time);
+            return ok_status();
+        }));
+    archiver.drain(patience);
+}
+
+}  // namespace tanist

@@ -1,0 +1,25 @@
+// Finds credentials, region and endpoint where Amazon's own tools look: in the environment, then in
+// ~/.aws/credentials and ~/.aws/config. Source: "AWS SDKs and Tools Reference Guide". No program is
+// run and no server is asked for them.
+#pragma once
+
+#include <string>
+
+#include "replicator/config/location.h"
+
+namespace tanist {
+
+struct AwsAccount {
+    std::string key_id;
+    std::string secret;
+    std::string session_token;  // "": none
+    std::string region;
+    std::string endpoint;  // "": Amazon's
+    std::string ca_file;   // "": the system's certificates
+};
+
+// What `location` names goes first. Reads the files anew, so that keys can be replaced while a
+// daemon runs. refused: there are no credentials.
+Result<AwsAccount> find_aws_account(const Location& location);
+
+}  // namespace tanist

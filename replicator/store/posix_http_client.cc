@@ -1,0 +1,167 @@
+#include <curl/curl.h>
+#include <dlfcn.h>
+
+#include <memory>
+
+#include "replicator/store/http_client.h"
+
+namespace tanist {
+namespace {
+
+constexpr long kConnectSeconds = 10;
+// A transfer fails if it moves less than this in each second for so long.
+constexpr long kStalledBytes = 512;
+constexpr long kStalledSeconds = 20;
+constexpr int kPollMillis = 1000;
+
+struct Libcurl {
+    void* library = ::dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
+    bool complete = library != nullptr;
+
+    void* find(const char* name) {
+        void* found = complete ? ::dlsym(library, name) : nullptr;
+        complete = found != nullptr;
+        return found;
+    }
+#define TANIST_CURL(name) \
+    decltype(&curl_##name) name = reinterpret_cast<decltype(&curl_##name)>(find("curl_" #name))
+    TANIST_CURL(global_init);
+    TANIST_CURL(easy_init);
+    TANIST_CURL(easy_setopt);
+    TANIST_CURL(easy_getinfo);
+    TANIST_CURL(easy_strerror);
+    TANIST_CURL(easy_cleanup);
+    TANIST_CURL(slist_append);
+    TANIST_CURL(slist_free_all);
+    TANIST_CURL(multi_init);
+    TANIST_CURL(multi_add_handle);
+    TANIST_CURL(multi_perform);
+    TANIST_CURL(multi_poll);
+    TANIST_CURL(multi_info_read);
+    TANIST_CURL(multi_remove_handle);
+    TANIST_CURL(multi_cleanup);
+    TANIST_CURL(version_info);
+#undef TANIST_CURL
+    // Older versions ignore the hash of the content that the caller gives, or cannot sign at all.
+    bool usable = complete && version_info(CURLVERSION_NOW)->version_num >= 0x075700 &&
+                  global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+};
+
+const Libcurl& curl() {
+    static const Libcurl loaded;
+    return loaded;
+}
+
+class Transfer {
+  public:
+    Transfer(const ClientRequest& request, const AwsAccount& account)
+        : reply_bytes_max_(request.reply_bytes_max) {
+        for (const std::string& header : request.headers) {
+            headers_ = curl().slist_append(headers_, header.c_str());
+        }
+        set(CURLOPT_URL, request.url.c_str());
+        set(CURLOPT_PROTOCOLS_STR, "http,https");
+        set(CURLOPT_CUSTOMREQUEST, request.method);
+        set(CURLOPT_HTTPHEADER, headers_);
+        if (!request.body.empty()) {
+            set(CURLOPT_POSTFIELDS, request.body.data());
+            set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request.body.size()));
+        }
+        set(CURLOPT_AWS_SIGV4, ("aws:amz:" + account.region + ":s3").c_str());
+        set(CURLOPT_USERNAME, account.key_id.c_str());
+        set(CURLOPT_PASSWORD, account.secret.c_str());
+        if (!account.ca_file.empty()) set(CURLOPT_CAINFO, account.ca_file.c_str());
+        set(CURLOPT_NOSIGNAL, 1L);
+        set(CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
+        set(CURLOPT_LOW_SPEED_LIMIT, kStalledBytes);
+        set(CURLOPT_LOW_SPEED_TIME, kStalledSeconds);
+        set(CURLOPT_ERRORBUFFER, reason_);
+        set(CURLOPT_WRITEFUNCTION, &Transfer::receive);
+        set(CURLOPT_WRITEDATA, this);
+    }
+    ~Transfer() {
+        curl().easy_cleanup(easy_);
+        curl().slist_free_all(headers_);
+    }
+    Transfer(const Transfer&) = delete;
+    Transfer& operator=(const Transfer&) = delete;
+
+    Result<ClientReply> run(CURLM* multi, int stop_fd) {
+        if (code_ == CURLE_OK) code_ = perform(multi, stop_fd);
+        if (code_ == CURLE_ABORTED_BY_CALLBACK) return Error{Errc::busy, "the daemon stops"};
+        if (code_ == CURLE_WRITE_ERROR) return Error{Errc::corrupt, "the reply is too long"};
+        if (code_ != CURLE_OK) {
+            return Error{Errc::unreachable,
+                         reason_[0] != 0 ? reason_ : curl().easy_strerror(code_)};
+        }
+        curl().easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &reply_.status);
+        return std::move(reply_);
+    }
+
+  private:
+    template <class Value>
+    void set(CURLoption option, Value value) {
+        if (code_ == CURLE_OK) code_ = curl().easy_setopt(easy_, option, value);
+    }
+
+    CURLcode perform(CURLM* multi, int stop_fd) {
+        curl_waitfd stop{stop_fd, CURL_WAIT_POLLIN, 0};
+        curl().multi_add_handle(multi, easy_);
+        int count = 0;
+        while (curl().multi_perform(multi, &count) == CURLM_OK && count > 0 && stop.revents == 0) {
+            curl().multi_poll(multi, &stop, stop_fd < 0 ? 0 : 1, kPollMillis, nullptr);
+        }
+        const CURLMsg* done = curl().multi_info_read(multi, &count);
+        const CURLcode code = done != nullptr     ? done->data.result
+                              : stop.revents != 0 ? CURLE_ABORTED_BY_CALLBACK
+                                                  : CURLE_FAILED_INIT;
+        // A change of role must not wait for a name server.
+        if (stop.revents != 0) set(CURLOPT_QUICK_EXIT, 1L);
+        curl().multi_remove_handle(multi, easy_);
+        return code;
+    }
+
+    static size_t receive(char* bytes, size_t, size_t count, void* self) {
+        Transfer& transfer = *static_cast<Transfer*>(self);
+        Bytes& body = transfer.reply_.body;
+        if (body.size() + count > transfer.reply_bytes_max_) return 0;
+        const ByteView more = view_of({bytes, count});
+        body.insert(body.end(), more.begin(), more.end());
+        return count;
+    }
+
+    CURL* easy_ = curl().easy_init();
+    curl_slist* headers_ = nullptr;
+    CURLcode code_ = CURLE_OK;
+    char reason_[CURL_ERROR_SIZE] = {};
+    size_t reply_bytes_max_;
+    ClientReply reply_;
+};
+
+}  // namespace
+
+HttpClient::~HttpClient() {
+    for (void* multi : idle_) curl().multi_cleanup(multi);
+}
+
+void* HttpClient::take_connection() {
+    const std::lock_guard lock(mutex_);
+    if (idle_.empty()) return curl().multi_init();
+    void* multi = idle_.back();
+    idle_.pop_back();
+    return multi;
+}
+
+Result<ClientReply> HttpClient::send(const ClientRequest& request, const AwsAccount& account) {
+    if (!curl().usable) {
+        return invalid(
+            "S3 needs libcurl.so.4, version 7.87 or later; install the package libcurl4");
+    }
+    void* multi = take_connection();
+    Result<ClientReply> reply = Transfer(request, account).run(multi, stop_fd_);
+    const std::lock_guard lock(mutex_);
+    if (multi != nullptr) idle_.push_back(multi);
+    return reply;
+}
+
+}  // namespace tanist

@@ -1,0 +1,168 @@
+#include "replicator/store/s3_store.h"
+
+#include <algorithm>
+#include <pugixml.hpp>
+
+#include "replicator/base/printable.h"
+#include "replicator/os/event.h"
+#include "replicator/store/http_client.h"
+#include "replicator/store/sha256.h"
+
+namespace tanist {
+namespace {
+
+constexpr int kTries = 6;
+constexpr Nanos kFirstPause = std::chrono::milliseconds(50);  // doubles with each try
+constexpr size_t kXmlBytesMax = 4u << 20;
+constexpr size_t kListedMax = 20'000'000;
+constexpr size_t kReasonBytesMax = 200;
+
+// Percent-encodes all but the unreserved characters of RFC 3986 and those of `also`.
+std::string encoded(std::string_view text, std::string_view also) {
+    constexpr std::string_view kDigits = "0123456789ABCDEF";
+    std::string out;
+    for (const char c : text) {
+        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+                           (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.' || c == '~';
+        if (plain || also.find(c) != std::string_view::npos) {
+            out += c;
+        } else {
+            out += {'%', kDigits[uint8_t(c) >> 4], kDigits[uint8_t(c) & 15]};
+        }
+    }
+    return out;
+}
+
+// Only NoSuchKey means that an object is absent. Another 404 is a wrong bucket or a wrong server.
+Error error_of(const ClientReply& reply) {
+    pugi::xml_document xml;
+    xml.load_buffer(reply.body.data(), reply.body.size());
+    const std::string code = xml.child("Error").child_value("Code");
+    const std::string said = code + " (" + xml.child("Error").child_value("Message") + ")";
+    const std::string text = "the server answers " + std::to_string(reply.status) +
+                             (code.empty() ? "" : " " + printable(said.substr(0, kReasonBytesMax)));
+    if (code == "NoSuchKey") return {Errc::not_found, text};
+    const bool passing = reply.status >= 500 || reply.status == 408 || reply.status == 429 ||
+                         code == "RequestTimeout" || code == "IncompleteBody" ||
+                         code == "XAmzContentSHA256Mismatch";
+    if (passing) return {Errc::unreachable, text};
+    if (reply.status == 401 || reply.status == 403) {
+        return {Errc::refused, text + "; check the credentials and this machine's clock"};
+    }
+    return {Errc::io, text + "; check the bucket's name, the endpoint and the region"};
+}
+
+class S3Store final : public Store {
+  public:
+    S3Store(Location location, int stop_fd)
+        : location_(std::move(location)), stop_fd_(stop_fd), http_(stop_fd) {}
+
+    Status put(const std::string& name, ByteView content) override {
+        TANIST_TRY(send("PUT", path_of(name), content, 0));
+        return ok_status();
+    }
+
+    Result<Bytes> get(const std::string& name, size_t bytes_max) override {
+        return send("GET", path_of(name), {}, bytes_max);
+    }
+
+    Status remove(const std::string& name) override {
+        const Result<Bytes> done = send("DELETE", path_of(name), {}, 0);
+        return done || done.error().code == Errc::not_found ? ok_status() : done.error();
+    }
+
+    Result<std::vector<StoredObject>> list(const std::string& folder,
+                                           const std::string& after) override {
+        const std::string prefix = location_.child(folder.empty() ? "" : folder + "/").path;
+        std::vector<StoredObject> objects;
+        std::string token;
+        do {
+            std::string query = "/?";
+            if (!token.empty()) query += "continuation-token=" + encoded(token, "") + "&";
+            query += "delimiter=%2F&list-type=2&prefix=" + encoded(prefix, "");
+            if (token.empty() && !after.empty()) {
+                query += "&start-after=" + encoded(prefix + after, "");
+            }
+            const Result<Bytes> page = send("GET", query, {}, 0);
+            if (!page) return page.error();
+            if (!add_page(*page, prefix, objects, token) || objects.size() > kListedMax) {
+                return Error{Errc::io, to_string(location_) +
+                                           ": the reply is no listing of S3; check the endpoint"};
+            }
+        } while (!token.empty());
+        return objects;
+    }
+
+  private:
+    std::string path_of(const std::string& name) const {
+        return "/" + encoded(location_.child(name).path, "/");
+    }
+
+    // Sets `token` for the next page; "": this one is the last. False: the page is not valid.
+    static bool add_page(ByteView page, const std::string& prefix,
+                         std::vector<StoredObject>& objects, std::string& token) {
+        pugi::xml_document xml;
+        if (!xml.load_buffer(page.data(), page.size())) return false;
+        const pugi::xml_node result = xml.child("ListBucketResult");
+        for (const pugi::xml_node entry : result.children()) {
+            std::string name = std::string(entry.child_value("Key")) + entry.child_value("Prefix");
+            if (name.ends_with('/')) name.pop_back();
+            if (name.size() <= prefix.size()) continue;
+            const auto written = parse_utc_time(entry.child_value("LastModified"));
+            objects.push_back({name.substr(prefix.size()), entry.child("Size").text().as_ullong(),
+                               written.value_or(UtcTime::max())});
+        }
+        const bool more = result.child("IsTruncated").text().as_bool();
+        const std::string next = more ? result.child_value("NextContinuationToken") : "";
+        if (!result || (more && (next.empty() || next == token))) return false;
+        token = next;
+        return true;
+    }
+
+    // Amazon's certificates do not cover host names of buckets with a dot.
+    std::string bucket_url(const AwsAccount& account) const {
+        std::string server = account.endpoint;
+        if (server.ends_with('/')) server.pop_back();
+        if (!server.empty()) return server + "/" + location_.bucket;
+        server = "s3." + account.region + ".amazonaws.com";
+        const bool dotted = location_.bucket.find('.') != std::string::npos;
+        return "https://" +
+               (dotted ? server + "/" + location_.bucket : location_.bucket + "." + server);
+    }
+
+    Result<Bytes> send(const char* method, const std::string& target, ByteView body,
+                       size_t bytes_max) {
+        const Result<AwsAccount> account = find_aws_account(location_);
+        if (!account) return account.error();
+        ClientRequest request{.method = method,
+                              .url = bucket_url(*account) + target,
+                              .headers = {"x-amz-content-sha256: " + sha256_hex(body)},
+                              .body = body,
+                              .reply_bytes_max = std::max(bytes_max, kXmlBytesMax)};
+        if (!body.empty()) request.headers.push_back("content-type: application/octet-stream");
+        if (!account->session_token.empty()) {
+            request.headers.push_back("x-amz-security-token: " + account->session_token);
+        }
+        std::vector<Readable> stop{{stop_fd_}};
+        for (int tries = 1;; ++tries) {
+            Result<ClientReply> reply = http_.send(request, *account);
+            if (reply && reply->status / 100 == 2) return std::move(reply->body);
+            Error error = reply ? error_of(*reply) : reply.error();
+            const bool again = error.code == Errc::unreachable && tries < kTries;
+            if (again) wait_readable(stop, kFirstPause * (1 << (tries - 1)));
+            if (!again || stop[0].is) return std::move(error).in(to_string(location_));
+        }
+    }
+
+    const Location location_;
+    const int stop_fd_;
+    HttpClient http_;
+};
+
+}  // namespace
+
+std::unique_ptr<Store> open_s3_store(const Location& location, int stop_fd) {
+    return std::make_unique<S3Store>(location, stop_fd);
+}
+
+}  // namespace tanist

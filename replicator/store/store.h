@@ -1,0 +1,43 @@
+// This folder keeps named objects in a directory or an S3 bucket. It may use config.
+//
+// An object appears whole or not at all, and it is durable when put() returns. Names are relative
+// to the store's location; slashes separate folders. Any number of threads may use one Store.
+//
+// Errors: unreachable (the server does not answer), refused (it does not accept the credentials),
+// busy (the caller stopped the work), and those of os/file.h. After an error of put() or remove(),
+// the change may have happened.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "replicator/base/bytes.h"
+#include "replicator/base/utc_time.h"
+#include "replicator/config/location.h"
+
+namespace tanist {
+
+struct StoredObject {
+    std::string name;  // within its folder
+    uint64_t bytes = 0;
+    UtcTime written;  // by the store's clock
+};
+
+class Store {
+  public:
+    virtual ~Store() = default;
+    virtual Status put(const std::string& name, ByteView content) = 0;
+    // not_found: there is no such object. corrupt: it is longer than `bytes_max`.
+    virtual Result<Bytes> get(const std::string& name, size_t bytes_max) = 0;
+    virtual Status remove(const std::string& name) = 0;  // may be absent
+    // The objects and folders in `folder` whose names sort after `after`. "" is the top folder. A
+    // folder that does not exist is empty.
+    virtual Result<std::vector<StoredObject>> list(const std::string& folder,
+                                                   const std::string& after) = 0;
+};
+
+// Does no I/O. Once `stop_fd` is readable, requests to a server end at once; -1: never.
+std::unique_ptr<Store> open_store(const Location& location, int stop_fd);
+
+}  // namespace tanist
