@@ -110,7 +110,8 @@ void Archiver::publish() {
                                        .files = files_,
                                        .failures = failures_,
                                        .lost = lost_,
-                                       .failing = failure.empty() ? conflict_ : failure});
+                                       .failing = failure.empty() ? conflict_ : failure,
+                                       .due = due_since_});
     changed_.notify_all();
 }
 
@@ -134,9 +135,12 @@ void Archiver::run_log() {
             continue;
         }
         full_at = source.bytes_appended() + source.file_bytes;
+        if (due_since_ == Instant()) due_since_ = now;
+        publish();
         lock.unlock();
         const Status done = archive_log();
         lock.lock();
+        if (done) due_since_ = {};
         report(log_failure_, done);
         if (!done) after_.reset();
         due = done ? now + every : boot_now() + retry;

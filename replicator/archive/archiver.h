@@ -101,6 +101,7 @@ class Archiver {
     std::string conflict_;              // with another primary or cluster
     std::string log_failure_;           // "": the last try succeeded
     std::string base_failure_;
+    Instant due_since_;  // see ArchiveReport::due
     uint64_t files_ = 0;
     uint64_t failures_ = 0;
     uint64_t lost_ = 0;  // records that left the log before they were archived

@@ -108,6 +108,8 @@ void add_archive(Exposition& out, const Json& archive) {
     out.one("archive_lost_records_total", "counter", "records that left the log unarchived",
             at(archive, "lost"));
     if (!archive.contains("base")) return;
+    out.one("archive_overdue_seconds", "gauge", "how long commits have waited beyond archive_every",
+            at(archive, "overdue_seconds"));
     out.one("archive_restorable", "gauge", "1 if a base leads to the end of the archive",
             Json(!archive["base"].is_null()));
 }

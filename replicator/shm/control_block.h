@@ -161,6 +161,7 @@ struct ControlArchive {
     std::atomic<uint32_t> sequence;
     std::atomic<uint32_t> active;
     std::atomic<uint64_t> through, base, files, failures, lost;
+    std::atomic<int64_t> due_ns;
     std::atomic<uint8_t> failing[kArchiveTextBytes];
 };
 
@@ -326,6 +327,7 @@ struct ArchiveReport {
     uint64_t failures = 0;
     uint64_t lost = 0;    // records that left the log before they were archived
     std::string failing;  // why archiving fails now; "": it does not
+    Instant due = {};     // since when records should be in the archive and are not; zero: none
 };
 
 // A consistent copy of the capture group.

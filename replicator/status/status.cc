@@ -18,6 +18,7 @@ using Json = nlohmann::ordered_json;
 
 // The engine updates its heartbeat once a second, but a slow disk may delay it.
 constexpr int64_t kSilentAfterNs = 5'000'000'000;
+constexpr double kOverdueSeconds = 20;
 
 double seconds(uint64_t ns) { return static_cast<double>(ns) / 1e9; }
 // `then` is read after `now`, so it may be later.
@@ -126,7 +127,15 @@ Json archive_json(const Control& control) {
               {"failures", std::max(a.failures, b.failures)},
               {"lost", std::max(a.lost, b.lost)},
               {"failing", a.failing.empty() ? b.failing : a.failing}};
-    if (store) json["base"] = store->base.value == 0 ? Json() : Json(store->base.value);
+    if (!store) return json;
+    json["base"] = store->base.value == 0 ? Json() : Json(store->base.value);
+    // A store that is slow or silent reports no error.
+    const double overdue = store->due.ns == 0 ? 0 : seconds_since(store->due.ns, boot_now());
+    json["overdue_seconds"] = overdue;
+    if (overdue > kOverdueSeconds && json["failing"] == "") {
+        json["failing"] = "commits have waited " + std::to_string(static_cast<int64_t>(overdue)) +
+                          " s for the store; it does not answer, or it is too slow";
+    }
     return json;
 }
 
