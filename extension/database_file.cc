@@ -73,11 +73,14 @@ Status add_given_replicas(const DatabaseFile& file) {
 
 // The environment concerns every file that the program opens, the output of VACUUM INTO too. So
 // there a file is restored only from a history of its own path.
-Status restore_if_missing(const DatabaseFile& file) {
+Status restore_if_missing(DatabaseFile& file) {
     if (!file.settings.archive.restore_if_missing || !file.role_allows_write()) return ok_status();
     const Result<FileStat> found = stat_path(file.layout.db);
     if (found && found->bytes > 0) return ok_status();
-    return run_restore(file.layout, file.settings, file.only_if_main);
+    const Result<bool> fits = run_restore(file.layout, file.settings, file.only_if_main);
+    if (!fits) return fits.error();
+    file.not_restored = !*fits;
+    return ok_status();
 }
 
 }  // namespace
@@ -240,9 +243,13 @@ bool DatabaseFile::application_waits() const {
 
 Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, const UriSource& uri) {
     auto file = std::make_unique<DatabaseFile>(path);
-    const bool in_uri = uri("replicas") || uri("archive");
-    const bool in_environment = from_environment("TANIST_REPLICAS") ||
-                                from_environment("TANIST_ARCHIVE").value_or("off") != "off";
+    const auto names_archive = [](const std::optional<std::string>& value) {
+        return value.value_or("off") != "off";
+    };
+    const bool in_uri = uri("replicas") || names_archive(uri("archive"));
+    const bool in_environment =
+        from_environment("TANIST_REPLICAS") ||
+        (!uri("archive") && names_archive(from_environment("TANIST_ARCHIVE")));
     const Result<uint32_t> user = acting_user() == 0 ? owner_of(path) : Result<uint32_t>(0);
     if (!user && user.error().code == Errc::refused) {
         if (in_uri || in_environment || path_exists(file->layout.directory)) return user.error();
@@ -328,6 +335,13 @@ Status activate_files(DatabaseFile& file) {
 
 Status activate(sqlite3* db, DatabaseFile& file) {
     file.is_main = true;
+    if (file.not_restored) {
+        return Error{Errc::refused,
+                     file.layout.db +
+                         " is missing, and TANIST_ARCHIVE holds a database of another path; if "
+                         "that is the right one, use `tanist restore`, else open this one with "
+                         "archive=off or an archive of its own"};
+    }
     if (!file.writable || file.active) return ok_status();
     if (file.node_role != Role::replica) TANIST_TRY(open_wal(db, file));
     return activate_files(file);

@@ -17,7 +17,8 @@ Status start_engine(const Layout& layout, ShipHost ship);
 
 // Lets tanistd restore a missing database (archive/restore.h), and waits for that however long it
 // takes. So this process loads neither libcurl nor zstd.
-Status run_restore(const Layout& layout, const Settings& settings, bool by_path);
+// False: `by_path`, and the archive has only databases of other paths.
+Result<bool> run_restore(const Layout& layout, const Settings& settings, bool by_path);
 
 // Appends a line for the operator to the engine's log, because the application has no place for it.
 // Errors are ignored.

@@ -96,12 +96,14 @@ class SpawnPlan {
 };
 
 // The daemon's environment lacks LD_PRELOAD, which would put the VFS into the engine. It also lacks
-// this application's settings for commits, because the engine serves all applications.
+// this application's settings for commits, because the engine serves all applications. It reads
+// those of the archive from a file, where the URI has gone before the environment.
 std::vector<char*> daemon_environment() {
     static char path[] = "PATH=/usr/local/bin:/usr/bin:/bin";
     if (exceeds_caller()) return {path, nullptr};
     std::vector<std::string> without = {"LD_PRELOAD="};
     for (const char* name : kCommitSettings) without.push_back(environment_name(name) + "=");
+    for (const char* name : kArchiveSettings) without.push_back(environment_name(name) + "=");
     std::vector<char*> out;
     for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
         const std::string_view text = *entry;
@@ -215,7 +217,7 @@ Status start_engine(const Layout& layout, ShipHost ship) {
     return start_thread(layout).ok() ? ok_status() : started;
 }
 
-Status run_restore(const Layout& layout, const Settings& settings, bool by_path) {
+Result<bool> run_restore(const Layout& layout, const Settings& settings, bool by_path) {
     constexpr std::string_view kLastLine = "tanistd: ";
     const std::string failed = layout.db + " is missing and was not restored";
     std::vector<std::string> options = {"--restore-only", by_path ? "path" : "any", "--db",
@@ -223,6 +225,7 @@ Status run_restore(const Layout& layout, const Settings& settings, bool by_path)
     if (settings.archive.location) {
         options.push_back("--archive=" + to_string(settings.archive.location_for(layout.db)));
     }
+    for (const std::string& replica : settings.replicas) options.push_back("--replicas=" + replica);
     if (!settings.encrypt_at_rest_key.empty()) {
         options.push_back("--encrypt-at-rest-key=" + settings.encrypt_at_rest_key);
     }
@@ -241,7 +244,8 @@ Status run_restore(const Layout& layout, const Settings& settings, bool by_path)
     }
     ::close(*output);
     line = line.starts_with(kLastLine) ? line.substr(kLastLine.size()) : "tanistd ended early";
-    return line == "done" ? ok_status() : Error{Errc::refused, line}.in(failed);
+    if (line == "done" || line == "other") return line == "done";
+    return Error{Errc::refused, line}.in(failed);
 }
 
 void write_engine_log(const Layout& layout, const std::string& sentence) {

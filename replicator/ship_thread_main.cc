@@ -72,6 +72,9 @@ Status start(const SqliteApi& api, const std::string& path) {
     // The commit settings in the environment apply only to this application's connections.
     settings->commit = of_files.commit;
     settings->max_lag = of_files.max_lag;
+    // The extension has stored those of the archive, with what the URI says.
+    for (const char* name : kArchiveSettings)
+        TANIST_TRY(apply_setting(*settings, name, setting_text(of_files, name)));
     set_note_level(settings->log_level);  // applies to all engines in this process
     settings->listen.clear();             // an application never listens
     SignalsBlocked quiet;

@@ -15,6 +15,7 @@
 #include "replicator/config/toml_text.h"
 #include "replicator/http/http_server.h"
 #include "replicator/members/setup.h"
+#include "replicator/node/first_start.h"
 #include "replicator/node/node.h"
 #include "replicator/node/patient_start.h"
 #include "replicator/os/clock.h"
@@ -24,7 +25,6 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/ship_lock.h"
-#include "replicator/peer/write_hold.h"
 #include "replicator/process/background.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/shm/control_block.h"
@@ -219,10 +219,8 @@ Status apply_options(const Arguments& arguments, Settings& settings) {
     return ok_status();
 }
 
-// Order of precedence: settings file of the database < --config < environment < options.
-Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arguments) {
-    Result<Settings> settings = arguments.engine ? read_settings_with_rule(layout, role)
-                                                 : read_settings(layout.settings(), role);
+// Order of precedence: the files beside the database < --config < environment < options.
+Result<Settings> apply_given(Result<Settings> settings, Arguments& arguments) {
     if (!settings) return settings;
     if (!arguments.config.empty()) {
         TANIST_TRY(apply_config(arguments, *settings));
@@ -230,6 +228,19 @@ Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arg
     TANIST_TRY(apply_environment(*settings));
     TANIST_TRY(apply_options(arguments, *settings));
     return settings;
+}
+
+// Archiving ends by `archive = "off"`, not by a service that was started without a word about it.
+Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arguments) {
+    Result<Settings> kept = apply_given(read_settings_with_rule(layout, role), arguments);
+    if (arguments.engine) return kept;
+    Result<Settings> own = apply_given(read_settings(layout.settings(), role), arguments);
+    if (!own || own->archive.location || !kept || !kept->archive.location) return own;
+    for (const char* name : kArchiveSettings)
+        TANIST_TRY(apply_setting(*own, name, setting_text(*kept, name)));
+    note(NoteLevel::info, "archives as before; --archive off ends that",
+         {{"archive", setting_text(*own, "archive")}});
+    return own;
 }
 
 void say_ready(const std::string& sentence) {
@@ -387,16 +398,6 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
     return run_until_stopped(std::move(node).value(), std::move(options), stop_fd);
 }
 
-// True if a sync loses nothing of this database: it is marked as a replica's, or it is still as it
-// came from an archive.
-bool holds_replica(const std::string& db) {
-    if (read_restored_mark(db).unchanged) return true;
-    const Result<FileStat> file = stat_path(db);
-    if (!file || file->bytes == 0) return false;
-    const Result<bool> marked = is_marked_read_only(linked_sqlite(), db);
-    return marked && *marked;
-}
-
 // The role whose settings are accepted. A node of a cluster may change its role, so it may have the
 // settings of both.
 Role role_of_settings(const NodeFile& node) {
@@ -445,41 +446,14 @@ std::optional<Error> why_unfit(const Layout& layout, const NodeFile& node,
     return std::nullopt;
 }
 
-// For restore_if_missing. A node that listens and names no replicas joins a cluster, whose primary
-// may live. So it never becomes a primary here, and the archive only shortens its first sync.
-Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
-                                    const Settings& settings, Arguments& arguments) {
-    const bool is_new = node.role == Role::unknown && !arguments.witness;
-    if (!is_new && node.role != Role::primary) return node;
-    const Result<bool> restored = restore_missing(layout, settings, false);
-    if (!is_new || settings.listen.empty() || !settings.replicas.empty()) {
-        return restored ? set_up_primary(layout) : restored.error();
-    }
-    if (!restored)
-        note(NoteLevel::warning, "nothing is restored", {{"reason", restored.error().message}});
-    arguments.replace = arguments.replace || (restored && *restored);
-    return node;
-}
-
 // The extension reads the last line of the output.
 int restore_for_extension(const Layout& layout, const Settings& settings, bool by_path) {
     set_note_level(NoteLevel::warning);
-    const Result<bool> restored = restore_missing(layout, settings, by_path);
-    if (!restored) return fail(restored.error());
-    say_ready("done");
+    const auto found =
+        restore_missing(layout, settings, by_path ? RestoreFor::some_file : RestoreFor::primary);
+    if (!found) return fail(found.error());
+    say_ready(*found == Missing::of_another_path ? "other" : "done");
     return kExitDone;
-}
-
-// Until its first sync, a restored file would take writes that the sync then undoes.
-Result<NodeFile> set_up_follower(const Layout& layout, const Arguments& arguments) {
-    if (arguments.witness) return set_up_witness(layout);
-    Result<NodeFile> node = set_up_replica(layout, arguments.replace || holds_replica(layout.db));
-    if (!node || !read_restored_mark(layout.db).unchanged) return node;
-    note(NoteLevel::info, "a restored database waits for its primary",
-         {{"otherwise", "to begin a new cluster, stop this, remove " + layout.directory +
-                            " and run: tanist init " + layout.db}});
-    TANIST_TRY(mark_read_only(linked_sqlite(), layout.db, kDrainPatience));
-    return node;
 }
 
 int serve(Arguments& arguments) {
@@ -505,14 +479,17 @@ int serve(Arguments& arguments) {
     if (!arguments.restore_only.empty()) {
         return restore_for_extension(layout, *settings, arguments.restore_only == "path");
     }
-    if (settings->archive.restore_if_missing && !arguments.engine) {
-        node = fill_empty_machine(layout, *node, *settings, arguments);
+    if (settings->archive.restore_if_missing && !arguments.engine && !arguments.witness) {
+        node = fill_empty_machine(layout, *node, *settings);
         if (!node) return fail(node.error());
     }
     if (std::optional<Error> unfit = why_unfit(layout, *node, arguments, *settings)) {
         return fail(*unfit, unfit->code == Errc::refused ? kExitRefused : kExitUsage);
     }
-    if (node->role == Role::unknown) node = set_up_follower(layout, arguments);
+    if (node->role == Role::unknown) {
+        node = arguments.witness ? set_up_witness(layout)
+                                 : become_new_replica(layout, arguments.replace);
+    }
     if (!node) return fail(node.error());
     std::optional<PlaceInLine> place;
     if (arguments.engine) {

@@ -7,6 +7,7 @@
 #include "replicator/members/log_key.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
+#include "replicator/process/unfinished_file.h"
 #include "replicator/sqlite/integrity.h"
 
 namespace tanist {
@@ -122,6 +123,7 @@ Result<RestorePlan> carry_out(const RestoreOptions& options, const HistoryFolder
     if (!options.dry_run) {
         return restore(history, {target, options.out, options.check ? check_integrity : nullptr});
     }
+    if (!options.out.empty()) TANIST_TRY(refuse_taken_name(options.out));
     const Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
     if (!catalog) return catalog.error();
     Result<RestorePlan> plan = plan_restore(history, catalog->complete(), target);
@@ -174,6 +176,8 @@ int run_restore(const RestoreOptions& options) {
     }
     if (!plan) return print_error(plan.error(), options.json);
     print_restored(options, **span, *plan);
+    if (options.to_time && plan->target == (*span)->end && !options.json)
+        print_line("That is the last commit in this history.");
     if (archive->histories.size() > 1 && !options.json) {
         print_line("The archive has the histories of other clusters, too: " + list);
     }

@@ -147,7 +147,7 @@ std::string render_archive(const Json& status) {
     if (!archive.is_object()) return "";
     std::string out = "  archive    through record " + std::to_string(number(archive, "through"));
     if (archive.contains("base")) {
-        out += archive["base"].is_null() ? ", NO BASE YET"
+        out += archive["base"].is_null() ? ", NO BASE KNOWN"
                                          : ", base at " + std::to_string(number(archive, "base"));
     }
     if (const uint64_t lost = number(archive, "lost"); lost > 0) {

@@ -7,6 +7,7 @@
 namespace tanist {
 namespace {
 
+constexpr std::array kKindFolders = {"base/", "log/", "hashes/"};
 constexpr uint64_t kPartsMax = 1u << 24;
 constexpr uint64_t kContentBytesMax = 1ull << 50;
 
@@ -58,7 +59,7 @@ std::string name_prefix(Position last) {
 std::string part_prefix(uint64_t id) { return digits(id, 16, 16); }
 
 std::string ArchivedFile::name() const {
-    std::string text = kind == Kind::base ? "base/" : "log/";
+    std::string text = kKindFolders[static_cast<size_t>(kind)];
     text += name_prefix(last.position) + "-" + compact_text(time);
     for (const auto& [number, base] : numbers_of(*this)) text += "-" + digits(*number, base, 0);
     return text + ".zst";
@@ -71,13 +72,15 @@ std::string ArchivedFile::part_name(uint64_t index) const {
 
 std::optional<ArchivedFile> parse_archived_name(const std::string& name) {
     ArchivedFile file;
-    file.kind = name.starts_with("base/") ? ArchivedFile::Kind::base : ArchivedFile::Kind::log;
+    for (size_t kind = 0; kind < kKindFolders.size(); ++kind) {
+        if (name.starts_with(kKindFolders[kind])) file.kind = static_cast<ArchivedFile::Kind>(kind);
+    }
     std::string_view rest = std::string_view(name).substr(name.find('/') + 1);
     file.last.position = {Epoch(take_number(rest, 10)), Lsn(take_number(rest, 10))};
     file.time = parse_utc_time(take_field(rest)).value_or(UtcTime());
     for (const auto& [number, base] : numbers_of(file)) *number = take_number(rest, base);
-    const bool ordered = file.kind == ArchivedFile::Kind::base ? file.from.lsn() <= file.last.lsn()
-                                                               : file.from.lsn() < file.last.lsn();
+    const bool ordered = file.kind != ArchivedFile::Kind::log ? file.from.lsn() <= file.last.lsn()
+                                                              : file.from.lsn() < file.last.lsn();
     const bool bounded =
         file.parts >= 1 && file.parts <= kPartsMax && file.bytes <= kContentBytesMax;
     if (!ordered || !bounded || file.name() != name) return {};

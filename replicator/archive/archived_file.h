@@ -1,7 +1,7 @@
 // This folder writes a database's history to a store and restores from it. It may use store, log,
 // sqlite, sync, shm, config, members and process. Format: docs/archive-format.md.
 //
-// An archive has two kinds of files. A log file has the records after `from`, through `last`. A
+// A restore reads two kinds of files. A log file has the records after `from`, through `last`. A
 // base has all pages, each as it was at some moment between `from` and `last`; replaying these
 // records over it makes it exact. Files never change, and their names say all that planning needs.
 // Pure.
@@ -26,13 +26,14 @@ struct ArchivePoint {
 };
 
 struct ArchivedFile {
-    enum class Kind { base, log };
+    // hashes: of the pages of a base that a replica made, until the primary has compared them.
+    enum class Kind { base, log, hashes };
     Kind kind = Kind::log;
     ArchivePoint from;
     ArchivePoint last;
     UtcTime time;  // log: of its last record; base: when its last page was read
     // Log: one more than that of any file which its writer knew. Orders the branches of one epoch
-    // without a clock.
+    // without a clock. Base: the id of its file of hashes; 0 if the primary made it.
     uint64_t sequence = 0;
     uint64_t bytes = 0;  // of the content, uncompressed
     uint64_t key = 0;    // LogCipher::id(); 0: not encrypted
@@ -41,7 +42,7 @@ struct ArchivedFile {
 
     // A log file whose first record is a GAP continues no other file.
     bool begins_with_gap() const { return kind == Kind::log && from.chain == 0; }
-    // "log/…" or "base/…".
+    // Begins with the folder of its kind: "log/…".
     std::string name() const;
     // The last part has the file's own name and is written last. So a listed file is complete.
     std::string part_name(uint64_t index) const;

@@ -29,12 +29,29 @@ Result<ArchivePoint> point_in_log(const Log& log, LogReader& reader, Lsn lsn) {
 // A lost origin is written again with the time of the oldest base, so that histories keep their
 // order.
 Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const std::string& db) {
-    const Result<Origin> origin = history.read_origin();
-    if (origin) return ok_status();
-    if (origin.error().code != Errc::corrupt) return origin.error();
+    Result<Origin> origin = history.read_origin();
+    if (origin && origin->database == db) return ok_status();
+    if (!origin && origin.error().code != Errc::corrupt) return origin.error();
     const UtcTime began =
         catalog.bases.empty() ? utc_time_of(unix_now_ns()) : catalog.bases.front().time;
-    return history.write_origin({began, db, read_restored_mark(db).history});
+    if (!origin) origin = Origin{began, "", read_restored_mark(db).history};
+    origin->database = db;
+    return history.write_origin(*origin);
+}
+
+// A setting that one node lacks must not put the data into the store as plain text.
+Status refuse_plain_text(const HistoryFolder& history, const Catalog& catalog,
+                         const std::string& db) {
+    if (history.key() != 0) return ok_status();
+    const GroupId parent = read_restored_mark(db).history;
+    const Result<Catalog> before = catalog.logs.empty() && !parent.is_zero()
+                                       ? history.sibling(parent).list(HistoryFolder::Extent::recent)
+                                       : catalog;
+    if (!before) return before.error();
+    if (before->logs.empty() || before->tip()->key == 0) return ok_status();
+    return Error{Errc::refused,
+                 "the archive is encrypted, and this node would write plain text; set "
+                 "encrypt_at_rest = true, or name another archive"};
 }
 
 }  // namespace
@@ -111,7 +128,8 @@ void Archiver::publish() {
                                        .failures = failures_,
                                        .lost = lost_,
                                        .failing = failure.empty() ? conflict_ : failure,
-                                       .due = due_since_});
+                                       .due = due_since_,
+                                       .settings = options_.settings_hash});
     changed_.notify_all();
 }
 
@@ -122,9 +140,15 @@ void Archiver::run_log() {
     const Nanos every = options_.settings.every;
     Instant due = boot_now();
     uint64_t full_at = 0;
+    uint64_t gaps = control_->gaps.load();
     Nanos retry = kLogRetryFirst;
     for (Lock lock(mutex_); !stopping_;) {
         if (std::exchange(resume_due_, false)) after_.reset();
+        // Nothing after a GAP can be restored until it has a base. It is counted before it is
+        // published.
+        if (const uint64_t now = control_->gaps.load(); std::exchange(gaps, now) != now) {
+            urgent_ = std::max(urgent_, source.log.end().position.lsn.next());
+        }
         const bool waiting = !after_ || after_->lsn < committed();
         const bool hurry = !after_ || after_->lsn < urgent_ || source.bytes_appended() >= full_at;
         const Instant now = boot_now();
@@ -184,11 +208,12 @@ Status Archiver::archive_log() {
 
 Status Archiver::resume(LogReader& reader) {
     const Log& log = options_.primary->log;
-    Lsn archived = committed();
+    Lsn archived(INT64_MAX);  // an archive that begins has lost nothing
     for (const HistoryFolder::Extent extent :
          {HistoryFolder::Extent::recent, HistoryFolder::Extent::all}) {
         Result<Catalog> catalog = history_.list(extent);
         if (!catalog) return std::move(catalog).error();
+        TANIST_TRY(refuse_plain_text(history_, *catalog, options_.db));
         TANIST_TRY(ensure_origin(history_, *catalog, options_.db));
         std::vector<ArchivedFile> files = catalog->complete().logs;
         std::ranges::sort(files, precedes);

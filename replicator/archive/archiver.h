@@ -31,6 +31,7 @@ struct ArchivedLog {
 struct ArchiverOptions {
     std::string db;
     ArchiveSettings settings;  // has a location
+    uint64_t settings_hash;    // for ArchiveReport
     GroupId group;
     ArchiveKeys keys;  // one, or none
     std::unique_ptr<LiveDatabase> database;
@@ -69,8 +70,12 @@ class Archiver {
     Status maintain_bases();
     Result<Survey> survey_and_publish();
     Status make_base();
-    Status wait_for_log(Lsn lsn);
-    Status maintain_histories(const Survey& found);
+    Status assist_primary(const Survey& found);
+    Result<bool> judge_offer(const Catalog& catalog, const ArchivedFile& offer);
+    Pause yielding_to_commits();
+    Result<LogPoint> end_of_reading();
+
+    Status maintain_histories(const Survey& found, bool expires);
     Nanos patience_for_replicas() const;
 
     const ArchiverOptions options_;
@@ -87,7 +92,11 @@ class Archiver {
     Lsn skipped_;                    // the end of the last gap that was reported
     // Of the other thread.
     BaseSchedule schedule_;
-    int surveys_ = 0;  // since the last retention
+    int surveys_ = 0;       // since the last retention
+    size_t histories_ = 1;  // in the archive, when they last left no doubt
+    DamagedBases damaged_;
+    Lsn awaited_;  // replica: its primary should have archived this record at `awaited_by_`
+    Instant awaited_by_;
 
     mutable std::mutex mutex_;  // guards what follows
     std::condition_variable changed_;

@@ -4,6 +4,7 @@
 #include "replicator/archive/archiver.h"
 #include "replicator/archive/lineage.h"
 #include "replicator/archive/retention.h"
+#include "replicator/base/hash.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 
@@ -22,31 +23,11 @@ constexpr int kSurveysPerRetention = 12;
 // A replica sees within one survey that a base is due. Its first part takes some time more.
 constexpr int kSurveysForReplica = 2;
 constexpr Nanos kFirstPartWithin = 10s;
+constexpr Nanos kPrimaryArchivesWithin = 20s;  // beyond archive_every
 // An old container may run beside its successor for a short time, without a commit.
 constexpr int kSurveysOfOverlap = 2;
 
 UtcTime utc_now() { return utc_time_of(unix_now_ns()); }
-
-bool is_related(const HistorySpan& a, const HistorySpan& b) {
-    return a.origin.database == b.origin.database || a.origin.parent == b.history.group() ||
-           b.origin.parent == a.history.group();
-}
-
-// Removes the histories that `own` has succeeded, once their successor reaches back to `horizon`.
-// The oldest goes first, because each one is found through its successor.
-Status remove_ancestors(const std::vector<HistorySpan>& spans, const HistorySpan& own,
-                        UtcTime horizon) {
-    std::vector<const HistorySpan*> expired;
-    const HistorySpan* child = &own;
-    for (auto parent = spans.rbegin(); parent != spans.rend(); ++parent) {
-        if (parent->history.group() != child->origin.parent) continue;
-        if (parent->origin.database != own.origin.database || parent->overlaps(*child)) break;
-        if (child->origin.began <= horizon) expired.insert(expired.begin(), &*parent);
-        child = &*parent;
-    }
-    for (const HistorySpan* span : expired) TANIST_TRY(remove_history(span->history));
-    return ok_status();
-}
 
 }  // namespace
 
@@ -70,26 +51,70 @@ void Archiver::run_bases() {
     }
 }
 
-// A replica only adds to a history that can be restored. Otherwise it may have another directory or
-// another key than its primary.
 Status Archiver::maintain_bases() {
     Result<Survey> found = survey_and_publish();
     if (!found) return std::move(found).error();
-    if (!options_.primary && !found->latest) return ok_status();
+    if (!options_.primary) return assist_primary(*found);
+    Nanos patience = patience_for_replicas();
+    const bool offered = !found->catalog.offers.empty();
+    if (offered) base_is_due_ = true;
+    for (const ArchivedFile& offer : found->catalog.offers) {
+        const Result<bool> accepted = judge_offer(found->catalog, offer);
+        if (!accepted) return accepted.error();
+        if (!*accepted) patience = Nanos(0);
+    }
+    if (offered) found = survey_and_publish();
+    if (!found) return std::move(found).error();
     // Before the base, because the store may be full.
-    const bool retains = options_.primary && ++surveys_ >= kSurveysPerRetention;
-    const Status retained = retains ? maintain_histories(*found) : ok_status();
-    const auto verdict = schedule_.step(*found, patience_for_replicas(), utc_now(), boot_now());
+    const Status retained =
+        maintain_histories(*found, offered || ++surveys_ >= kSurveysPerRetention);
+    const auto verdict = schedule_.step(*found, patience, utc_now(), boot_now());
     base_is_due_ = verdict != BaseSchedule::Verdict::not_due;
-    if (verdict != BaseSchedule::Verdict::make) return retained;
+    if (!base_is_due_ || (verdict != BaseSchedule::Verdict::make && patience > Nanos(0)))
+        return retained;
     TANIST_TRY(make_base());
-    if (!options_.primary) return ok_status();
     found = survey_and_publish();
     if (!found) return std::move(found).error();
     // An engine that the extension starts may end before its next survey.
-    const Status maintained = maintain_histories(*found);
+    const Status maintained = maintain_histories(*found, true);
     base_is_due_ = false;
     return maintained;
+}
+
+// A replica only adds to a history that it can restore. Otherwise it has another key than its
+// primary.
+Status Archiver::assist_primary(const Survey& found) {
+    const Lsn applied(control_->applied_lsn.load());
+    const Lsn archived = found.catalog.logs.empty() ? Lsn(0) : found.catalog.tip()->last.lsn();
+    if (archived >= std::min(awaited_, applied)) {
+        awaited_ = applied;
+        awaited_by_ = boot_now() + options_.settings.every + kPrimaryArchivesWithin;
+    } else if (boot_now() >= awaited_by_) {
+        return invalid("the primary does not add its commits to " + history_.where() +
+                       "; see its status, and give all nodes the same archive");
+    }
+    const bool makes = found.latest && schedule_.step(found, Nanos(0), utc_now(), boot_now()) ==
+                                           BaseSchedule::Verdict::make;
+    return makes ? make_base() : ok_status();
+}
+
+// Removing the hashes accepts the offer.
+Result<bool> Archiver::judge_offer(const Catalog& catalog, const ArchivedFile& offer) {
+    const ArchivedFile& hashes =
+        *std::ranges::find(catalog.hashes, offer.sequence, &ArchivedFile::id);
+    auto differing = compare_pages(*options_.database, history_, hashes, yielding_to_commits());
+    if (differing) TANIST_TRY(end_of_reading());
+    const Result<Pgno> wrong =
+        differing ? first_unexplained(history_, offer, std::move(*differing)) : differing.error();
+    if (!wrong && !is_lasting(wrong.error())) return wrong.error();
+    const bool accepted = wrong && wrong->value == 0;
+    if (wrong && !accepted) {
+        note(NoteLevel::error, "a replica's base differs from this database and is not used",
+             {{"page", std::to_string(wrong->value)}, {"remedy", "tanist verify " + options_.db}});
+    }
+    if (!accepted) TANIST_TRY(history_.remove(offer));
+    TANIST_TRY(history_.remove(hashes));
+    return accepted;
 }
 
 Result<Survey> Archiver::survey_and_publish() {
@@ -97,7 +122,7 @@ Result<Survey> Archiver::survey_and_publish() {
     const uint64_t breaks = breaks_;
     const uint64_t written = through_;
     lock.unlock();
-    Result<Survey> found = survey(history_);
+    Result<Survey> found = survey(history_, damaged_);
     if (!found || !options_.primary) return found;
     const ArchivedFile* tip = found->catalog.tip();
     const Epoch epoch(control_->epoch.load());
@@ -120,66 +145,82 @@ Result<Survey> Archiver::survey_and_publish() {
     return found;
 }
 
-Status Archiver::make_base() {
-    LiveDatabase& database = *options_.database;
-    const Result<LogPoint> from = database.at_least();
-    if (!from) return from.error();
-    FileWriter out(history_, ArchivedFile::Kind::base);
-    Position seen = control_.captured().position;
-    TANIST_TRY(copy_pages(database, out, [&](Nanos worked) {
+Pause Archiver::yielding_to_commits() {
+    return [this, seen = control_.captured().position](Nanos worked) mutable {
         const Position now = control_.captured().position;
         const bool busy = std::exchange(seen, now) != now;
         return pause(busy ? std::min(worked * kRestPerWork, kRestMax) : Nanos(0));
-    }));
-    const Result<LogPoint> last = database.at_most([&](Nanos time) { return pause(time); });
+    };
+}
+
+Status Archiver::make_base() {
+    const Result<LogPoint> from = options_.database->at_least();
+    if (!from) return from.error();
+    FileWriter pages(history_, ArchivedFile::Kind::base);
+    FileWriter hashes(history_, ArchivedFile::Kind::hashes);
+    const auto copy = [&](ByteView image) -> Status {
+        Bytes hash;
+        if (!options_.primary) ByteWriter(hash).u64(hash64(image));
+        TANIST_TRY(hashes.write(hash));
+        return pages.write(image);
+    };
+    TANIST_TRY(read_pages(*options_.database, copy, yielding_to_commits()));
+    const Result<LogPoint> last = end_of_reading();
     if (!last) return last.error();
-    if (options_.primary) TANIST_TRY(wait_for_log(last->position.lsn));
-    TANIST_TRY(out.finish(ArchivePoint::of(*from), ArchivePoint::of(*last), utc_now(), 0));
+    const auto finish = [&, now = utc_now()](FileWriter& file, uint64_t hashes_id) {
+        return file.finish(ArchivePoint::of(*from), ArchivePoint::of(*last), now, hashes_id);
+    };
+    const Result<ArchivedFile> offered = options_.primary ? ArchivedFile() : finish(hashes, 0);
+    if (!offered) return offered.error();
+    TANIST_TRY(finish(pages, offered->id));
     note(NoteLevel::info, "a base is archived",
          {{"archive", history_.where()}, {"position", to_string(last->position)}});
     return ok_status();
 }
 
-// A primary names its base when the log files have reached it, so the base is of use at once.
-Status Archiver::wait_for_log(Lsn lsn) {
+// On a primary, waits until the log files have every commit whose pages may have been read.
+Result<LogPoint> Archiver::end_of_reading() {
+    Result<LogPoint> last = options_.database->at_most([&](Nanos time) { return pause(time); });
+    if (!last || !options_.primary) return last;
+    const auto reached = [&] { return through_ >= last->position.lsn.value; };
     Lock lock(mutex_);
-    urgent_ = std::max(urgent_, lsn);
+    urgent_ = std::max(urgent_, last->position.lsn);
     changed_.notify_all();
-    changed_.wait_for(lock, kLogReachesBaseWithin,
-                      [&] { return stopping_ || through_ >= lsn.value; });
-    if (through_ >= lsn.value) return ok_status();
+    changed_.wait_for(lock, kLogReachesBaseWithin, [&] { return stopping_ || reached(); });
+    if (reached()) return last;
     return Error{Errc::busy, "the log files do not reach the new base"};
 }
 
-Status Archiver::maintain_histories(const Survey& found) {
+// Asks what restore_if_missing would ask, so that the operator hears of a doubt before that day.
+Status Archiver::maintain_histories(const Survey& found, bool expires) {
     const UtcTime now = utc_now();
     const UtcTime horizon = now - options_.settings.keep;
-    TANIST_TRY(remove_expired(history_, found.catalog, horizon, now));
+    if (expires) TANIST_TRY(remove_expired(history_, found.catalog, horizon, now, damaged_));
+    if (expires) surveys_ = 0;
+    if (!found.latest) return ok_status();
     const Result<std::vector<HistoryFolder>> histories = history_.siblings();
     if (!histories) return histories.error();
-    const Result<std::vector<HistorySpan>> spans = read_spans(*histories);
-    if (!spans) return spans.error();
+    if (!expires && histories->size() == histories_) return ok_status();
+    const Result<std::vector<HistorySpan>> all = read_spans(*histories);
+    if (!all) return all.error();
+    const std::vector<HistorySpan> spans = lineage_of(*all, options_.db);
     const auto own = std::ranges::find(
-        *spans, history_.group(), [](const HistorySpan& span) { return span.history.group(); });
-    if (own == spans->end()) return ok_status();
-    std::string conflict;
-    for (const HistorySpan& other : *spans) {
-        if (&other == &*own || !other.has_base || !is_related(other, *own)) continue;
-        // The younger history looks like the successor of this one, until this one is written to.
-        const bool outlived =
-            other.origin.began >= own->ended &&
-            now - other.origin.began > kSurveysOfOverlap * survey_interval(options_.settings);
-        if (outlived) options_.primary->append_record();
-        if (!outlived && !other.overlaps(*own)) continue;
-        conflict = "another cluster has written a copy of this database to " +
-                   other.history.where() +
-                   ", so a restore cannot choose; give the copy an archive of its own, and remove "
-                   "its folder here";
+        spans, history_.group(), [](const HistorySpan& span) { return span.history.group(); });
+    if (own == spans.end()) return ok_status();
+    const Result<const HistorySpan*> chosen = choose_history(spans, Latest{});
+    // A younger history looks like the successor of this one, until this one is written to.
+    if (chosen && *chosen != &*own &&
+        now - (*chosen)->origin.began > kSurveysOfOverlap * survey_interval(options_.settings)) {
+        options_.primary->append_record();
     }
-    if (found.latest) TANIST_TRY(remove_ancestors(*spans, *own, horizon));
-    if (conflict.empty()) surveys_ = 0;
+    histories_ = chosen && &*own == &spans.back() ? all->size() : 0;
+    const std::vector<const HistorySpan*> expired = expired_histories(spans, *own, horizon);
+    if (chosen && !expired.empty()) {
+        TANIST_TRY(check_base(history_, found.latest->base, damaged_));
+        for (const HistorySpan* span : expired) TANIST_TRY(remove_history(span->history));
+    }
     const Lock lock(mutex_);
-    conflict_ = conflict;
+    conflict_ = chosen ? "" : "a restore cannot choose: " + chosen.error().message;
     return ok_status();
 }
 

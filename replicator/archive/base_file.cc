@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "replicator/archive/log_file.h"
+#include "replicator/base/hash.h"
 #include "replicator/os/clock.h"
 
 namespace tanist {
@@ -29,14 +31,11 @@ bool is_due(const RestorePlan& latest, std::chrono::milliseconds every, UtcTime 
     return today - latest.base.time >= every || cost > std::max(latest.base.bytes, kNegligibleCost);
 }
 
-// Parts without a file, and bases that the log files have not reached yet.
+// The number of parts without a file.
 size_t unfinished_work(const Survey& survey) {
     size_t objects = 0;
     for (const uint64_t id : survey.catalog.unfinished()) {
         objects += survey.catalog.parts.at(id).size();
-    }
-    for (const ArchivedFile& base : survey.catalog.bases) {
-        if (base.last.position > survey.latest->target) objects += base.parts;
     }
     return objects;
 }
@@ -49,14 +48,13 @@ Nanos survey_interval(const ArchiveSettings& settings) {
     return std::clamp<std::chrono::milliseconds>(interval, 100ms, 5min);
 }
 
-Result<Survey> survey(const HistoryFolder& history) {
+Result<Survey> survey(const HistoryFolder& history, const DamagedBases& damaged) {
     Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
     if (!catalog) return std::move(catalog).error();
-    Result<RestorePlan> plan = plan_restore(history, catalog->complete(), Latest{});
+    Result<RestorePlan> plan = plan_restore(history, catalog->complete(damaged), Latest{});
     Survey found{std::move(*catalog), {}};
     if (!plan) {
-        const Errc code = plan.error().code;
-        if (code == Errc::not_found || code == Errc::corrupt || code == Errc::refused) return found;
+        if (is_lasting(plan.error())) return found;
         return std::move(plan).error();
     }
     const auto has_our_key = [&](const ArchivedFile& file) { return file.key == history.key(); };
@@ -70,16 +68,19 @@ BaseSchedule::Verdict BaseSchedule::step(const Survey& survey, Nanos patience, U
                                          Instant now) {
     if (!survey.latest) return Verdict::make;
     const size_t unfinished = unfinished_work(survey);
-    const bool others_work = unfinished > std::exchange(unfinished_, unfinished);
+    const bool others_work =
+        unfinished > std::exchange(unfinished_, unfinished) || !survey.catalog.offers.empty();
     if (!is_due(*survey.latest, every_, today)) return Verdict::not_due;
     const uint64_t base = survey.latest->base.id;
     if (std::exchange(due_after_, base) != base || others_work) idle_since_ = now;
     return others_work || now - idle_since_ < patience ? Verdict::leave_to_others : Verdict::make;
 }
 
-Status copy_pages(LiveDatabase& database, FileWriter& out, const Pause& worked) {
+Status read_pages(LiveDatabase& database, const std::function<Status(ByteView image)>& visit,
+                  const Pause& worked) {
     uint32_t page_bytes = 0;
     uint64_t bytes = 0;
+    uint64_t done = 0;
     Bytes images;
     do {
         const Instant began = boot_now();
@@ -91,13 +92,53 @@ Status copy_pages(LiveDatabase& database, FileWriter& out, const Pause& worked) 
             if (bytes == 0 || page_bytes != pages.page_bytes()) {
                 return Error{Errc::busy, "the database was replaced while it was read"};
             }
-            images.resize(std::min(kReadTogetherBytes, bytes - out.bytes()));
-            return pages.read(static_cast<uint32_t>(out.bytes() / page_bytes + 1), images);
+            images.resize(std::min(kReadTogetherBytes, bytes - done));
+            return pages.read(static_cast<uint32_t>(done / page_bytes + 1), images);
         }));
-        TANIST_TRY(out.write(images));
+        for (size_t at = 0; at < images.size(); at += page_bytes)
+            TANIST_TRY(visit(ByteView(images).subspan(at, page_bytes)));
+        done += images.size();
         TANIST_TRY(worked(boot_now() - began));
-    } while (out.bytes() < bytes);
+    } while (done < bytes);
     return ok_status();
+}
+
+Result<std::vector<bool>> compare_pages(LiveDatabase& database, const HistoryFolder& history,
+                                        const ArchivedFile& hashes, const Pause& worked) {
+    Result<PartReader> first = history.read_part(hashes.part_name(0));
+    if (!first) return std::move(first).error();
+    FileReader in(history, hashes, std::move(*first));
+    std::vector<bool> differing(1);
+    const auto compare = [&](ByteView image) {
+        // A restore fills what lies beyond the base with zeros.
+        const bool in_base = differing.size() <= hashes.bytes / sizeof(uint64_t);
+        const uint64_t theirs =
+            in_base ? ByteReader(in.take(sizeof(uint64_t))).u64() : hash64(Bytes(image.size()));
+        differing.push_back(hash64(image) != theirs);
+        return in.status();
+    };
+    TANIST_TRY(read_pages(database, compare, worked));
+    return differing;
+}
+
+Result<Pgno> first_unexplained(const HistoryFolder& history, const ArchivedFile& offer,
+                               std::vector<bool> differing) {
+    Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
+    if (!catalog) return std::move(catalog).error();
+    catalog->bases = {offer};
+    const Result<RestorePlan> plan = plan_restore(history, *catalog, Latest{});
+    if (!plan) return plan.error();
+    const LogVisitor visitor{.page = [&](const RecordHeader& record, Pgno page, ByteView) {
+        if (record.lsn <= offer.from.lsn()) return ok_status();
+        differing.resize(std::min(differing.size(), size_t{record.db_pages} + 1));
+        if (page.value < differing.size()) differing[page.value] = false;
+        return ok_status();
+    }};
+    for (const ArchivedFile& file : plan->logs) {
+        TANIST_TRY(read_log_file(history, file, history.read_part(file.part_name(0)), visitor));
+    }
+    const auto found = std::find(differing.begin(), differing.end(), true);
+    return Pgno(found == differing.end() ? 0 : static_cast<uint32_t>(found - differing.begin()));
 }
 
 }  // namespace tanist

@@ -1,5 +1,8 @@
 // Decides when a base is due and who makes it, and copies a live database into one.
 //
+// A disk may have changed a page of a replica. So its base is an offer, which counts when the
+// primary has compared the hashes of its pages with its own.
+//
 // Nodes do not talk about bases. Each one lists the archive now and then. A replica begins a base
 // as soon as one is due; a primary with replicas waits for that first. Two bases at once cost
 // space, and nothing else.
@@ -15,12 +18,18 @@ namespace tanist {
 // How often a node lists the archive.
 Nanos survey_interval(const ArchiveSettings& settings);
 
+// True if the error is about what the archive holds, so that another try would not help.
+inline bool is_lasting(const Error& error) {
+    return error.code == Errc::not_found || error.code == Errc::corrupt ||
+           error.code == Errc::refused;
+}
+
 struct Survey {
     Catalog catalog;  // HistoryFolder::Extent::recent
     // Nothing: the end of the history cannot be restored with this node's key.
     std::optional<RestorePlan> latest;
 };
-Result<Survey> survey(const HistoryFolder& history);
+Result<Survey> survey(const HistoryFolder& history, const DamagedBases& damaged);
 
 // Pure.
 class BaseSchedule {
@@ -54,8 +63,17 @@ class LiveDatabase {
     virtual Result<LogPoint> at_most(const Pause& pause) = 0;
 };
 
-// Copies all pages that the database has at first; those that it gains are in the log. After each
-// piece, `worked` gets the time that it took.
-Status copy_pages(LiveDatabase& database, FileWriter& out, const Pause& worked);
+// Visits all pages that the database has at first; those that it gains are in the log. After each
+// few megabytes, `worked` gets the time that they took.
+Status read_pages(LiveDatabase& database, const std::function<Status(ByteView image)>& visit,
+                  const Pause& worked);
+// By page number: whether the page has another hash than in the file of `hashes`.
+Result<std::vector<bool>> compare_pages(LiveDatabase& database, const HistoryFolder& history,
+                                        const ArchivedFile& hashes, const Pause& worked);
+// The first of the `differing` pages that no record after `offer` has changed; 0: there is none.
+// Requires: the log files reach the state that was compared. not_found: they do not lead on from
+// `offer`.
+Result<Pgno> first_unexplained(const HistoryFolder& history, const ArchivedFile& offer,
+                               std::vector<bool> differing);
 
 }  // namespace tanist

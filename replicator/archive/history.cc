@@ -31,13 +31,14 @@ bool precedes(const ArchivedFile& a, const ArchivedFile& b) {
            std::tuple(b.last.position.epoch, b.sequence, b.last.lsn(), b.id);
 }
 
-Catalog Catalog::complete() const {
+Catalog Catalog::complete(const DamagedBases& damaged) const {
     const auto lacks_part = [&](const ArchivedFile& file) {
         const auto found = parts.find(file.id);
         return (found == parts.end() ? 0 : found->second.size()) + 1 < file.parts;
     };
     Catalog rest = *this;
     std::erase_if(rest.bases, lacks_part);
+    std::erase_if(rest.bases, [&](const ArchivedFile& base) { return damaged.contains(base.id); });
     std::erase_if(rest.logs, lacks_part);
     return rest;
 }
@@ -49,8 +50,9 @@ const ArchivedFile* Catalog::tip() const {
 std::vector<uint64_t> Catalog::unfinished() const {
     std::set<uint64_t> ids;
     for (const auto& [id, objects] : parts) ids.insert(id);
-    for (const ArchivedFile& file : bases) ids.erase(file.id);
-    for (const ArchivedFile& file : logs) ids.erase(file.id);
+    for (const auto* files : {&bases, &logs, &offers, &hashes}) {
+        for (const ArchivedFile& file : *files) ids.erase(file.id);
+    }
     return {ids.begin(), ids.end()};
 }
 
@@ -67,7 +69,7 @@ Result<std::vector<HistoryFolder>> HistoryFolder::siblings() const {
     for (const StoredObject& folder : *folders) {
         GroupId group;
         if (!parse_hex(folder.name, group.bytes.data(), group.bytes.size())) continue;
-        histories.emplace_back(*store_, archive_, group, keys_);
+        histories.push_back(sibling(group));
     }
     return histories;
 }
@@ -81,8 +83,8 @@ Status HistoryFolder::list_folder(const std::string& folder, const std::string& 
         const std::string name = folder + "/" + object.name;
         catalog.stored_bytes += object.bytes;
         if (const std::optional<ArchivedFile> file = parse_archived_name(name)) {
-            (file->kind == ArchivedFile::Kind::base ? catalog.bases : catalog.logs)
-                .push_back(*file);
+            const std::array by_kind = {&catalog.bases, &catalog.logs, &catalog.hashes};
+            by_kind[static_cast<size_t>(file->kind)]->push_back(*file);
         } else if (const auto id = id_of_part(object.name); id && folder == "part") {
             catalog.parts[*id].push_back(object);
         } else if (name.find(".zst.new-") != std::string::npos) {
@@ -97,6 +99,13 @@ Status HistoryFolder::list_folder(const std::string& folder, const std::string& 
 Result<Catalog> HistoryFolder::list(Extent extent) const {
     Catalog catalog;
     TANIST_TRY(list_folder("base", "", catalog));
+    TANIST_TRY(list_folder("hashes", "", catalog));
+    for (const ArchivedFile& hashes : catalog.hashes) {
+        const auto base = std::ranges::find(catalog.bases, hashes.id, &ArchivedFile::sequence);
+        if (base == catalog.bases.end()) continue;
+        catalog.offers.push_back(*base);
+        catalog.bases.erase(base);
+    }
     std::ranges::sort(catalog.bases, {}, &ArchivedFile::id);
     Position since;
     uint64_t first_id = 0;
@@ -122,6 +131,11 @@ Result<PartReader> HistoryFolder::read_part(const std::string& name) const {
     // The key concerns the whole archive.
     const std::string what = part.error().code == Errc::refused ? to_string(archive_) : where(name);
     return Error{part.error().code, what + " " + part.error().message};
+}
+
+Status HistoryFolder::check(const ArchivedFile& file) const {
+    for (uint64_t i = 0; i < file.parts; ++i) TANIST_TRY(read_part(file.part_name(i)));
+    return ok_status();
 }
 
 Status HistoryFolder::write_part(const std::string& name, PartBuilder& part) const {
@@ -211,6 +225,37 @@ Result<ArchivedFile> FileWriter::finish(ArchivePoint from, ArchivePoint last, Ut
     // After other errors the name may still appear, and then needs its parts.
     if (written.error().code == Errc::no_space) static_cast<void>(history_.remove(file_));
     return written.error();
+}
+
+void FileReader::fail(const std::string& how) {
+    if (status_) status_ = Error{Errc::corrupt, history_.where(file_.name()) + " " + how};
+}
+
+ByteView FileReader::take(size_t count) {
+    joined_.clear();
+    while (status_ && joined_.size() < count) {
+        const size_t bytes = std::min(count - joined_.size(), block_.size() - at_);
+        const ByteView here = ByteView(block_).subspan(at_, bytes);
+        at_ += bytes;
+        if (bytes == count) return here;
+        ByteWriter(joined_).raw(here);
+        if (joined_.size() < count) next_block();
+    }
+    return status_ ? ByteView(joined_) : ByteView();
+}
+
+void FileReader::next_block() {
+    while (part_.at_end()) {
+        if (++index_ == file_.parts) return fail("is damaged: it ends too early");
+        Result<PartReader> next = history_.read_part(file_.part_name(index_));
+        if (!next) {
+            status_ = std::move(next).error();
+            return;
+        }
+        part_ = std::move(*next);
+    }
+    at_ = 0;
+    if (const Status read = part_.next(block_); !read) fail(read.error().message);
 }
 
 }  // namespace tanist

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "replicator/archive/archived_file.h"
 #include "replicator/archive/part.h"
@@ -15,21 +16,26 @@ namespace tanist {
 // Where a history comes from.
 struct Origin {
     UtcTime began;
-    std::string database;  // its path on the node that began the history
+    std::string database;  // its path on the last primary
     GroupId parent;        // the history from which that database was restored; zero: none
 };
+
+using DamagedBases = std::set<uint64_t>;  // by ArchivedFile::id
 
 struct Catalog {
     std::vector<ArchivedFile> bases;
     std::vector<ArchivedFile> logs;
+    // Bases of replicas that the primary has not accepted yet, and their files of hashes.
+    std::vector<ArchivedFile> offers;
+    std::vector<ArchivedFile> hashes;
     // By ArchivedFile::id. Unfinished files have parts, too.
     std::map<uint64_t, std::vector<StoredObject>> parts;
     // What a killed writer left in a directory. The names include the folder.
     std::vector<StoredObject> temporary;
     uint64_t stored_bytes = 0;
 
-    // The same without the files of which a part is missing.
-    Catalog complete() const;
+    // The same without the files of which a part is missing, and without `damaged`.
+    Catalog complete(const DamagedBases& damaged = {}) const;
     // The end of the history: the last log file of the highest epoch. Null: there is none.
     const ArchivedFile* tip() const;
     // The ids in `parts` that belong to no file.
@@ -48,6 +54,7 @@ class HistoryFolder {
     // For messages: where the folder is, and where one of its objects is.
     std::string where() const;
     std::string where(const std::string& name) const;
+    HistoryFolder sibling(GroupId group) const { return {*store_, archive_, group, keys_}; }
     // All histories of the archive; this one, too, if it has a folder.
     Result<std::vector<HistoryFolder>> siblings() const;
 
@@ -57,6 +64,7 @@ class HistoryFolder {
     Result<Catalog> list(Extent extent) const;
     // corrupt: the object is damaged or missing. The message names it.
     Result<PartReader> read_part(const std::string& name) const;
+    Status check(const ArchivedFile& file) const;  // reads all its parts
     Status write_part(const std::string& name, PartBuilder& part) const;
     Result<Origin> read_origin() const;
     Status write_origin(const Origin& origin) const;
@@ -95,6 +103,30 @@ class FileWriter {
     PartBuilder part_;
     Bytes block_;
     uint64_t parts_written_ = 0;
+};
+
+// Reads the content of a file, across its parts and blocks. After an error it returns no bytes, and
+// status() has the error. One thread.
+class FileReader {
+  public:
+    // `history` and `file` must outlive the reader. `first` is the file's first part.
+    FileReader(const HistoryFolder& history, const ArchivedFile& file, PartReader first)
+        : history_(history), file_(file), part_(std::move(first)) {}
+    ByteView take(size_t count);  // the view lasts until the next call
+    const Status& status() const { return status_; }
+    void fail(const std::string& how);  // continues a sentence that begins with the file's name
+
+  private:
+    void next_block();
+
+    const HistoryFolder& history_;
+    const ArchivedFile& file_;
+    PartReader part_;
+    uint64_t index_ = 0;
+    Bytes block_;
+    size_t at_ = 0;
+    Bytes joined_;
+    Status status_ = ok_status();
 };
 
 }  // namespace tanist

@@ -5,6 +5,7 @@
 
 #include "replicator/os/disk.h"
 #include "replicator/os/file.h"
+#include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {
@@ -15,6 +16,23 @@ constexpr const char* kRestoredAttribute = "user.tanist.restored";
 std::string mark_text(const std::string& path, GroupId history) {
     const Result<FileStat> file = stat_path(path);
     return to_string(history) + " " + std::to_string(file ? file->modified_ns : 0);
+}
+
+// The history from which all restores led to this one. It may have expired.
+GroupId root_of(const std::vector<HistorySpan>& spans, const HistorySpan& span) {
+    GroupId root = span.history.group();
+    for (size_t step = 0; step < spans.size(); ++step) {
+        const auto at =
+            std::ranges::find(spans, root, [](const auto& one) { return one.history.group(); });
+        if (at == spans.end() || at->origin.parent.is_zero()) break;
+        root = at->origin.parent;
+    }
+    return root;
+}
+
+std::string describe(const HistorySpan& span) {
+    return span.history.where() + " (" + span.origin.database + ", " +
+           to_string(span.origin.began) + " to " + to_string(span.ended) + ")";
 }
 
 }  // namespace
@@ -32,8 +50,9 @@ Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& hi
             note(NoteLevel::warning, origin.error().message + "; it holds no data");
             origin = Origin{(has_base ? catalog->bases : catalog->logs).front().time, "", {}};
         }
-        const UtcTime last = (catalog->logs.empty() ? catalog->bases.back() : *catalog->tip()).time;
-        spans.push_back({history, *origin, std::max(last, origin->began), has_base});
+        const ArchivedFile& last = catalog->logs.empty() ? catalog->bases.back() : *catalog->tip();
+        spans.push_back(
+            {history, *origin, std::max(last.time, origin->began), has_base, last.last.position});
     }
     std::ranges::sort(spans, {}, [](const HistorySpan& span) { return span.origin.began; });
     return spans;
@@ -42,35 +61,68 @@ Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& hi
 // A history whose origin is damaged may be of any database.
 std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,
                                     const std::string& database) {
-    std::vector<HistorySpan> lineage;
-    std::set<GroupId> groups;
+    std::set<GroupId> roots;
     for (const HistorySpan& span : spans) {
-        const bool named = span.origin.database == database || span.origin.database.empty();
-        if (!named && !groups.contains(span.origin.parent)) continue;
-        lineage.push_back(span);
-        groups.insert(span.history.group());
+        if (span.origin.database == database || span.origin.database.empty())
+            roots.insert(root_of(spans, span));
     }
+    std::vector<HistorySpan> lineage = spans;
+    std::erase_if(lineage,
+                  [&](const HistorySpan& span) { return !roots.contains(root_of(spans, span)); });
     return lineage;
 }
 
-Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans, UtcTime time) {
-    std::vector<const HistorySpan*> begun;
+Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
+                                          const RestoreTarget& target) {
+    const auto* time = std::get_if<UtcTime>(&target);
+    const auto* position = std::get_if<Position>(&target);
+    const auto first = std::ranges::find(spans, true, &HistorySpan::has_base);
+    if (first == spans.end()) {
+        return Error{
+            Errc::not_found,
+            spans.back().history.where() +
+                " has no base, so nothing can be restored from it; to begin anew, remove it"};
+    }
+    std::vector<const HistorySpan*> fitting;
     for (const HistorySpan& span : spans) {
-        if (span.has_base && (begun.empty() || span.origin.began <= time)) begun.push_back(&span);
+        const bool reaches =
+            (!time || span.origin.began <= *time) && (!position || *position <= span.end);
+        if (span.has_base && reaches) fitting.push_back(&span);
     }
-    if (begun.empty()) {
-        return Error{Errc::not_found, spans.back().history.where() +
-                                          " has no base, so nothing can be restored from it"};
-    }
-    const HistorySpan* last = std::ranges::max(begun, {}, &HistorySpan::ended);
-    for (const HistorySpan* other : begun) {
-        if (other == last || !other->overlaps(*last)) continue;
+    if (fitting.empty()) return &*first;  // its plan says what is missing
+    const HistorySpan* last = std::ranges::max(fitting, {}, &HistorySpan::ended);
+    for (const HistorySpan* other : fitting) {
+        const char* doubt = position ? "two clusters in this archive have that position"
+                            : root_of(spans, *other) != root_of(spans, *last)
+                                ? "this archive holds two unrelated databases"
+                            : other->overlaps(*last)
+                                ? "two clusters wrote to this archive at the same time"
+                                : nullptr;
+        if (other == last || doubt == nullptr) continue;
         return Error{Errc::refused,
-                     "two clusters wrote to this archive at the same time; restore from the folder "
-                     "of the right one, or remove the other: " +
-                         last->history.where() + " or " + other->history.where()};
+                     std::string(doubt) +
+                         "; restore from the folder of the right one, or move the other away: " +
+                         describe(*last) + " or " + describe(*other)};
     }
     return last;
+}
+
+// A history stays as long as it is the only link between two others.
+std::vector<const HistorySpan*> expired_histories(const std::vector<HistorySpan>& spans,
+                                                  const HistorySpan& own, UtcTime horizon) {
+    std::vector<const HistorySpan*> expired;
+    for (auto span = spans.begin(); &*span != &own; ++span) {
+        const std::vector<HistorySpan> rest(span + 1, spans.end());
+        const auto next = std::ranges::find(rest, true, &HistorySpan::has_base);
+        const bool over = next != rest.end() && next->origin.began <= horizon &&
+                          span->ended <= next->origin.began;
+        const bool connected = std::ranges::all_of(rest, [&](const HistorySpan& one) {
+            return !one.has_base || root_of(rest, one) == root_of(rest, own);
+        });
+        if (!over || !connected || span->origin.database != own.origin.database) break;
+        expired.push_back(&*span);
+    }
+    return expired;
 }
 
 void mark_restored(const File& file, GroupId history) {
@@ -78,7 +130,11 @@ void mark_restored(const File& file, GroupId history) {
 }
 
 RestoredMark read_restored_mark(const std::string& path) {
-    const std::string text = read_attribute(path, kRestoredAttribute);
+    std::string text = read_attribute(path, kRestoredAttribute);
+    if (const Result<Bytes> kept = read_file(Layout(path).restored(), 2 * sizeof(GroupId));
+        kept && text.empty()) {
+        text.assign(kept->begin(), kept->end());
+    }
     GroupId history;
     if (!parse_hex(text.substr(0, text.find(' ')), history.bytes.data(), history.bytes.size())) {
         return {};

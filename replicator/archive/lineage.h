@@ -1,9 +1,9 @@
 // How the histories of one archive follow each other. A restored database begins a new cluster, and
-// so a new history. Usually the older one has ended by then. If both went on, one of them is a
-// copy, and only a person knows which.
+// so a new history, whose parent has usually ended by then. If both went on, or if a history was
+// not restored from the others at all, only a person knows which one counts.
 #pragma once
 
-#include "replicator/archive/history.h"
+#include "replicator/archive/plan.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -13,6 +13,7 @@ struct HistorySpan {
     Origin origin;
     UtcTime ended;  // the time of its last record, at least Origin::began
     bool has_base = false;
+    Position end = {};
 
     bool overlaps(const HistorySpan& other) const {
         return origin.began < other.ended && other.origin.began < ended;
@@ -22,16 +23,22 @@ struct HistorySpan {
 // Leaves out histories without files. The oldest comes first. A damaged origin is reported as a
 // note.
 Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& histories);
-// The histories that began with the database at this path, and those restored from them. Pure.
+// The histories of the database at this path, and all that restores connect with them. Pure.
 std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,
                                     const std::string& database);
-// The history that was written last, of those that have a base and had begun at `time`. not_found:
-// none has a base. refused: another one was written beside it. Requires: `spans` is not empty.
-// Pure.
-Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans, UtcTime time);
+// The history that was written last, of those that have a base and reach `target`. not_found: none
+// has a base. refused: another one may be meant. Requires: `spans` is not empty. Pure.
+Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
+                                          const RestoreTarget& target);
 
-// An extended attribute of a restored file says where it comes from. If the file system keeps no
-// such attributes, the file counts as any other database.
+// The histories of the same path that ended before `own` began, and that no restore to a moment
+// after `horizon` would choose. The oldest comes first. Requires: restores connect all of `spans`.
+// Pure.
+std::vector<const HistorySpan*> expired_histories(const std::vector<HistorySpan>& spans,
+                                                  const HistorySpan& own, UtcTime horizon);
+
+// An extended attribute of a restored file says where it comes from. Some file systems keep no such
+// attributes, so restore_if_missing writes <db>-tanist/restored, too.
 struct RestoredMark {
     GroupId history;         // zero: the file has no mark
     bool unchanged = false;  // nothing was committed to it since

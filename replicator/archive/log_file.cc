@@ -63,70 +63,21 @@ Status copy_payload(LogReader& log, const RecordHeader& record, Bytes& piece, Fi
                  "record " + to_string(record.position()) + " of the log is damaged"};
 }
 
-// The content of a file, across its parts and blocks. After an error it returns nothing.
-class ContentReader {
-  public:
-    ContentReader(const HistoryFolder& history, const ArchivedFile& file, PartReader first)
-        : history_(history), file_(file), part_(std::move(first)) {}
-    const Status& status() const { return status_; }
-    void fail(const std::string& how) {
-        if (status_) status_ = Error{Errc::corrupt, history_.where(file_.name()) + " " + how};
+uint64_t take_change(FileReader& in) {
+    uint64_t value = 0;
+    for (int shift = 0; shift < 64; shift += 7) {
+        const uint8_t byte = ByteReader(in.take(1)).u8();
+        value |= uint64_t{byte & 0x7fu} << shift;
+        if (byte < 0x80) break;
     }
-
-    // The view lasts until the next call.
-    ByteView take(size_t count) {
-        joined_.clear();
-        while (status_ && joined_.size() < count) {
-            const size_t bytes = std::min(count - joined_.size(), block_.size() - at_);
-            const ByteView here = ByteView(block_).subspan(at_, bytes);
-            at_ += bytes;
-            if (bytes == count) return here;
-            ByteWriter(joined_).raw(here);
-            if (joined_.size() < count) next_block();
-        }
-        return status_ ? ByteView(joined_) : ByteView();
-    }
-
-    uint64_t take_change() {
-        uint64_t value = 0;
-        for (int shift = 0; shift < 64; shift += 7) {
-            const uint8_t byte = ByteReader(take(1)).u8();
-            value |= uint64_t{byte & 0x7fu} << shift;
-            if (byte < 0x80) break;
-        }
-        return value >> 1 ^ (0 - (value & 1));
-    }
-
-  private:
-    void next_block() {
-        while (part_.at_end()) {
-            if (++index_ == file_.parts) return fail("is damaged: it ends too early");
-            Result<PartReader> next = history_.read_part(file_.part_name(index_));
-            if (!next) {
-                status_ = std::move(next).error();
-                return;
-            }
-            part_ = std::move(*next);
-        }
-        at_ = 0;
-        if (const Status read = part_.next(block_); !read) fail(read.error().message);
-    }
-
-    const HistoryFolder& history_;
-    const ArchivedFile& file_;
-    PartReader part_;
-    uint64_t index_ = 0;
-    Bytes block_;
-    size_t at_ = 0;
-    Bytes joined_;
-    Status status_ = ok_status();
-};
+    return value >> 1 ^ (0 - (value & 1));
+}
 
 // Replaces `record` by the one that follows it.
-Status read_record(ContentReader& in, ArchivedRecord& record, const LogVisitor& visitor) {
+Status read_record(FileReader& in, ArchivedRecord& record, const LogVisitor& visitor) {
     RecordHeader& header = record.header;
     each_field(record, record, [&](auto& now, auto then) {
-        now = static_cast<decltype(then)>(static_cast<uint64_t>(then) + in.take_change());
+        now = static_cast<decltype(then)>(static_cast<uint64_t>(then) + take_change(in));
     });
     header.previous = header.chain;
     header.payload_bytes = header.raw_bytes =
@@ -181,7 +132,7 @@ Result<ArchivedFile> write_log_file(const HistoryFolder& history, LogReader& log
 Status read_log_file(const HistoryFolder& history, const ArchivedFile& file,
                      Result<PartReader> first, const LogVisitor& visitor) {
     if (!first) return std::move(first).error();
-    ContentReader in(history, file, std::move(*first));
+    FileReader in(history, file, std::move(*first));
     ArchivedRecord record;
     record.header.group = history.group();
     ByteReader(in.take(sizeof(Chain))).into(record.header.chain.bytes);

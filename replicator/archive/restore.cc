@@ -140,6 +140,43 @@ bool has_content(const std::string& path) {
     return file ? file->bytes > 0 : file.error().code != Errc::not_found;
 }
 
+// The mount point of a disk that is not mounted is an empty directory.
+Status refuse_unmounted(const Location& archive) {
+    if (!archive.bucket.empty()) return ok_status();
+    const auto beside = list_directory(directory_of(archive.path));
+    if (!beside || !beside->empty()) return ok_status();
+    return Error{Errc::refused, archive.path +
+                                    " does not exist; mount its disk, or create the directory to "
+                                    "begin with an empty database"};
+}
+
+// The archive may be some seconds behind.
+Status refuse_newer_copies(const Layout& layout, const Settings& settings, const ArchiveKeys& keys,
+                           const HistorySpan& span) {
+    const std::string by_hand = "tanist restore '" + span.history.where() + "' " + layout.db;
+    const auto members = read_members(layout.members());
+    if (!settings.replicas.empty() || (members && !members->empty())) {
+        return Error{
+            Errc::refused,
+            "the replicas of " + layout.db +
+                " may have more than the archive; promote one of them, or, if all are lost: " +
+                by_hand};
+    }
+    if (path_exists(layout.db + "-wal")) {
+        return Error{
+            Errc::refused,
+            layout.db +
+                "-wal may have more than the archive; put its database back, or move it away"};
+    }
+    const auto log = walk_log(layout.log(), keys.empty() ? nullptr : keys.front(), false, {});
+    if (!log || log->group != span.history.group() || log->end.position <= span.end)
+        return ok_status();
+    return Error{Errc::refused,
+                 "the archive ends at " + to_string(span.end) + " and the log of " + layout.db +
+                     " at " + to_string(log->end.position) +
+                     "; the daemon archives the rest, for --to-position, after: " + by_hand};
+}
+
 }  // namespace
 
 Result<OpenArchive> open_archive(const Location& source, const ArchiveKeys& keys) {
@@ -164,8 +201,7 @@ Result<OpenArchive> open_archive(const Location& source, const ArchiveKeys& keys
 
 Result<const HistorySpan*> history_for(const std::vector<HistorySpan>& histories,
                                        const RestoreTarget& target) {
-    const UtcTime* time = std::get_if<UtcTime>(&target);
-    auto chosen = choose_history(histories, time != nullptr ? *time : UtcTime::max());
+    auto chosen = choose_history(histories, target);
     for (const HistorySpan& span : histories) {
         if (!chosen || span.has_base || span.ended < (*chosen)->ended) continue;
         note(NoteLevel::warning, span.history.where() + " has no base, so its commits until " +
@@ -192,32 +228,39 @@ Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask)
     return plan;
 }
 
-Result<bool> restore_missing(const Layout& layout, const Settings& settings, bool by_path) {
-    if (has_content(layout.db)) return false;
+Result<Missing> restore_missing(const Layout& layout, const Settings& settings, RestoreFor whom) {
+    if (has_content(layout.db)) return Missing::not_missing;
     if (!settings.archive.location) return invalid("restore_if_missing needs the setting archive");
-    if (const auto members = read_members(layout.members()); members && !members->empty()) {
-        return Error{Errc::refused, layout.db +
-                                        " is missing, and its replicas may have more than the "
-                                        "archive; promote one of them, or run: tanist restore"};
-    }
+    const Location location = settings.archive.location_for(layout.db);
+    TANIST_TRY(refuse_unmounted(location));
     Result<File> lock = Error{Errc::busy, ""};
     while (!lock && lock.error().code == Errc::busy) lock = lock_directory(directory_of(layout.db));
     if (!lock) return std::move(lock).error();
-    if (has_content(layout.db)) return false;
     const auto key = find_log_cipher(layout, settings);
     if (!key) return key.error();
-    const auto archive = open_archive(settings.archive.location_for(layout.db),
-                                      *key ? ArchiveKeys{*key} : ArchiveKeys{});
+    const ArchiveKeys keys = *key ? ArchiveKeys{*key} : ArchiveKeys{};
+    const Result<OpenArchive> archive = open_archive(location, keys);
+    if (has_content(layout.db)) return Missing::not_missing;
     if (!archive) return archive.error();
-    std::vector<HistorySpan> histories = lineage_of(archive->histories, layout.db);
-    if (histories.empty() && !by_path) histories = archive->histories;
-    if (histories.empty()) return false;
-    const Result<const HistorySpan*> chosen = history_for(histories, Latest{});
+    if (archive->histories.empty()) {
+        note(NoteLevel::warning, "the archive is empty, so nothing is restored",
+             {{"archive", to_string(location)}, {"database", layout.db}});
+        return Missing::archive_is_empty;
+    }
+    const std::vector<HistorySpan> own = lineage_of(archive->histories, layout.db);
+    if (own.empty() && whom == RestoreFor::some_file) return Missing::of_another_path;
+    const auto chosen = history_for(own.empty() ? archive->histories : own, Latest{});
     if (!chosen) return chosen.error();
-    if (has_content(layout.db)) return false;
+    const HistoryFolder& history = (*chosen)->history;
+    TANIST_TRY(refuse_newer_copies(layout, settings, keys, **chosen));
     TANIST_TRY(remove_path(layout.db));
-    TANIST_TRY(restore((*chosen)->history, {Latest{}, layout.db}));
-    return true;
+    const auto set_up = [&](const std::string&) -> Status {
+        if (whom == RestoreFor::replica) return ok_status();
+        TANIST_TRY(set_up_primary(layout));
+        return replace_file(layout.restored(), view_of(to_string(history.group())));
+    };
+    TANIST_TRY(restore(history, {Latest{}, layout.db, set_up}));
+    return Missing::restored;
 }
 
 }  // namespace tanist

@@ -32,10 +32,12 @@ struct RestoreAsk {
 // error nothing is left.
 Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask);
 
-// For restore_if_missing: restores the newest state, unless the path has a database. With
-// `by_path`, only a history of a database at this very path counts. False: nothing was restored,
-// because there is a database, or because the archive has none. Several processes may call this at
-// once.
-Result<bool> restore_missing(const Layout& layout, const Settings& settings, bool by_path);
+// Who asks for restore_if_missing. some_file: the extension, by the environment, which concerns
+// every file that a program opens. Then only a history of this very path counts.
+enum class RestoreFor { replica, primary, some_file };
+enum class Missing { not_missing, restored, archive_is_empty, of_another_path };
+// Restores the newest state, unless the path has a database, and sets a restored primary up.
+// Several processes may call this at once. refused: a replica or the node's own log may have more.
+Result<Missing> restore_missing(const Layout& layout, const Settings& settings, RestoreFor whom);
 
 }  // namespace tanist

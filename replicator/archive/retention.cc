@@ -15,6 +15,12 @@ Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, U
         if (!std::ranges::all_of(parts, is_old)) continue;
         for (const StoredObject& part : parts) TANIST_TRY(history.remove("part/" + part.name));
     }
+    // An offer goes before its hashes, because it would count without them.
+    for (const auto* files : {&catalog.offers, &catalog.hashes}) {
+        for (const ArchivedFile& file : *files) {
+            if (file.time < before) TANIST_TRY(history.remove(file));
+        }
+    }
     for (const StoredObject& object : catalog.temporary) {
         if (is_old(object)) TANIST_TRY(history.remove(object.name));
     }
@@ -44,21 +50,30 @@ std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePla
     return expired;
 }
 
+Status check_base(const HistoryFolder& history, const ArchivedFile& base, DamagedBases& damaged) {
+    Status checked = history.check(base);
+    if (!checked && checked.error().code == Errc::corrupt) damaged.insert(base.id);
+    return checked;
+}
+
 // Only a full listing proves that a part belongs to no file.
 Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
-                      UtcTime now) {
+                      UtcTime now, DamagedBases& damaged) {
     const bool has_old_base = recent.bases.size() > 1 && recent.bases[1].time <= horizon;
-    if (!has_old_base && recent.unfinished().empty() && recent.temporary.empty())
+    if (!has_old_base && recent.unfinished().empty() && recent.temporary.empty() &&
+        recent.hashes.empty())
         return ok_status();
     const Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
     if (!catalog) return catalog.error();
     TANIST_TRY(remove_unfinished(history, *catalog, now - kAbandonedAfter));
     // If the horizon lies in a gap, or in files that cannot be read, everything stays for now.
-    const Result<RestorePlan> oldest = plan_restore(history, catalog->complete(), horizon);
+    const Result<RestorePlan> oldest = plan_restore(history, catalog->complete(damaged), horizon);
     if (!oldest) return ok_status();
-    for (const ArchivedFile& file : expired_files(*catalog, *oldest, horizon, now)) {
-        TANIST_TRY(history.remove(file));
-    }
+    const std::vector<ArchivedFile> expired = expired_files(*catalog, *oldest, horizon, now);
+    if (expired.empty()) return ok_status();
+    const Status checked = check_base(history, oldest->base, damaged);
+    if (!checked) return checked.error().code == Errc::refused ? ok_status() : checked;
+    for (const ArchivedFile& file : expired) TANIST_TRY(history.remove(file));
     return ok_status();
 }
 
@@ -70,7 +85,7 @@ Status remove_history(const HistoryFolder& history) {
     for (const ArchivedFile& file : catalog->logs) TANIST_TRY(history.remove(file));
     TANIST_TRY(history.remove("origin"));
     // In a directory the folders remain. They stay if somebody else has put a file there.
-    for (const char* folder : {"base", "log", "part", ""})
+    for (const char* folder : {"base", "hashes", "log", "part", ""})
         static_cast<void>(history.remove(folder));
     return ok_status();
 }

@@ -11,9 +11,11 @@ namespace tanist {
 std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
                                         UtcTime horizon, UtcTime now);
 // Removes these files, and what writers left unfinished an hour ago. `recent` is a listing of
-// `history`.
+// `history`. The base that takes their place must pass check_base() first.
 Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
-                      UtcTime now);
+                      UtcTime now, DamagedBases& damaged);
+// Reads the whole base. corrupt: it is added to `damaged`.
+Status check_base(const HistoryFolder& history, const ArchivedFile& base, DamagedBases& damaged);
 Status remove_history(const HistoryFolder& history);
 
 }  // namespace tanist

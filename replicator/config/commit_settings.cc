@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "replicator/base/bytes.h"
+#include "replicator/base/hash.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/os/file.h"
 
@@ -11,21 +11,31 @@ namespace {
 
 using Names = std::span<const char* const>;
 
+constexpr const char* kFileHashKey = "tanist_toml";  // what the file said when the rule was written
+
 Status apply_rule(const std::string& path, Names names, Settings& settings) {
     Result<std::vector<TomlEntry>> entries = read_toml(path);
     if (!entries) return std::move(entries).error();
+    bool file_changed = false;
     for (const TomlEntry& entry : *entries) {
+        if (entry.key != kFileHashKey) continue;
+        file_changed = entry.value != TomlValue(std::to_string(archive_settings_hash(settings)));
+    }
+    for (const TomlEntry& entry : *entries) {
+        if (entry.key == kFileHashKey) continue;
         const auto* text = std::get_if<std::string>(&entry.value);
         if (text == nullptr || std::find(names.begin(), names.end(), entry.key) == names.end()) {
             return toml_error(path, entry.line, "unknown field " + entry.key);
         }
+        if (file_changed && setting_text(settings, entry.key) != setting_text({}, entry.key))
+            continue;
         TANIST_TRY(apply_setting(settings, entry.key, *text));
     }
     return ok_status();
 }
 
 Status keep_differences(const std::string& path, Names names, const Settings& file,
-                        const Settings& told) {
+                        const Settings& told, const std::string& last_line) {
     std::string text;
     for (const char* name : names) {
         const std::string value = setting_text(told, name);
@@ -33,8 +43,8 @@ Status keep_differences(const std::string& path, Names names, const Settings& fi
         text += std::string(name) + " = " + toml_quote(value) + "\n";
     }
     if (text.empty()) return remove_path(path);
-    text =
-        "# Written by Tanist: settings that go before those of tanist.toml. Do not edit.\n" + text;
+    text = "# Written by Tanist: settings that go before those of tanist.toml. Do not edit.\n" +
+           text + last_line;
     const Result<Bytes> before = read_file(path, text.size());
     if (before && std::ranges::equal(*before, view_of(text))) return ok_status();
     return replace_file(path, view_of(text));
@@ -68,15 +78,22 @@ Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
 
 Status keep_rule(const Layout& layout, const Settings& service) {
     const Result<Settings> file = read_settings(layout.settings());
-    return file ? keep_differences(layout.rule(), kCommitSettings, *file, service) : file.error();
+    return file ? keep_differences(layout.rule(), kCommitSettings, *file, service, "")
+                : file.error();
 }
 
 Status keep_archive_rule(const Layout& layout, const Settings& settings) {
     const Result<Settings> file = read_settings(layout.settings());
     if (!file) return file.error();
-    const bool archives = settings.archive.location || file->archive.location;
-    return keep_differences(layout.archive_rule(), kArchiveSettings, *file,
-                            archives ? settings : *file);
+    const std::string hash = toml_quote(std::to_string(archive_settings_hash(*file)));
+    return keep_differences(layout.archive_rule(), kArchiveSettings, *file, settings,
+                            kFileHashKey + (" = " + hash + "\n"));
+}
+
+uint64_t archive_settings_hash(const Settings& settings) {
+    std::string text;
+    for (const char* name : kArchiveSettings) text += setting_text(settings, name) + "\n";
+    return hash64(view_of(text));
 }
 
 }  // namespace tanist

@@ -7,7 +7,8 @@
 // the settings in force.
 //
 // The settings of the archive are kept in the same way, in <db>-tanist/archive-rule. Otherwise an
-// engine that another program starts would archive nothing, or without encryption.
+// engine that another program starts would archive nothing, or without encryption. If they are
+// changed in tanist.toml later, what that file says goes first again.
 #pragma once
 
 #include <array>
@@ -31,5 +32,8 @@ Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role:
 Status keep_rule(const Layout& layout, const Settings& service);
 // The same for the settings of the archive.
 Status keep_archive_rule(const Layout& layout, const Settings& settings);
+
+// Equal if all of kArchiveSettings are.
+uint64_t archive_settings_hash(const Settings& settings);
 
 }  // namespace tanist

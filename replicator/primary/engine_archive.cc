@@ -1,5 +1,6 @@
 #include "replicator/primary/engine_archive.h"
 
+#include "replicator/config/commit_settings.h"
 #include "replicator/members/log_key.h"
 #include "replicator/os/notes.h"
 #include "replicator/primary/page_access.h"
@@ -71,6 +72,7 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
         ArchiverOptions{
             .db = layout.db,
             .settings = settings.archive,
+            .settings_hash = archive_settings_hash(settings),
             .group = log.group(),
             .keys = settings.encrypt_at_rest ? ArchiveKeys{*key} : ArchiveKeys{},
             .database = std::make_unique<PrimaryDatabase>(api, layout.db, log, control, capture),

@@ -41,12 +41,17 @@ void remove_leftovers(const std::string& prefix) {
 
 }  // namespace
 
-Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string& out) {
+Status refuse_taken_name(const std::string& out) {
     for (const char* suffix : {"", "-wal", "-journal"}) {
         if (!path_exists(out + suffix)) continue;
         return Error{Errc::refused,
                      out + suffix + " exists already; name another file, or remove that one first"};
     }
+    return ok_status();
+}
+
+Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string& out) {
+    TANIST_TRY(refuse_taken_name(out));
     const std::string place = real_path(out);
     const std::string prefix = place + ".part-";
     remove_leftovers(prefix);

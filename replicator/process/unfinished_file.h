@@ -13,9 +13,12 @@
 
 namespace tanist {
 
+// refused: `out` exists, or a WAL or journal that SQLite would play into it.
+Status refuse_taken_name(const std::string& out);
+
 class UnfinishedFile {
   public:
-    // refused: `out` exists, or a WAL or journal that SQLite would play into it.
+    // Errors: as refuse_taken_name(); io.
     static Result<std::unique_ptr<UnfinishedFile>> create(const std::string& out);
     ~UnfinishedFile();  // the signals end the program as before
     File& file() { return file_; }

@@ -1,6 +1,7 @@
 #include "replicator/replica/replica_archive.h"
 
 #include "replicator/apply/intent.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/replica/replica_state.h"
 
 namespace tanist {
@@ -68,6 +69,7 @@ std::unique_ptr<Archiver> archiver_of_replica(ReplicaShared& shared, GroupId gro
     return std::make_unique<Archiver>(
         ArchiverOptions{.db = shared.layout.db,
                         .settings = shared.settings.archive,
+                        .settings_hash = archive_settings_hash(shared.settings),
                         .group = group,
                         .keys = log.seal ? ArchiveKeys{log.cipher} : ArchiveKeys{},
                         .database = std::make_unique<ReplicaDatabase>(shared),

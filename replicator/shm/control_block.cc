@@ -285,6 +285,7 @@ void Control::set_archive(ArchiveKind kind, const std::optional<ArchiveReport>& 
     put(slot.failures, report->failures);
     put(slot.lost, report->lost);
     put(slot.due_ns, report->due.ns);
+    put(slot.settings, report->settings);
     set_text(slot.failing, sizeof slot.failing, report->failing);
 }
 
@@ -293,10 +294,10 @@ std::optional<ArchiveReport> Control::archive(ArchiveKind kind) const {
     if (get(slot.active) == 0) return {};
     ArchiveReport report;
     const bool whole = read_consistently(slot.sequence, [&] {
-        report = {Lsn(get(slot.through)),   Lsn(get(slot.base)),
-                  get(slot.files),          get(slot.failures),
-                  get(slot.lost),           text(slot.failing, sizeof slot.failing),
-                  Instant{get(slot.due_ns)}};
+        report = {
+            Lsn(get(slot.through)),    Lsn(get(slot.base)), get(slot.files),
+            get(slot.failures),        get(slot.lost),      text(slot.failing, sizeof slot.failing),
+            Instant{get(slot.due_ns)}, get(slot.settings)};
     });
     return whole ? report : ArchiveReport();
 }

@@ -160,7 +160,7 @@ enum class ArchiveKind { store, command };
 struct ControlArchive {
     std::atomic<uint32_t> sequence;
     std::atomic<uint32_t> active;
-    std::atomic<uint64_t> through, base, files, failures, lost;
+    std::atomic<uint64_t> through, base, files, failures, lost, settings;
     std::atomic<int64_t> due_ns;
     std::atomic<uint8_t> failing[kArchiveTextBytes];
 };
@@ -325,9 +325,10 @@ struct ArchiveReport {
     Lsn base;     // of the base from which the archive leads to `through`; zero: none
     uint64_t files = 0;
     uint64_t failures = 0;
-    uint64_t lost = 0;    // records that left the log before they were archived
-    std::string failing;  // why archiving fails now; "": it does not
-    Instant due = {};     // since when records should be in the archive and are not; zero: none
+    uint64_t lost = 0;      // records that left the log before they were archived
+    std::string failing;    // why archiving fails now; "": it does not
+    Instant due = {};       // since when records should be in the archive and are not; zero: none
+    uint64_t settings = 0;  // archive_settings_hash() of those in force
 };
 
 // A consistent copy of the capture group.

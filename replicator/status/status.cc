@@ -146,15 +146,17 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
         return "archiving fails: " + archive["failing"].get<std::string>();
     }
     const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
-    if (role != Role::primary || !runs || archive.contains("base") ||
-        lease_gate(*control, boot_now()) != LeaseGate::open) {
+    if (role != Role::primary || !runs || lease_gate(*control, boot_now()) != LeaseGate::open)
         return "";
-    }
-    const Result<Settings> settings = read_settings_with_rule(layout);
-    if (!settings || !settings->archive.location) return "";
-    return "nothing is archived, because the engine began before `archive` was set; restart "
-           "process " +
-           std::to_string(control->engine_pid.load());
+    const Result<Settings> wanted = read_settings_with_rule(layout);
+    const std::optional<ArchiveReport> store = control.archive(ArchiveKind::store);
+    if (!wanted ||
+        (store ? store->settings == archive_settings_hash(*wanted) : !wanted->archive.location))
+        return "";
+    return std::string(
+               store ? "the engine archives with other settings than the newest"
+                     : "nothing is archived, because the engine began before `archive` was set") +
+           "; restart process " + std::to_string(control->engine_pid.load());
 }
 
 void add_primary(Json& json, const Control& control, const Layout& layout, uint64_t end,

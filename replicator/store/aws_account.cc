@@ -68,10 +68,11 @@ Result<AwsAccount> find_aws_account(const Location& location) {
                                  variable("AWS_ENDPOINT_URL"), profile["endpoint_url"]}),
         .ca_file = first_given({variable("AWS_CA_BUNDLE"), profile["ca_bundle"]})};
     if (!account.key_id.empty() && !account.secret.empty()) return account;
-    return Error{Errc::refused,
+    return Error{Errc::invalid,
                  "no credentials for S3: " +
                      (read ? keys + " has no keys under [" + name + "]" : read.error().message) +
-                     "; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or mend that file"};
+                     "; mend that file, or start this process again with AWS_ACCESS_KEY_ID and "
+                     "AWS_SECRET_ACCESS_KEY"};
 }
 
 }  // namespace tanist

@@ -19,7 +19,7 @@ struct AwsAccount {
 };
 
 // What `location` names goes first. Reads the files anew, so that keys can be replaced while a
-// daemon runs. refused: there are no credentials.
+// daemon runs. invalid: there are no credentials.
 Result<AwsAccount> find_aws_account(const Location& location);
 
 }  // namespace tanist

@@ -3,7 +3,7 @@
 // An object appears whole or not at all, and it is durable when put() returns. Names are relative
 // to the store's location; slashes separate folders. Any number of threads may use one Store.
 //
-// Errors: unreachable (the server does not answer), refused (it does not accept the credentials),
+// Errors: unreachable (the server does not answer), invalid (it does not accept the credentials),
 // busy (the caller stopped the work), and those of os/file.h. After an error of put() or remove(),
 // the change may have happened.
 #pragma once

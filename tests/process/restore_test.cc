@@ -113,7 +113,8 @@ struct Archived {
 struct ArchivedTrio : Trio {
     std::string archive = dir.path("archive");
 
-    explicit ArchivedTrio(const std::string& base_every) {
+    explicit ArchivedTrio(const std::string& base_every, const std::string& more = "")
+        : Trio(more) {
         for (TrioNode* node : {&c, &b, &a}) {
             node->options = {"--archive", archive,        "--archive-every",
                              "20ms",      "--base-every", base_every};
@@ -122,6 +123,7 @@ struct ArchivedTrio : Trio {
         }
         REQUIRE(restores(a));
     }
+    size_t bases() const { return json("restore --list archive")["histories"][0]["bases"].size(); }
     bool restores(const TrioNode& node) const {
         return eventually([&] {
             fs::remove(dir.path("out.db"));
@@ -255,8 +257,9 @@ TEST_CASE_FIXTURE(Archived, "archive: an emptied store is filled again without a
 }
 
 TEST_CASE_FIXTURE(Archived, "archive: another file in the database's place gets a base at once") {
+    every = "1h";
     start();
-    const std::string before = archive_commit();
+    const std::string before = commit();
     StockSqlite(dir.path("new.db"))
         .must("PRAGMA page_size=512; CREATE TABLE t(x); INSERT INTO t VALUES(1), (2)");
     REQUIRE(eventually([&] { return !fs::exists(db + "-wal"); }));
@@ -302,6 +305,7 @@ TEST_CASE_FIXTURE(Archived, "archive: a setting that the running engine lacks is
 }
 
 TEST_CASE_FIXTURE(Archived, "restore_if_missing: tanistd fills one empty machine after the other") {
+    fs::create_directory(archive);
     for (int machine = 0; machine < 3; ++machine) {
         lose_machine();
         start({"--restore-if-missing", "true", "--keep", "200ms"});
@@ -334,12 +338,50 @@ TEST_CASE_FIXTURE(Archived, "restore_if_missing: without its archive, no empty d
     CHECK(!fs::exists(dir.path("new.db")));
 }
 
+TEST_CASE_FIXTURE(Archived, "restore_if_missing: it is refused where more may be found elsewhere") {
+    every = "1h";
+    CHECK(serve(out, {"--restore-if-missing", "true"}).says("mount its disk"));
+    start();
+    commit();
+    engine.kill();
+    for (const char* suffix : {"", "-wal", "-shm"}) fs::remove(db + suffix);
+    CHECK(serve(db, {"--restore-if-missing", "true"}).says("the archive ends at 1:1"));
+    CHECK(serve(out, {"--restore-if-missing", "true", "--replicas", "ipc://" + out + ".sock"})
+              .says("promote one of them"));
+    CHECK(
+        program("SELECT 1", "moved.db", "TANIST_RESTORE_IF_MISSING=true TANIST_ARCHIVE=" + archive)
+            .says("of another path"));
+}
+
+TEST_CASE_FIXTURE(Archived, "archive: an encrypted one never goes on in plain text") {
+    start({"--encrypt-at-rest", "true", "--encrypt-at-rest-key", dir.path("key")});
+    engine.stop();
+    for (int machine = 0; machine < 2; ++machine, lose_machine()) {
+        engine =
+            serve(db, {"--restore-if-missing", "true", "--encrypt-at-rest-key", dir.path("key")});
+        CHECK(has_problem("would write plain text"));
+    }
+}
+
+TEST_CASE_FIXTURE(Archived,
+                  "archive: the URI goes before the environment, a later edit before both") {
+    program("INSERT INTO t VALUES(1)", "file:app.db?archive=disk/archive&archive_every=20ms",
+            "TANIST_ARCHIVE=off");
+    REQUIRE(engine_ends());
+    CHECK(rows() == "1");
+    engine = Daemon(dir, {"--db", db});  // says nothing, so it archives as before
+    archive_commit();
+    write_text(Layout(db).settings(), "archive = \"other\"\n");
+    CHECK(has_problem("other settings than the newest"));
+    CHECK(tanist("doctor app.db").says("has no log files"));
+}
+
 TEST_CASE_FIXTURE(Archived, "restore: a copy that archives beside a quiet original never wins") {
     start({"--base-every", "400ms"});
     archive_commit();
     const Daemon copy = serve(dir.path("staging.db"), {"--restore-if-missing", "true"});
     StockSqlite(dir.path("staging.db")).must("DELETE FROM t");
-    CHECK(has_problem("another cluster has written a copy"));
+    CHECK(has_problem("a restore cannot choose"));
     CHECK(eventually([&] { return restore().says("two clusters wrote"); }));
     CHECK(tanist("restore disk/archive/" + status().value("group", "") + " out.db").code == 0);
     CHECK(StockSqlite(out).ask("SELECT count(*) FROM t") == "1");
@@ -361,11 +403,31 @@ TEST_CASE("archive: the history goes on with the new primary, and keeps what it 
 
 TEST_CASE("archive: a replica makes the bases after the first") {
     ArchivedTrio trio("100ms");
-    REQUIRE(
-        eventually([&] { return trio.a.writes() && trio.b.daemon.says("a base is archived"); }));
+    REQUIRE(eventually([&] { return trio.a.writes() && trio.bases() > 1; }));
+    CHECK((trio.b.daemon.says("a base is archived") || trio.c.daemon.says("a base is archived")));
+    CHECK(!trio.a.daemon.says("differs"));
     for (TrioNode* node : {&trio.a, &trio.b, &trio.c}) node->daemon.stop();
     fs::remove(files_in(trio.archive, "/base/").front());
     CHECK(trio.restores(trio.a));
+}
+
+TEST_CASE("archive: a page that a replica's disk has changed comes into no restore") {
+    ArchivedTrio trio("100ms", "CREATE TABLE old AS SELECT zeroblob(99999)");
+    trio.c.daemon.stop();
+    const auto written = fs::last_write_time(trio.b.db);
+    std::fstream(trio.b.db, std::ios::in | std::ios::out).seekp(50'000).put('x');
+    fs::last_write_time(trio.b.db, written);
+    CHECK(eventually(
+        [&] { return trio.a.writes() && trio.a.daemon.says("a replica's base differs"); }));
+    CHECK(trio.restores(trio.a));
+}
+
+TEST_CASE("archive: a replica reports a primary that archives nothing") {
+    Trio trio;
+    trio.b.daemon.stop();
+    trio.b.options = {"--archive", trio.dir.path("archive"), "--archive-every", "20ms"};
+    trio.b.start(trio.dir);
+    CHECK(eventually([&] { return trio.run("status b.db").says("does not add its commits"); }));
 }
 
 TEST_CASE("restore: a restored file rejoins its cluster as a replica, unless it was changed") {

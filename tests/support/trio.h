@@ -36,13 +36,13 @@ struct Trio {
     TempDir dir;
     TrioNode a, b, c;
 
-    Trio() {
+    explicit Trio(const std::string& more_tables = "") {
         // Unix-domain endpoints keep their address when a daemon comes back.
         for (auto [node, name] : {std::pair{&a, "a"}, {&b, "b"}, {&c, "c"}}) {
             node->db = dir.path(std::string(name) + ".db");
             node->endpoint = "ipc://" + dir.path(std::string(name) + ".sock");
         }
-        StockSqlite(a.db).must("PRAGMA journal_mode=WAL; CREATE TABLE t(x)");
+        StockSqlite(a.db).must("PRAGMA journal_mode=WAL; CREATE TABLE t(x); " + more_tables);
         must("init a.db");
         b.start(dir);
         c.start(dir);

@@ -64,7 +64,7 @@ const std::map<std::string, std::set<std::string>>& allowed() {
          {"replicator/sqlite", "replicator/log", "replicator/wire", "replicator/shm",
           "replicator/config", "replicator/members", "replicator/process", "replicator/status",
           "replicator/apply", "failover/core", "failover/adapters", "replicator/peer",
-          "replicator/primary", "replicator/replica", "replicator/election"}},
+          "replicator/primary", "replicator/replica", "replicator/election", "replicator/archive"}},
         {"replicator",
          {"replicator/sqlite", "replicator/shm", "replicator/config", "replicator/members",
           "replicator/process", "replicator/status", "replicator/http", "replicator/peer",

@@ -4,8 +4,11 @@
 #include "failover/cli/log_cipher_of.h"
 #include "failover/cli/output.h"
 #include "failover/cli/status_ask.h"
+#include "replicator/archive/plan.h"
 #include "replicator/config/alarm.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/log/log.h"
+#include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
 #include "replicator/status/status.h"
@@ -57,6 +60,33 @@ void find_failover(const Layout& layout, Findings& findings) {
         findings.push_back({"failover", FindingLevel::warn, failover.value("note", ""),
                             "see docs/operations.md, \"Automatic failover\""});
     }
+}
+
+Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, GroupId group) {
+    const Location location = settings.archive.location_for(layout.db);
+    const auto key = find_log_cipher(layout, settings);
+    if (!key) return key.error();
+    const std::unique_ptr<Store> store = open_store(location, -1);
+    const HistoryFolder history(*store, location, group, *key ? ArchiveKeys{*key} : ArchiveKeys{});
+    const Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
+    return catalog ? plan_restore(history, catalog->complete(), Latest{}) : catalog.error();
+}
+
+// Asks the archive itself, so it needs no engine. This user may lack the daemon's credentials.
+void find_restore(const Layout& layout, GroupId group, Findings& findings) {
+    const Result<Settings> settings = read_settings_with_rule(layout);
+    if (!settings || !settings->archive.location) return;
+    const Result<RestorePlan> plan = plan_latest(layout, *settings, group);
+    const std::string archive = to_string(settings->archive.location_for(layout.db));
+    if (plan) {
+        return findings.push_back(
+            {"restore", FindingLevel::ok,
+             archive + " leads to " + to_string(plan->target) + ", " + to_string(plan->time), ""});
+    }
+    findings.push_back(
+        {"restore", plan.error().code == Errc::invalid ? FindingLevel::warn : FindingLevel::fail,
+         plan.error().message,
+         "a running engine makes a base; see: tanist restore --list '" + archive + "'"});
 }
 
 void find_archive(const Layout& layout, Findings& findings) {
@@ -195,6 +225,7 @@ void find_replication(const Layout& layout, Findings& findings) {
     find_failover(layout, findings);
     if (node->role == Role::primary) find_replicas(layout, findings);
     if (node->role == Role::primary) find_archive(layout, findings);
+    if (node->role == Role::primary) find_restore(layout, node->group, findings);
     find_log(layout, findings);
 }
 

@@ -31,6 +31,7 @@ struct Archive : LogFixture {
     Epoch epoch{1};
     Position archived;
     uint64_t sequence = 0;
+    DamagedBases damaged;
 
     Archive() {
         set_note_level(NoteLevel::error);
@@ -90,7 +91,7 @@ struct Archive : LogFixture {
     }
     HistorySpan span(uint8_t group, int began, int ended) {
         return {HistoryFolder(*store, place, group_of(group), {}),
-                {at(began), "/db", {}},
+                {at(began), "/db", group_of(static_cast<uint8_t>(group - 1))},
                 at(ended),
                 true};
     }
@@ -183,9 +184,9 @@ TEST_CASE_FIXTURE(Archive,
     fs::create_directory(history.where("part"));
     for (const char* end : {"", ".new-17", ".txt"}) REQUIRE(replace_file(part + end, {}));
     const UtcTime now = utc_time_of(file_clock_ns());
-    REQUIRE(remove_expired(history, catalog(), at(0), now + 10min));
+    REQUIRE(remove_expired(history, catalog(), at(0), now + 10min, damaged));
     CHECK(list_directory(history.where("part"))->size() == 3);
-    REQUIRE(remove_expired(history, catalog(), at(0), now + 2h));
+    REQUIRE(remove_expired(history, catalog(), at(0), now + 2h, damaged));
     CHECK(list_directory(history.where("part"))->size() == 1);
     CHECK(path_exists(part + ".txt"));
 }
@@ -193,9 +194,9 @@ TEST_CASE_FIXTURE(Archive,
 TEST_CASE_FIXTURE(Archive, "base: it is due by age if the database changed, and by a long replay") {
     using enum BaseSchedule::Verdict;
     commit("");
-    CHECK(BaseSchedule(10s).step(*survey(history), 0s, at(99), {}) == not_due);
+    CHECK(BaseSchedule(10s).step(*survey(history, {}), 0s, at(99), {}) == not_due);
     commit("a");
-    Survey found = *survey(history);
+    Survey found = *survey(history, {});
     CHECK(BaseSchedule(10s).step(found, 0s, at(99), {}) == make);
     CHECK(BaseSchedule(10s).step(found, 0s, at(5), {}) == not_due);
     found.latest->logs.back().bytes = 1 << 30;
@@ -206,7 +207,7 @@ TEST_CASE_FIXTURE(Archive,
                   "base: a primary leaves it to a replica as long as that one adds parts") {
     using enum BaseSchedule::Verdict;
     commit("a");
-    Survey found = *survey(history);
+    Survey found = *survey(history, {});
     BaseSchedule schedule(10s);
     CHECK(schedule.step(found, 5s, at(99), Instant() + 10s) == leave_to_others);
     found.catalog.parts[1].emplace_back();
@@ -221,6 +222,36 @@ TEST_CASE_FIXTURE(Archive, "lineage: the time chooses among histories, unless tw
     spans[0].ended = at(31);
     CHECK(choose_history(spans, at(99)).error().code == Errc::refused);
     CHECK(*choose_history(spans, at(25)) == &spans[0]);
+}
+
+TEST_CASE_FIXTURE(Archive,
+                  "lineage: an unrelated history, or a position that two have, is refused") {
+    std::vector<HistorySpan> spans = {span(1, 10, 20), span(2, 30, 40)};
+    spans[0].end = position("1:9");
+    spans[1].end = position("1:5");
+    CHECK(*choose_history(spans, position("1:7")) == &spans[0]);
+    CHECK(!choose_history(spans, position("1:3")));
+    spans[1].origin.parent = {};
+    CHECK(!choose_history(spans, Latest{}));
+}
+
+TEST_CASE_FIXTURE(Archive, "lineage: a history expires when its successor reaches the horizon") {
+    std::vector<HistorySpan> spans = {span(1, 10, 20), span(2, 30, 40), span(3, 50, 60)};
+    CHECK(expired_histories(spans, spans[2], at(29)).empty());
+    CHECK(expired_histories(spans, spans[2], at(49)).size() == 1);
+    CHECK(expired_histories(spans, spans[2], at(99)).size() == 2);
+    spans[2].origin.database = "/staging";
+    CHECK(expired_histories(spans, spans[2], at(99)).empty());
+}
+
+TEST_CASE_FIXTURE(Archive, "retention: a damaged base takes the place of no other") {
+    for (const char* letter : {"a", "b"}) commit(letter);
+    add_base('b');
+    const ArchivedFile newest = plan_restore(history, catalog(), Latest{})->base;
+    REQUIRE(replace_file(history.where(newest.name()), view_of("rot")));
+    CHECK(!remove_expired(history, catalog(), at(9), at(99), damaged));
+    CHECK(remove_expired(history, catalog(), at(9), at(99), damaged));
+    CHECK(restored() == 'b');
 }
 
 TEST_CASE("part: every flipped byte, every cut and another name are found") {
