@@ -208,3 +208,19 @@ TEST_CASE("capture: a WAL that a stock process deleted while no engine ran is no
         for (size_t i = 1; i < after.size(); ++i) CHECK(after[i] == after[i - 1] + 1);
     }
 }
+
+// Each wal-index gets a random mark. In half of the rounds it looks like a later count of the last.
+TEST_CASE("capture: an engine that is killed beside a reader leaves no gap") {
+    Pair pair("CREATE TABLE t(x)");
+    REQUIRE(pair.equal_soon());
+    const uint64_t gaps = pair.gaps();
+    for (int round = 0; round < 8; ++round) {
+        REQUIRE(eventually([&] { return !path_exists(pair.primary + "-wal"); }));
+        Application reader(pair.primary);
+        reader.run("SELECT * FROM t");
+        REQUIRE((pair.engine_looks_again() && pair.engine_looks_again()));
+        pair.engine.kill();
+        pair.start_engine();
+    }
+    CHECK(pair.gaps() == gaps);
+}

@@ -260,9 +260,14 @@ Result<bool> Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) 
     Result<CaptureDecision> decision = decide(now);
     // The engine died before it could empty the WAL, so the log has these commits.
     if (decision.ok() && decision->proved) return true;
+    // The last engine marked a new wal-index after the stop. The note's iChange is of the earlier
+    // one, and would count commits that never were.
+    const bool marked_since = known.wal.frame == 0 && is_marked(known.wal.change) &&
+                              known.wal.change == now.change && now.change != stop->wal.change;
     known = {stop->wal, stop->page_bytes, false};
     decision = decide(now);
-    if (decision.ok() && decision->action != CaptureDecision::Action::gap) return true;
+    const bool leads_on = decision.ok() && decision->action != CaptureDecision::Action::gap;
+    if (leads_on && !marked_since) return true;
     Result<CleanStop> present = describe_stop(stop->wal);
     if (!present) return std::move(present).error();
     const bool same = *present == *stop;
