@@ -194,13 +194,14 @@ Status Archiver::archive_log() {
                 broken = true;
             }
             if (!file) return std::move(file).error();
-            broken = broken || file->begins_with_gap();
+            broken = std::exchange(branches_, false) || broken || file->begins_with_gap();
             after_ = file->last.position;
         }
         const Lock lock(mutex_);
         through_ = after_->lsn.value;
         breaks_ += broken ? 1 : 0;
         files_ += writes ? 1 : 0;
+        if (writes) written_ = sequence_;
         publish();
     }
     return ok_status();
@@ -224,8 +225,10 @@ Status Archiver::resume(LogReader& reader) {
             if (!ours || *ours != file->last) continue;
             after_ = file->last.position;
             // The archive ends with records that this node lacks. Only a new file can say so.
-            if (file != files.rbegin() && after_->lsn == committed())
-                options_.primary->append_record();
+            branches_ = file != files.rbegin();
+            if (branches_ && after_->lsn == committed()) options_.primary->append_record();
+            const Lock lock(mutex_);
+            written_ = file->sequence;
             return ok_status();
         }
         if (!files.empty()) archived = files.back().last.lsn();

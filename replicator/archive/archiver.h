@@ -89,6 +89,7 @@ class Archiver {
     // Of the thread of the log.
     std::optional<Position> after_;  // the next file begins here; nothing: ask the archive
     uint64_t sequence_ = 0;          // of the last file
+    bool branches_ = false;          // the next file leaves the end of the archive behind
     Lsn skipped_;                    // the end of the last gap that was reported
     // Of the other thread.
     BaseSchedule schedule_;
@@ -104,6 +105,7 @@ class Archiver {
     bool drains_ = false;               // try now, even if the last try has just failed
     Lsn urgent_;                        // archive the log through here without waiting
     bool resume_due_ = false;           // the archive lacks a file that was written
+    uint64_t written_ = 0;              // the sequence of the file that ends at through_
     uint64_t breaks_ = 0;               // how often the log files resumed, or began with a gap
     uint64_t surveyed_ = 0;             // breaks_ before the last survey
     std::optional<ArchivedFile> base_;  // leads to the end of the history

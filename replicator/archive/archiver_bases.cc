@@ -120,9 +120,9 @@ Result<bool> Archiver::judge_offer(const Catalog& catalog, const ArchivedFile& o
 Result<Survey> Archiver::survey_and_publish() {
     Lock lock(mutex_);
     const uint64_t breaks = breaks_;
-    const uint64_t written = through_;
+    const uint64_t written = written_;
     lock.unlock();
-    Result<Survey> found = survey(history_, damaged_);
+    Result<Survey> found = survey(history_, damaged_, written);
     if (!found || !options_.primary) return found;
     const ArchivedFile* tip = found->catalog.tip();
     const Epoch epoch(control_->epoch.load());
@@ -135,7 +135,7 @@ Result<Survey> Archiver::survey_and_publish() {
                          ", so a restore ignores this node; if this node is the rightful primary, "
                          "give it another archive"};
     }
-    if (tip == nullptr || tip->last.lsn().value < written) {
+    if (tip == nullptr || tip->sequence < written) {
         resume_due_ = true;
         return Error{Errc::corrupt, history_.where() + " has lost files that were written to it"};
     }

@@ -48,8 +48,11 @@ Nanos survey_interval(const ArchiveSettings& settings) {
     return std::clamp<std::chrono::milliseconds>(interval, 100ms, 5min);
 }
 
-Result<Survey> survey(const HistoryFolder& history, const DamagedBases& damaged) {
+Result<Survey> survey(const HistoryFolder& history, const DamagedBases& damaged, uint64_t written) {
     Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
+    if (catalog && (catalog->logs.empty() ? 0 : catalog->tip()->sequence) < written) {
+        catalog = history.list(HistoryFolder::Extent::all);
+    }
     if (!catalog) return std::move(catalog).error();
     Result<RestorePlan> plan = plan_restore(history, catalog->complete(damaged), Latest{});
     Survey found{std::move(*catalog), {}};

@@ -25,11 +25,13 @@ inline bool is_lasting(const Error& error) {
 }
 
 struct Survey {
-    Catalog catalog;  // HistoryFolder::Extent::recent
+    Catalog catalog;  // at least HistoryFolder::Extent::recent
     // Nothing: the end of the history cannot be restored with this node's key.
     std::optional<RestorePlan> latest;
 };
-Result<Survey> survey(const HistoryFolder& history, const DamagedBases& damaged);
+// `written`: the sequence of a log file that must be seen. If a log has gone back, that file may
+// lie before the recent ones.
+Result<Survey> survey(const HistoryFolder& history, const DamagedBases& damaged, uint64_t written);
 
 // Pure.
 class BaseSchedule {

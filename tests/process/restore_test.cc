@@ -268,6 +268,16 @@ TEST_CASE_FIXTURE(Archived, "archive: another file in the database's place gets 
     CHECK(rows("--to-position " + before) == "1");
 }
 
+TEST_CASE_FIXTURE(Archived, "archive: a log that begins again at LSN 1 gets a base") {
+    start({"--base-every", "100ms"});
+    REQUIRE(eventually([&] { return !archive_commit().empty() && files("/base/").size() > 4; }));
+    engine.stop();
+    fs::remove_all(Layout(db).log());
+    start();
+    archive_commit();
+    CHECK(rows() == StockSqlite(db).ask("SELECT count(*) FROM t"));
+}
+
 TEST_CASE_FIXTURE(Archived, "archive: a full disk costs no file, in the archive or in a restore") {
     const SmallDisk disk(dir.path("disk"), 5 << 20);
     if (!disk.is_mounted()) return;

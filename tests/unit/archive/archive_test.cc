@@ -194,9 +194,9 @@ TEST_CASE_FIXTURE(Archive,
 TEST_CASE_FIXTURE(Archive, "base: it is due by age if the database changed, and by a long replay") {
     using enum BaseSchedule::Verdict;
     commit("");
-    CHECK(BaseSchedule(10s).step(*survey(history, {}), 0s, at(99), {}) == not_due);
+    CHECK(BaseSchedule(10s).step(*survey(history, {}, 0), 0s, at(99), {}) == not_due);
     commit("a");
-    Survey found = *survey(history, {});
+    Survey found = *survey(history, {}, 0);
     CHECK(BaseSchedule(10s).step(found, 0s, at(99), {}) == make);
     CHECK(BaseSchedule(10s).step(found, 0s, at(5), {}) == not_due);
     found.latest->logs.back().bytes = 1 << 30;
@@ -207,7 +207,7 @@ TEST_CASE_FIXTURE(Archive,
                   "base: a primary leaves it to a replica as long as that one adds parts") {
     using enum BaseSchedule::Verdict;
     commit("a");
-    Survey found = *survey(history, {});
+    Survey found = *survey(history, {}, 0);
     BaseSchedule schedule(10s);
     CHECK(schedule.step(found, 5s, at(99), Instant() + 10s) == leave_to_others);
     found.catalog.parts[1].emplace_back();
