@@ -18,6 +18,7 @@ constexpr size_t kBytesTogether = 2u << 20;
 constexpr int kLooksMax = 10;
 constexpr Nanos kReplicaPatience = 30s;  // for one range
 constexpr Nanos kConnectPatience = 5s;
+constexpr Nanos kSyncPatience = 12h;  // no replica is compared meanwhile
 constexpr Nanos kCapturePatience = 10s;
 constexpr Nanos kLookAgain = 2ms;
 constexpr Nanos kStateWait = 500ms;
@@ -88,6 +89,8 @@ void Verifier::order(Order order) {
 }
 
 void Verifier::take(const std::string& endpoint, Lsn at, const SyncPages& differing) {
+    const std::lock_guard lock(awaiting_);
+    if (!open_ask_.takes(endpoint, differing)) return;
     answers_.put({endpoint, differing.ask, at, differing.pages});
 }
 
@@ -111,14 +114,14 @@ Result<std::string> Verifier::carry_out(const Order& order) {
 }
 
 void Verifier::heard(const std::string& endpoint, PeerState state) {
-    const std::lock_guard lock(repairing_);
+    const std::lock_guard lock(awaiting_);
     if (endpoint == repaired_) states_.put(state);
 }
 
 // A sync that is broken off does not begin again by itself, because the replica follows as before.
 Status Verifier::resync(const std::string& endpoint) {
     const auto set_repaired = [&](const std::string& which) {
-        const std::lock_guard lock(repairing_);
+        const std::lock_guard lock(awaiting_);
         repaired_ = which;
         states_.take();
     };
@@ -127,8 +130,9 @@ Status Verifier::resync(const std::string& endpoint) {
     tell_(endpoint, NeedSync{"an operator ordered it"});
     std::optional<PeerState> after;  // the sync
     bool begun = false;
-    for (const Instant give_up = boot_now() + kConnectPatience;
-         !after && !orders_.closed() && (begun || boot_now() < give_up);) {
+    for (const Instant ordered = boot_now();
+         !after && !orders_.closed() &&
+         boot_now() - ordered < (begun ? kSyncPatience : kConnectPatience);) {
         for (const PeerState state : states_.wait(kStateWait)) {
             if (begun && !after && state != PeerState::syncing) after = state;
             begun = begun || state == PeerState::syncing;
@@ -137,6 +141,9 @@ Status Verifier::resync(const std::string& endpoint) {
     set_repaired("");
     if (orders_.closed()) return kStopping;
     if (after == PeerState::streaming) return ok_status();
+    if (begun && !after) {
+        return Error{Errc::busy, endpoint + " still syncs; see: tanist status " + layout_.db};
+    }
     return Error{
         Errc::unreachable,
         endpoint + (begun ? " went away during the sync; run this again"
@@ -267,6 +274,11 @@ Result<std::vector<Verifier::Copy*>> Verifier::look(Work& work, uint32_t first, 
 }
 
 std::vector<Verifier::Compared> Verifier::ask(const SyncAsk& ask, const std::vector<Copy*>& asked) {
+    {
+        const std::lock_guard lock(awaiting_);
+        open_ask_ = {ask.ask, ask.first, ask.count, {}};
+        for (const Copy* copy : asked) open_ask_.awaited.insert(copy->endpoint);
+    }
     for (const Copy* copy : asked) tell_(copy->endpoint, ask);
     std::vector<Compared> answers;
     const Instant give_up = boot_now() + kReplicaPatience;

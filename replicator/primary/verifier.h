@@ -28,6 +28,7 @@
 #include "replicator/os/layout.h"
 #include "replicator/os/mailbox.h"
 #include "replicator/primary/capture_loop.h"
+#include "replicator/primary/open_ask.h"
 #include "replicator/primary/page_access.h"
 #include "replicator/primary/page_changes.h"
 #include "replicator/wire/message.h"
@@ -115,8 +116,9 @@ class Verifier {
     Mailbox<Order> orders_;
     Mailbox<Compared> answers_;
     Mailbox<PeerState> states_;  // of the member that is being repaired
-    std::mutex repairing_;       // guards the next
+    std::mutex awaiting_;        // guards the next two
     std::string repaired_;
+    OpenAsk open_ask_;
     uint32_t asks_ = 0;
     std::atomic<bool> at_work_{false};
     std::once_flag begun_;

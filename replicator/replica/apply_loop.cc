@@ -362,19 +362,19 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
 
 // Nothing is applied meanwhile, so all pages are of one moment.
 void ApplyLoop::handle(apply_command::Compare& command) {
-    if (!applier_ || syncing_ || stuck_) return;
+    receiver_event::Compared answer{command.session, applied().position.lsn, {}};
+    if (!applier_ || syncing_ || stuck_) return shared_.to_net.put(std::move(answer));
     auto pages = PageReader::open(applier_->handle());
     auto differing =
         pages ? find_differing(*pages, command.ask) : Result<std::vector<uint32_t>>(pages.error());
-    if (!differing) {
-        return note(NoteLevel::warning, "the primary cannot compare this database with its own",
-                    {{"reason", differing.error().message}});
+    if (differing) {
+        answer.differing = SyncPages{
+            .ask = command.ask.ask, .last = true, .pages = std::move(*differing), .images = {}};
+    } else {
+        note(NoteLevel::warning, "the primary cannot compare this database with its own",
+             {{"reason", differing.error().message}});
     }
-    const Lsn at = applier_->applied().position.lsn;
-    shared_.to_net.put(receiver_event::Compared{
-        command.session, at,
-        SyncPages{
-            .ask = command.ask.ask, .last = true, .pages = std::move(*differing), .images = {}}});
+    shared_.to_net.put(std::move(answer));
 }
 
 // Called when the thread ends. Staged pages stay on the disk, and the database continues with its

@@ -304,8 +304,9 @@ void Receiver::State::heartbeat(const Heartbeat& beat) {
 }
 
 void Receiver::State::on(const ev::Compared& event) {
-    if (!open() || session->id != event.session) return;
-    Message answer{{.session = session->id, .epoch = epoch, .lsn = event.at}, event.differing};
+    --comparisons;
+    if (!event.differing || !open() || session->id != event.session) return;
+    Message answer{{.session = session->id, .epoch = epoch, .lsn = event.at}, *event.differing};
     emit(act::Send{session->link, std::move(answer)});
 }
 
@@ -340,7 +341,9 @@ void Receiver::State::on(const ev::Received& event) {
     } else if (beat != nullptr) {
         heartbeat(*beat);
     } else if (compared != nullptr) {
-        if (state == ReplicaState::following) emit(act::Compare{session->id, *compared});
+        if (state != ReplicaState::following || comparisons >= limits::kSyncAsksInFlight) return;
+        ++comparisons;
+        emit(act::Compare{session->id, *compared});
     } else {
         sync_message(event);
     }

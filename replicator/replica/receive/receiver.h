@@ -109,7 +109,7 @@ struct SyncFailed {
 struct Compared {
     uint64_t session;
     Lsn at;
-    SyncPages differing;  // without images
+    std::optional<SyncPages> differing;  // without images; nothing: it cannot be compared now
 };
 // Whether the replica applies late on purpose has changed. A new session tells the primary.
 struct Late {

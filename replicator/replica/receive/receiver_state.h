@@ -4,7 +4,7 @@
 
 #include <algorithm>
 #include <deque>
-#include <set>
+#include <map>
 #include <utility>
 
 #include "replicator/replica/receive/assembly.h"
@@ -43,7 +43,9 @@ struct Receiver::State {
     Lsn sync_durable;        // of the sync's log
     uint64_t sync_logs = 0;  // number of the newest one begun
     LogPoint installed;
-    std::set<uint32_t> asks;  // sent, not completely answered
+    // Asks that are not completely answered, and how many more pages each may bring.
+    std::map<uint32_t, size_t> asks;
+    int comparisons = 0;  // Compare not yet answered, of any session
     uint32_t last_ask = 0;
     Instant sync_heard, now, heard, last_ack, refused_at;
     bool asked_all = false, ack_wanted = false, stopping = false;

@@ -94,7 +94,7 @@ void Receiver::State::abort_sync(const std::string& why) {
 void Receiver::State::on(const ev::SyncWantsRange& event) {
     if (sync != SyncStep::copying || !open()) return;
     last_ask = std::max(last_ask, event.ask.ask);
-    asks.insert(event.ask.ask);
+    asks[event.ask.ask] = event.ask.count;
     sync_heard = now;
     send(session->sync_link, session->id, epoch, event.ask);
 }
@@ -119,8 +119,14 @@ void Receiver::State::sync_message(const ev::Received& event) {
     }
     sync_heard = now;
     if (auto* pages = std::get_if<SyncPages>(&event.body)) {
-        if (!asks.contains(pages->ask)) return;
-        if (pages->last) asks.erase(pages->ask);
+        const auto asked = asks.find(pages->ask);
+        if (asked == asks.end() || (pages->pages.empty() && !pages->last)) return;
+        if (pages->pages.size() > asked->second) {
+            return break_session(RefuseCode::unknown_session,
+                                 "more pages came than were asked for");
+        }
+        asked->second -= pages->pages.size();
+        if (pages->last) asks.erase(asked);
         emit(act::SyncGotPages{*pages});
         ask_for_end();
     } else if (auto* end = std::get_if<SyncEnd>(&event.body)) {

@@ -141,6 +141,29 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a comparison is answered while it 
     CHECK(sent<SyncPages>() == nullptr);
 }
 
+TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a sync brings no more pages than were asked for") {
+    const receiver_event::Received two{
+        3, {.session = 77, .epoch = Epoch(5), .lsn = {}}, SyncPages{1, false, 512, {1, 2}, {}}};
+    open_session();
+    open_sync(1);
+    receiver.step(receiver_event::SyncWantsRange{SyncAsk{1, 1, 3, {}}}, now);
+    actions = receiver.step(two, now);
+    CHECK(does<receiver_action::SyncGotPages>() != nullptr);
+    actions = receiver.step(two, now);
+    CHECK(does<receiver_action::SyncAborted>() != nullptr);
+}
+
+TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a primary cannot queue comparisons without bound") {
+    const receiver_event::Received ask{
+        1, {.session = 77, .epoch = Epoch(5), .lsn = {}}, SyncAsk{4, 1, 8, {}}};
+    open_session();
+    for (int i = 0; i <= limits::kSyncAsksInFlight; ++i) actions = receiver.step(ask, now);
+    CHECK(does<receiver_action::Compare>() == nullptr);
+    actions = receiver.step(receiver_event::Compared{77, Lsn(12), {}}, now);
+    actions = receiver.step(ask, now);
+    CHECK(does<receiver_action::Compare>() != nullptr);
+}
+
 TEST_CASE_FIXTURE(ReceiverFixture,
                   "receiver: the primary is told that it applies late on purpose") {
     open_session();
