@@ -123,8 +123,7 @@ bool is_copy(const Layout& layout, const NodeFile& node) {
 std::string describe_copy(const Layout& layout, const NodeFile& node) {
     if (!is_copy(layout, node)) return "";
     const std::string keep =
-        "; if it was moved here, or an earlier version made it: tanist init "
-        "--keep " +
+        "; if it was moved here or restored, or an earlier version made it: tanist init --keep " +
         layout.db;
     const std::string copied = layout.directory + " was copied here, so Tanist ignores it";
     if (node.role == Role::replica) {

@@ -1,10 +1,8 @@
-#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <filesystem>
 
-#include "replicator/base/hash.h"
 #include "replicator/config/trust.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
@@ -38,27 +36,6 @@ uint32_t maker_of(const std::string& directory, uint32_t otherwise) {
     struct stat link {};
     const bool is_link = ::lstat(directory.c_str(), &link) == 0 && S_ISLNK(link.st_mode);
     return is_link ? link.st_uid : otherwise;
-}
-
-// Returns "" if the file system has no such information.
-std::string directory_identity(const std::string& directory) {
-    struct statx found {};
-    const int rc = ::statx(AT_FDCWD, directory.c_str(), 0, STATX_INO | STATX_BTIME, &found);
-    if (rc != 0 || (found.stx_mask & STATX_INO) == 0) return "";
-    std::string identity = std::to_string(found.stx_ino);
-    if ((found.stx_mask & STATX_BTIME) != 0) {
-        identity += "." + std::to_string(found.stx_btime.tv_sec) + "." +
-                    std::to_string(found.stx_btime.tv_nsec);
-    }
-    return identity;
-}
-
-// Returns "" on a machine without an id, as in most containers.
-std::string path_identity(const std::string& directory) {
-    const Result<Bytes> machine = read_file("/etc/machine-id", 4096);
-    if (!machine || machine->size() < 32) return "";
-    const std::string text = std::string(machine->begin(), machine->end()) + real_path(directory);
-    return std::to_string(hash64(view_of(text)));
 }
 
 Result<Bytes> read_if_trusted(const std::string& path, uint64_t bytes_max, bool is_secret) {
@@ -144,19 +121,6 @@ Status check_directory(const std::string& db, const std::string& directory) {
         return ok_status();
     }
     return Error{Errc::refused, std::move(judgement.why)};
-}
-
-std::string place_of(const std::string& directory) {
-    return directory_identity(directory) + " " + path_identity(directory);
-}
-
-bool is_place(const std::string& directory, const std::string& recorded) {
-    const size_t space = recorded.find(' ');
-    if (space == std::string::npos) return false;
-    const std::string identity = recorded.substr(0, space);
-    const std::string path = recorded.substr(space + 1);
-    return (!identity.empty() && identity == directory_identity(directory)) ||
-           (!path.empty() && path == path_identity(directory));
 }
 
 }  // namespace tanist

@@ -38,9 +38,9 @@ Status check_directory(const std::string& db, const std::string& directory);
 // True if the directory has nothing in it, or only what a new file system has.
 bool is_new_directory(const std::string& directory);
 
-// Identifies a directory: its identity on the file system, and its path and machine. Text for the
-// node file.
-std::string place_of(const std::string& directory);
+// Text for the node file that identifies a directory, and that no other user can compute in
+// advance. Returns `recorded` if that still says the same.
+std::string place_of(const std::string& directory, const std::string& recorded = "");
 // True if `directory` is the one for which place_of() returned `recorded`. It may have been
 // renamed, moved with its disk, or restored in place. False: it was copied or unpacked.
 bool is_place(const std::string& directory, const std::string& recorded);

@@ -43,7 +43,7 @@ Result<NodeFile> finish(const Layout& layout, NodeFile node) {
 
 // This node serves the directory from now on, so record its present place (config/trust.h).
 Result<NodeFile> settle(const Layout& layout, NodeFile node) {
-    const std::string place = place_of(layout.directory);
+    const std::string place = place_of(layout.directory, node.place);
     if (node.place == place) return node;
     node.place = place;
     TANIST_TRY(write_node_file(layout.node(), node));

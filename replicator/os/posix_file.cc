@@ -1,6 +1,8 @@
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
@@ -211,6 +213,22 @@ Result<FileStat> stat_path(const std::string& path) {
     struct stat got {};
     if (::stat(path.c_str(), &got) != 0) return os_error("stat", path, errno);
     return from_system(got);
+}
+
+// Inode numbers are used again and can be predicted, so the number alone is the last resort.
+std::string birth_of(const std::string& path) {
+    struct statx found {};
+    const unsigned wanted = STATX_INO | STATX_BTIME;
+    if (::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, wanted, &found) != 0) return "";
+    const std::string inode = std::to_string(found.stx_ino);
+    if ((found.stx_mask & STATX_BTIME) != 0) {
+        return inode + "." + std::to_string(found.stx_btime.tv_sec) + "." +
+               std::to_string(found.stx_btime.tv_nsec);
+    }
+    long generation = 0;
+    const Result<File> file = File::open(path, File::Mode::read);
+    if (!file || ::ioctl(file->fd(), FS_IOC_GETVERSION, &generation) != 0) return inode;
+    return inode + "." + std::to_string(generation);
 }
 
 // If permission is missing, returns true. Opening the file then fails with the reason.

@@ -8,6 +8,7 @@
 #include <fstream>
 
 #include "replicator/os/file.h"
+#include "replicator/os/owner.h"
 #include "tests/support/temp_dir.h"
 
 using namespace tanist;
@@ -82,4 +83,33 @@ TEST_CASE_FIXTURE(Database,
     fs::copy(dir.path("renamed"), dir.path("copied"));
     CHECK_FALSE(is_place(dir.path("copied"), place));
     CHECK_FALSE(is_place(directory, ""));
+}
+
+TEST_CASE_FIXTURE(Database, "trust: a directory that is restored where it was is in its place") {
+    if (!fs::exists("/etc/machine-id") || fs::is_empty("/etc/machine-id")) return;
+    const std::string place = place_of(directory);
+    fs::rename(directory, dir.path("lost"));
+    fs::create_directory(directory);
+    CHECK(is_place(directory, place));
+}
+
+TEST_CASE_FIXTURE(Database, "trust: a user who knows the path cannot name the place in advance") {
+    if (::geteuid() != 0) return;
+    fs::remove(directory);
+    give_to_nobody(db);
+    const std::string forged = [&] {
+        const ActingAsOwner neighbour(db);
+        return place_of(directory);
+    }();
+    fs::create_directory(directory);
+    CHECK_FALSE(is_place(directory, forged));
+}
+
+TEST_CASE_FIXTURE(Database, "trust: a link has a place of its own, which its copy lacks") {
+    fs::create_symlink(directory, dir.path("link"));
+    CHECK_FALSE(is_place(dir.path("link"), place_of(directory)));
+    const std::string place = place_of(dir.path("link"));
+    CHECK(is_place(dir.path("link"), place));
+    fs::copy_symlink(dir.path("link"), dir.path("copied"));
+    CHECK_FALSE(is_place(dir.path("copied"), place));
 }

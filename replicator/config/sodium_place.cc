@@ -1,0 +1,78 @@
+// A place is "BIRTH PATH PROOF". A directory is in its place if BIRTH or PROOF fits.
+//
+//   BIRTH  of the directory. It survives a rename, and the move of the disk to another machine.
+//   PATH   a hash of machine and path. It tells when PROOF must be made anew.
+//   PROOF  the same, keyed with a secret of our user. It survives a restore from a backup.
+#include <sodium.h>
+
+#include "replicator/base/hash.h"
+#include "replicator/config/trust.h"
+#include "replicator/os/file.h"
+#include "replicator/os/owner.h"
+#include "replicator/os/random.h"
+
+namespace tanist {
+namespace {
+
+// A link counts, too. A copied link leads to the original's directory, and an archive's link may
+// lead to a directory whose birth everybody can see.
+std::string birth_with_link(const std::string& directory) {
+    const std::string named = birth_of(directory);
+    const std::string reached = birth_of(directory + "/.");
+    return named == reached ? named : named + ">" + reached;
+}
+
+// Returns "" on a machine without an id, as in most containers.
+std::string machine_and_path(const std::string& directory) {
+    const Result<Bytes> machine = read_file("/etc/machine-id", 4096);
+    if (!machine || machine->size() < 32) return "";
+    return std::string(machine->begin(), machine->end()) + directory + '\0' + real_path(directory);
+}
+
+// Users of services have no home. If the key is lost, a restore needs `tanist init --keep`.
+std::string place_key_path() { return "/var/tmp/tanist-" + std::to_string(acting_user()) + ".key"; }
+
+void make_place_key() {
+    if (path_exists(place_key_path())) return;
+    Bytes key(crypto_generichash_KEYBYTES);
+    random_bytes(key.data(), key.size());
+    const std::string fresh = place_key_path() + "-" + std::to_string(random_u64());
+    if (replace_file(fresh, key) && !rename_to_new(fresh, place_key_path())) {
+        static_cast<void>(remove_path(fresh));  // another process was first
+    }
+}
+
+// Returns "" without a key. The key's birth counts, because an archive could bring a key along.
+std::string proof_of(const std::string& path) {
+    const std::string birth = birth_of(place_key_path());
+    const Result<Bytes> key = read_secret_file(place_key_path(), crypto_generichash_KEYBYTES);
+    const bool is_link = birth != birth_of(real_path(place_key_path()));
+    if (path.empty() || is_link || !key || key->size() != crypto_generichash_KEYBYTES) return "";
+    const std::string text = birth + " " + path;
+    Id128<struct ProofTag> proof;
+    ::crypto_generichash(proof.bytes.data(), proof.bytes.size(), view_of(text).data(), text.size(),
+                         key->data(), key->size());
+    return to_string(proof);
+}
+
+}  // namespace
+
+std::string place_of(const std::string& directory, const std::string& recorded) {
+    const std::string path = machine_and_path(directory);
+    const std::string start =
+        birth_with_link(directory) + " " + std::to_string(hash64(view_of(path))) + " ";
+    // Programs of one user may see different keys (systemd's PrivateTmp). They must not rewrite the
+    // node file in turns.
+    if (recorded.starts_with(start) && recorded != start) return recorded;
+    if (!path.empty()) make_place_key();
+    return start + proof_of(path);
+}
+
+bool is_place(const std::string& directory, const std::string& recorded) {
+    const std::string birth = birth_with_link(directory);
+    if (!birth.empty() && recorded.starts_with(birth + " ")) return true;
+    const std::string proof = proof_of(machine_and_path(directory));
+    return !proof.empty() && recorded.ends_with(" " + proof);
+}
+
+}  // namespace tanist
