@@ -456,7 +456,8 @@ int run(int argc, char** argv) {
     }
     hide_secrets(argc, argv);
     if (const std::string place = place_of(options); !place.empty()) {
-        Status entered = enter_place(place);
+        const bool takes_copy = place == options.init.db || place == options.status.target;
+        Status entered = takes_copy ? enter_place(place) : enter_node(place);
         if (!entered) return print_error(entered.error(), false);
     }
     try {

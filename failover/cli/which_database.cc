@@ -5,6 +5,7 @@
 
 #include "replicator/config/node_file.h"
 #include "replicator/config/trust.h"
+#include "replicator/members/setup.h"
 #include "replicator/os/file.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/owner.h"
@@ -20,7 +21,7 @@ constexpr std::string_view kLockSuffix = "-tanist/ship.lock";
 bool has_role(const std::string& db, Role role) {
     const ActingAsOwner owner(db);
     Result<NodeFile> node = read_node_file(Layout(db).node());
-    return node && (role == Role::unknown || node->role == role);
+    return node && !is_copy(Layout(db), *node) && (role == Role::unknown || node->role == role);
 }
 
 std::set<std::string> databases_here(Role role) {
@@ -72,6 +73,13 @@ Result<std::string> only_database(Role role) {
 Status enter_place(const std::string& place) {
     TANIST_TRY(become_owner_of(place));
     return check_directory(place, Layout(place).directory);
+}
+
+Status enter_node(const std::string& place) {
+    TANIST_TRY(enter_place(place));
+    const Layout layout(place);
+    const Result<NodeFile> node = read_node_file(layout.node());
+    return node ? refuse_copy(layout, *node) : ok_status();
 }
 
 }  // namespace tanist

@@ -17,5 +17,7 @@ Result<std::string> only_database(Role role);
 // Call this before a command looks at a database or a directory: root becomes its owner, and the
 // directory beside a database must not be another user's.
 Status enter_place(const std::string& place);
+// The same for a command that obeys or changes the directory. refused: also if it is a copy.
+Status enter_node(const std::string& place);
 
 }  // namespace tanist

@@ -85,6 +85,18 @@ TEST_CASE_FIXTURE(Machine,
 }
 
 TEST_CASE_FIXTURE(Machine,
+                  "trust: no command works with the keys or links of an unpacked directory") {
+    make_primary("app.db");
+    fs::create_directory(dir.path("new"));
+    REQUIRE(shell(dir, "cp -r app.db app.db-tanist new").code == 0);
+    for (const std::string command : {"members add new/app.db tcp://127.0.0.1:9", "hold new/app.db",
+                                      "keys rotate new/app.db", "verify new/app.db"}) {
+        const Outcome refused = shell(dir, kTanist + " " + command);
+        CHECK_MESSAGE((refused.code == 3 && refused.says("was copied here")), refused.text);
+    }
+}
+
+TEST_CASE_FIXTURE(Machine,
                   "trust: in a set-user-ID program the caller's environment is not obeyed") {
     if (!is_root()) return;
     make_primary_of_nobody();
