@@ -4,6 +4,7 @@
 #include <cstring>
 #include <memory>
 #include <new>
+#include <optional>
 #include <string_view>
 
 #include "extension/database_file.h"
@@ -12,6 +13,7 @@
 #include "extension/wal_file.h"
 #include "extension/wal_mode.h"
 #include "extension/wrapped_file.h"
+#include "replicator/os/owner.h"
 #include "replicator/sqlite/database_header.h"
 
 namespace tanist {
@@ -405,7 +407,13 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
     }
     int opened_flags = flags;
     real_of(file)->pMethods = nullptr;
-    rc = root_vfs()->xOpen(root_vfs(), name, real_of(file), flags, &opened_flags);
+    rc = guarded(SQLITE_CANTOPEN, [&] {
+        // A database that root creates in a user's directory belongs to that user, as the files
+        // beside it will.
+        std::optional<ActingAsOwner> owner;
+        if (!path_exists(db->layout.db)) owner.emplace(db->layout.db);
+        return root_vfs()->xOpen(root_vfs(), name, real_of(file), flags, &opened_flags);
+    });
     if (out_flags != nullptr) *out_flags = opened_flags;
     if (rc != SQLITE_OK) {
         if (real_of(file)->pMethods != nullptr) real_of(file)->pMethods->xClose(real_of(file));

@@ -95,13 +95,22 @@ DirectoryJudgement judge_directory(const std::string& db, const std::string& dir
     // A database that does not exist yet will belong to our user.
     const Result<FileStat> database = stat_path(db);
     const uint32_t owner = database ? database->owner : acting_user();
+    // Elsewhere no third user can have placed the directory: the database has changed its owner.
+    const Result<FileStat> parent = stat_path(directory_of(directory));
+    const bool is_shared = parent && (parent->mode & kOthersWrite) != 0;
     for (const uint32_t maker : {maker_of(directory, found->owner), found->owner}) {
-        if (is_trusted_user(maker) || maker == owner) continue;
+        if (!is_shared || is_trusted_user(maker) || maker == owner || maker == parent->owner)
+            continue;
         return {DirectoryTrust::foreign, belongs_to(directory, maker) + ", not to the owner of " +
                                              db + ", so Tanist ignores it; remove it"};
     }
     std::string why = why_untrusted(directory, *found);
-    if (const uint32_t maker = maker_of(directory, found->owner); !is_trusted_user(maker)) {
+    if (!is_trusted_user(found->owner) && found->owner != owner) {
+        why = belongs_to(directory, found->owner) + ", and " + belongs_to(db, owner) +
+              "; if the database was restored, run: chown " + std::to_string(found->owner) + " " +
+              db;
+    }
+    if (const uint32_t maker = maker_of(directory, 0); !is_trusted_user(maker)) {
         why = directory + " is a link that user " + std::to_string(maker) +
               " made, who could lead " + db + " to the files of another database; remove it";
     }

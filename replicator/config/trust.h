@@ -21,8 +21,8 @@ Result<Bytes> read_secret_file(const std::string& path, uint64_t bytes_max);
 enum class DirectoryTrust {
     absent,
     ours,     // created by root or our user, and only they can write to it
-    refused,  // created by the database's owner, but other users may have written to it
-    foreign,  // created by a third user: ignore its contents
+    refused,  // the database was set up, but other users may have written to it
+    foreign,  // created by a third user in a shared directory: ignore its contents
 };
 struct DirectoryJudgement {
     DirectoryTrust trust = DirectoryTrust::absent;

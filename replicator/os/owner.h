@@ -13,7 +13,8 @@
 namespace tanist {
 
 // The owner of the database, or of its directory if the database does not exist yet. refused: the
-// path leads through a symbolic link that a third user made.
+// path leads through a symbolic link that a third user made, or to a file of root in a user's
+// directory.
 Result<uint32_t> owner_of(const std::string& db);
 // If this process runs as root, changes it permanently to the owner of the database. If its real
 // user differs from its effective user, the real user becomes the effective one. Call this before

@@ -84,6 +84,21 @@ std::string strange_link(const std::string& path, uid_t owner, int links_left) {
     }
 }
 
+// The owner of a directory can replace each name in it by a link, at any time after a check. In a
+// user namespace, the machine's root appears as another user: the owner of "/".
+Status refuse_users_directory(const std::string& db) {
+    const Result<FileStat> directory = stat_path(directory_of(db));
+    const Result<FileStat> top = stat_path("/");
+    if (!directory || directory->owner == 0 || (top && directory->owner == top->owner)) {
+        return ok_status();
+    }
+    const std::string user = std::to_string(directory->owner);
+    return Error{Errc::refused, db + " belongs to root and its directory to user " + user +
+                                    ", who could make root write anywhere; move it to a directory "
+                                    "of root, or run: chown -hR " +
+                                    user + " " + db + "*"};
+}
+
 // Groups of the calling thread alone: glibc's functions change the whole process.
 bool set_groups_of_thread(const std::vector<gid_t>& groups) {
     return ::syscall(SYS_setgroups, groups.size(), groups.data()) == 0;
@@ -116,6 +131,7 @@ Result<uint32_t> owner_of(const std::string& db) {
                      db + " leads through " + link +
                          ", a link that another user made; name the file itself: " + real};
     }
+    if (target.st_uid == 0) TANIST_TRY(refuse_users_directory(real));
     return target.st_uid;
 }
 

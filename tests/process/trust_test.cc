@@ -131,6 +131,37 @@ TEST_CASE_FIXTURE(Machine, "trust: what root does for a user's database is done 
     all_belong_to_nobody();
 }
 
+TEST_CASE_FIXTURE(Machine, "trust: root's own database in a user's directory is not served") {
+    if (!is_root()) return;
+    make_primary_of_nobody();
+    REQUIRE(sql("home/own.db", "CREATE TABLE t(x)").code == 0);
+    const std::string remedy = "chown -hR 65534 " + dir.path("home/own.db*");
+    CHECK(shell(dir, kTanist + " init home/own.db").says(remedy));
+    CHECK(sql("file:home/own.db?replicas=tcp://127.0.0.1:9", "DELETE FROM t").says(remedy));
+    REQUIRE(shell(dir, remedy).code == 0);
+    CHECK(shell(dir, kTanist + " init home/own.db").code == 0);
+}
+
+// A container's root with a mounted folder.
+TEST_CASE_FIXTURE(Machine,
+                  "trust: a primary that root creates in a user's directory is the user's") {
+    if (!is_root()) return;
+    make_primary_of_nobody();
+    CHECK(sql("file:home/new.db?replicas=tcp://127.0.0.1:9", "CREATE TABLE t(x)").code == 0);
+    all_belong_to_nobody();
+}
+
+// `sudo mv backup.db app.db`
+TEST_CASE_FIXTURE(Machine, "trust: a database that has changed its owner takes no plain writes") {
+    if (!is_root()) return;
+    make_primary_of_nobody();
+    REQUIRE(shell(dir, kTanist + " init home/app.db").code == 0);
+    SUBCASE("to root") { shell(dir, "chown 0 home/app.db"); }
+    SUBCASE("with its folder") { shell(dir, "chown 65533 home home/app.db"); }
+    const Outcome refused = sql("home/app.db", "INSERT INTO t VALUES(1)");
+    CHECK_MESSAGE((refused.code != 0 && refused.says("chown")), refused.text);
+}
+
 TEST_CASE_FIXTURE(Machine, "trust: no link in a user's directory makes root write elsewhere") {
     if (!is_root()) return;
     make_primary_of_nobody();

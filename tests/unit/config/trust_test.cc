@@ -24,6 +24,7 @@ struct Database {
     std::string directory = db + "-tanist";
 
     Database() {
+        fs::permissions(dir.root(), fs::perms(01777));
         std::ofstream(db) << "x";
         REQUIRE(make_directory(directory).ok());
     }
