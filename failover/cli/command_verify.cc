@@ -24,12 +24,15 @@ Json tables_of(const std::string& db_path, const Json& pages) {
     std::string numbers;
     for (const Json& page : pages) numbers += (numbers.empty() ? "" : ",") + page.dump();
     const std::string sql =
-        "SELECT DISTINCT ifnull(s.tbl_name, d.name) FROM dbstat AS d LEFT JOIN sqlite_schema AS s "
-        "ON s.name = d.name WHERE d.pageno IN (" +
+        "SELECT DISTINCT ifnull(s.tbl_name, d.name) FROM temp.pages AS d "
+        "LEFT JOIN sqlite_schema AS s ON s.name = d.name WHERE d.pageno IN (" +
         numbers + ") ORDER BY 1";
+    // A view of the database may have the name dbstat.
+    const char* own_table = "CREATE VIRTUAL TABLE temp.pages USING dbstat(main)";
     sqlite3* db = nullptr;
     sqlite3_stmt* statement = nullptr;
     if (api.open_v2(db_path.c_str(), &db, SQLITE_OPEN_READWRITE, "unix") == SQLITE_OK &&
+        api.exec(db, own_table, nullptr, nullptr, nullptr) == SQLITE_OK &&
         api.prepare_v2(db, sql.c_str(), -1, &statement, nullptr) == SQLITE_OK) {
         while (api.step(statement) == SQLITE_ROW) {
             const unsigned char* name = api.column_text(statement, 0);
@@ -58,7 +61,7 @@ std::string say_replica(const Json& replica) {
     if (differing > 0) {
         const Json tables = replica.value("tables", Json::array());
         said = "DIFFERS in " + std::to_string(differing) +
-               (differing == 1 ? " page: " : " pages: ") + joined(replica["pages"], kPagesNamed);
+               (differing == 1 ? " page: " : " pages: ") + joined(replica.at("pages"), kPagesNamed);
         if (!tables.empty()) said += "; of " + joined(tables, kPagesNamed);
     }
     if (restless > 0) {

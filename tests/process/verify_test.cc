@@ -122,3 +122,11 @@ TEST_CASE("verify_every: a difference becomes a problem in the status, until it 
     CHECK(eventually([&] { return pair.run("status app.db").says("no page differs"); }));
     CHECK_FALSE(pair.run("status app.db").says("differs from this one"));
 }
+
+TEST_CASE("verify: it runs no view of the database") {
+    Verified pair;
+    const std::string page = pair.damage_replica();
+    pair.ask("CREATE VIEW dbstat AS SELECT 'a view ran' AS name, " + page + " AS pageno");
+    const Outcome verified = pair.run("verify app.db");
+    CHECK_MESSAGE(verified.says("; of old"), verified.text);
+}
