@@ -1,5 +1,6 @@
 #include "failover/cli/commands.h"
 #include "failover/cli/node_command.h"
+#include "replicator/config/audit.h"
 #include "replicator/config/hold.h"
 #include "replicator/config/node_file.h"
 #include "replicator/shm/control_block.h"
@@ -17,9 +18,9 @@ std::optional<int> hold_without_daemon(const HoldOptions& options) {
     const Layout layout(options.target);
     const Result<NodeFile> node = read_node_file(layout.node());
     if (!node || node->role != Role::replica || engine_lives(layout.ship_lock())) return {};
-    if (Status kept = keep_held(layout, !options.release); !kept) {
-        return print_error(kept.error(), options.json);
-    }
+    const Status kept = keep_held(layout, !options.release);
+    audit_outcome(layout, options.release ? "hold --release" : "hold", layout.db, kept);
+    if (!kept) return print_error(kept.error(), options.json);
     if (options.json) {
         print_json({{"done", true}});
     } else {

@@ -44,7 +44,7 @@ void audit_answer(const Layout& layout, const OperatorCommand& command, const Js
     const std::string target = target_of(command);
     audit_or_note(
         layout, {.who = command.who,
-                 .what = to_string(command.kind),
+                 .what = to_string(command.kind) + std::string(command.release ? " --release" : ""),
                  .target = target.empty() ? layout.db : target,
                  .result = answer.value("done", false) ? "done" : answer.value("error", "failed")});
 }

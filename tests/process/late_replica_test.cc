@@ -107,6 +107,8 @@ TEST_CASE("hold: without a daemon, the next one obeys") {
     REQUIRE(eventually([&] { return late.rows() == "1"; }));
     late.daemon.kill();
     REQUIRE(late.run("hold replica.db").code == 0);
+    CHECK(file_text(late.dir.path("replica.db-tanist/audit.log")).find("hold") !=
+          std::string::npos);
     late.start_replica();
     late.insert("2");
     CHECK(late.rows() == "1");
