@@ -491,6 +491,7 @@ int serve(Arguments& arguments) {
                                  : become_new_replica(layout, arguments.replace);
     }
     if (!node) return fail(node.error());
+    if (Status left = leave_image_layer(layout, node->role); !left) return fail(left.error());
     std::optional<PlaceInLine> place;
     if (arguments.engine) {
         // Take the place before this process ends or detaches, so that the process that started it

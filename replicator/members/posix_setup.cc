@@ -1,3 +1,6 @@
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <signal.h>
 #include <sys/vfs.h>
 
 #include <array>
@@ -35,7 +38,38 @@ constexpr std::array<FileSystemKind, 15> kUnsafe = {{
     {0x47504653, "GPFS"},
 }};
 
+// The kernel grants a write lease only to the sole user of a file. If a program opens the file
+// before ours is closed, the kernel sends a signal; SIGURG is ignored by default.
+bool is_open_elsewhere(const File& file) {
+    ::fcntl(file.fd(), F_SETSIG, SIGURG);
+    return ::fcntl(file.fd(), F_SETLEASE, F_WRLCK) != 0 && errno == EAGAIN;
+}
+
 }  // namespace
+
+// The file `layer` holds its own birth. If it is part of an image, its copy has another birth.
+Status leave_image_layer(const Layout& layout, Role role) {
+    struct statfs facts;
+    const bool known = ::statfs(directory_of(layout.db).c_str(), &facts) == 0;
+    if (!known || facts.f_type != OVERLAYFS_SUPER_MAGIC) return ok_status();
+    Result<File> layer = File::open(layout.layer(), File::Mode::create);
+    if (!layer) return std::move(layer).error();
+    const std::string birth = birth_of(layout.layer());
+    const Result<Bytes> noted = read_all(*layer, birth.size());
+    if (noted && std::string(noted->begin(), noted->end()) == birth) return ok_status();
+    for (const char* suffix : {"-wal", "-shm", ""}) {
+        if (role != Role::replica) break;  // a primary's programs fare as without Tanist
+        const Result<File> copied = File::open(layout.db + suffix, File::Mode::write);
+        if (!copied || !is_open_elsewhere(*copied)) continue;
+        return Error{Errc::refused,
+                     layout.db +
+                         " may be part of an image (overlayfs), and a program that has it open "
+                         "would not see its commits; start tanistd before that program, or keep "
+                         "the replica on a volume"};
+    }
+    TANIST_TRY(layer->truncate(0));
+    return layer->write_at_durably(0, view_of(birth));
+}
 
 std::string why_file_system_is_unsafe(const std::string& path) {
     struct statfs facts;

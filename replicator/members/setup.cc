@@ -43,10 +43,13 @@ Result<NodeFile> finish(const Layout& layout, NodeFile node) {
 
 // This node serves the directory from now on, so record its present place (config/trust.h).
 Result<NodeFile> settle(const Layout& layout, NodeFile node) {
-    const std::string place = place_of(layout.directory, node.place);
-    if (node.place == place) return node;
-    node.place = place;
-    TANIST_TRY(write_node_file(layout.node(), node));
+    // On overlayfs the first write copies the directory, which changes its place again.
+    for (int writes = 0; writes < 2; ++writes) {
+        const std::string place = place_of(layout.directory, node.place);
+        if (node.place == place) break;
+        node.place = place;
+        TANIST_TRY(write_node_file(layout.node(), node));
+    }
     return node;
 }
 
@@ -111,8 +114,12 @@ Result<std::string> set_copy_aside(const Layout& layout) {
     for (int more = 2; path_exists(aside); ++more) {
         aside = layout.directory + "-copied-" + std::to_string(more);
     }
-    TANIST_TRY(rename_path(layout.directory, aside));
-    return aside;
+    const Status renamed = rename_path(layout.directory, aside);
+    if (renamed) return aside;
+    // A mount point, or a directory of an image (overlayfs).
+    return Error{Errc::refused, layout.directory + " was copied here and cannot be set aside (" +
+                                    renamed.error().message +
+                                    "); empty it, or keep it: tanist init --keep " + layout.db};
 }
 
 Status check_place(const Layout& layout) {

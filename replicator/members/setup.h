@@ -36,6 +36,11 @@ Result<NodeFile> set_up_witness(const Layout& layout);
 // Serialises changes to the files of a directory between processes, with a flock on the directory
 // itself. The lock lasts as long as the File. busy: another process kept it for 5 s.
 Result<File> lock_directory(const std::string& directory);
+// overlayfs copies a file of an image when it is first opened for writing. Earlier readers go on
+// mapping the image's file, and would mix its pages with new ones. This makes the copies, once for
+// each container. refused: a program has a replica open then. Requires: this process has no
+// connection to the database.
+Status leave_image_layer(const Layout& layout, Role role);
 // Returns "" if the file system is safe, else one sentence.
 std::string why_file_system_is_unsafe(const std::string& path);
 // Returns "" or why SQLite cannot see another program's commits to this database, and the remedy.

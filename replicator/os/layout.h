@@ -26,6 +26,7 @@
 //   verified      the last comparison of the replicas       primary/verifier.h
 //   hold          replica: an operator stopped applying     config/hold.h
 //   intent        replica: the LSN of the database          apply/intent.h
+//   layer         on overlayfs: readers see the files' copy members/setup.h
 //   waited        a commit has waited for replicas          shm/waited.h
 //   voters        voters of elections; absent: none         election/voter_list.h
 //   ballot, token this voter's hard state                   failover/adapters/hard_state_store.h
@@ -71,6 +72,7 @@ struct Layout {
     std::string hold() const { return directory + "/hold"; }
     std::string intent() const { return directory + "/intent"; }
     std::string diverged() const { return directory + "/diverged"; }
+    std::string layer() const { return directory + "/layer"; }
     std::string waited() const { return directory + "/waited"; }
     std::string voters() const { return directory + "/voters"; }
     std::string promise() const { return directory + "/promise"; }

@@ -1,6 +1,7 @@
 // A replica's database file is exchanged, changed or lost, as people do it with backups: the
 // replica notices and equals its primary again.
 #include <doctest/doctest.h>
+#include <sys/mount.h>
 
 #include <filesystem>
 #include <nlohmann/json.hpp>
@@ -43,7 +44,40 @@ struct WithBackup : Pair {
     bool told(const std::string& what) const { return replica_daemon.says(what); }
 };
 
+// A stopped replica whose files are the lower layer of an overlayfs. Needs the right to mount.
+struct InImage : Pair {
+    const std::string endpoint = replica_daemon.endpoint();
+    bool mounted = false;
+
+    InImage() : Pair(kSchema) {
+        REQUIRE(equal_soon());
+        REQUIRE(replica_daemon.stop() == 0);
+        shell(dir, "sh -c 'mkdir image upper work root; mv replica.db* image'");
+        const std::string layers = "lowerdir=image,upperdir=upper,workdir=work";
+        mounted = shell(dir, "mount -t overlay -o " + layers + " overlay root").code == 0;
+        replica = dir.path("root/replica.db");
+        shell(dir, kTanist + " init --keep " + replica);
+    }
+    ~InImage() { ::umount2(dir.path("root").c_str(), MNT_DETACH); }
+};
+
 }  // namespace
+
+TEST_CASE_FIXTURE(InImage,
+                  "replica file: in an image it is refused while an earlier reader lives") {
+    if (!mounted) return;
+    std::ifstream reader(replica);
+    for (int starts = 0; starts < 2; ++starts) {
+        CHECK(Daemon(dir, {"--db", replica, "--listen", endpoint}).says("part of an image"));
+    }
+    reader.close();
+    start_replica(endpoint);
+    reader.open(replica);  // this one has the copy
+    replica_daemon.stop();
+    start_replica(endpoint);
+    ask("DELETE FROM t");
+    CHECK(equal_soon());
+}
 
 TEST_CASE("replica file: a backup copied over it while the daemon was stopped is synced away") {
     WithBackup pair;
