@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "replicator/config/node_file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/peer/write_hold.h"
 
 namespace tanist {
 namespace {
@@ -46,6 +48,25 @@ constexpr Nanos kSyncEveryInStorm = 5s;
 constexpr Nanos kQuietFor = 200ms;
 // If the last sync took less, the ship thread syncs by itself instead of waking another thread.
 constexpr Nanos kQuickSync = 3ms;
+constexpr Nanos kMarkPatience = 200ms;
+
+// A restored file brings the read-only mark of its origin, or lacks ours. A change of role shows
+// the role before it takes the WRITE lock for the mark, so the role is read again under that lock.
+Status fit_mark_to_role(const SqliteApi& api, const Layout& layout, const Control& control) {
+    const Result<bool> marked = is_marked_read_only(api, layout.db);
+    if (!marked) return marked.error();
+    const auto misfits = [&] {
+        const Role wrong = *marked ? Role::primary : Role::fenced;
+        if (static_cast<Role>(control->role.load()) != wrong) return false;
+        const Result<NodeFile> node = read_node_file(layout.node());
+        return node && node->role == wrong && !node->mark_pending && node->superseded_by.value == 0;
+    };
+    if (!misfits()) return ok_status();
+    Result<WriteHold> hold = WriteHold::take(api, layout.db, kMarkPatience);
+    if (!hold) return std::move(hold).error();
+    if (misfits()) TANIST_TRY(hold->set_writable(*marked));
+    return ok_status();
+}
 
 }  // namespace
 
@@ -279,6 +300,10 @@ bool CaptureLoop::look() {
         if (progress->rebased) {
             note(NoteLevel::warning, "gap in the captured history, replicas will delta-sync",
                  {{"reason", progress->reason}});
+            if (Status fitted = fit_mark_to_role(api_, options_.layout, control_); !fitted) {
+                note(NoteLevel::warning, "the read-only mark may be wrong; see: tanist doctor",
+                     {{"reason", fitted.error().message}});
+            }
         }
     } else {
         problem = progress.error().message;

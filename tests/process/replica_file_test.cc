@@ -160,6 +160,24 @@ TEST_CASE("replica file: an ordinary stop and start needs no sync, with readers 
     CHECK_FALSE(pair.told("a delta sync"));
 }
 
+TEST_CASE("replica file: its copy is writable when it is restored beside an engine") {
+    WithBackup pair;
+    REQUIRE(shell(pair.dir, "sqlite3 replica.db '.backup copy.db'").code == 0);
+    REQUIRE(eventually([&] { return !fs::exists(pair.primary + "-wal"); }));
+    fs::rename(pair.dir.path("copy.db"), pair.primary);
+    CHECK(eventually([&] { return StockSqlite(pair.primary).run("DELETE FROM t") == SQLITE_OK; }));
+    CHECK(pair.equal_soon());
+}
+
+TEST_CASE("replica file: a writable backup does not lift the fence of a primary") {
+    WithBackup pair;
+    REQUIRE(shell(pair.dir, kTanist + " fence app.db").code == 0);
+    REQUIRE(eventually([&] { return !fs::exists(pair.primary + "-wal"); }));
+    fs::rename(pair.backup, pair.primary);
+    CHECK(eventually(
+        [&] { return StockSqlite(pair.primary).run("DELETE FROM t") == SQLITE_READONLY; }));
+}
+
 TEST_CASE("replica file: init makes a copy of it writable, and doctor says so") {
     WithBackup pair;
     REQUIRE(pair.replica_daemon.stop() == 0);
