@@ -6,6 +6,7 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/sqlite/database_header.h"
 #include "replicator/sync/own_database.h"
 #include "replicator/sync/page_hashes.h"
 #include "replicator/sync/record_check.h"
@@ -20,6 +21,12 @@ constexpr Nanos kRetry = 50ms;  // after a failed apply or install
 constexpr Nanos kLookEvery = 1s;
 // Compared at each look. Commits wait for this thread, and a start compares more.
 constexpr uint64_t kRecordsPerLook = 50;
+
+// For example, half of a copy. A sync replaces such a file. It must not replace a file that only
+// lacks permissions.
+bool means_damaged_file(const Error& error, const std::string& db) {
+    return error.code == Errc::corrupt || error.message == not_a_database(db);
+}
 
 }  // namespace
 
@@ -46,7 +53,11 @@ Status ApplyLoop::open(std::string* sync_reason) {
     intent_.speaks_of(shared_.layout.db);
     if (!last->syncing) TANIST_TRY(compare_with_note(*last));
     if (!path_exists(shared_.layout.db)) return ok_status();
-    TANIST_TRY(open_applier());
+    if (Status opened = open_applier(); !opened) {
+        const bool syncs = last->syncing || !not_ours_.empty();
+        return syncs && means_damaged_file(opened.error(), shared_.layout.db) ? ok_status()
+                                                                              : opened;
+    }
     *sync_reason = !not_ours_.empty() ? not_ours_
                    : last->syncing    ? "an earlier sync was interrupted"
                                       : why_log_does_not_fit(applier_->applied());
@@ -65,6 +76,9 @@ int64_t ApplyLoop::intent_written_ns() const {
 Status ApplyLoop::compare_with_note(const Intent& last) {
     if (!path_exists(shared_.layout.db)) return begin_anew("was removed");
     auto database = SqliteHandle::open(shared_.api, shared_.layout.db, {.switch_to_wal = true});
+    if (!database && means_damaged_file(database.error(), shared_.layout.db)) {
+        return begin_anew("is damaged");
+    }
     if (!database) return std::move(database).error();
     if (!(*database)->switched_from().empty()) return begin_anew(kNotOurs);  // maybe a backup
     const bool same_boot = last.boot == boot_id();

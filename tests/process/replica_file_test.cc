@@ -127,6 +127,18 @@ TEST_CASE("replica file: one that is emptied under the running daemon is made ag
     CHECK(pair.equal_soon());
 }
 
+TEST_CASE("replica file: one that SQLite cannot open at the start is made again") {
+    WithBackup pair;
+    const std::string endpoint = pair.replica_daemon.endpoint();
+    REQUIRE(pair.replica_daemon.stop() == 0);
+    fs::remove(pair.replica + "-wal");
+    SUBCASE("half of a copy") { fs::resize_file(pair.replica, 5000); }
+    SUBCASE("no database") { write_text(pair.replica, std::string(5000, 'x')); }
+    pair.start_replica(endpoint);
+    CHECK(pair.told("replica.db is damaged"));
+    CHECK(pair.equal_soon());
+}
+
 TEST_CASE("replica file: one that was removed is made again") {
     WithBackup pair;
     fs::remove(pair.replica);
