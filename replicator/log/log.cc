@@ -455,6 +455,13 @@ Status Log::reset(const LogPoint& base) {
     return finished;
 }
 
+bool Log::was_removed() const {
+    const State& s = *state_;
+    const Result<FileStat> open = s.tail.stat();
+    const Result<FileStat> named = stat_path(s.segment_path(s.segments.back().first()));
+    return named ? open && open->inode != named->inode : named.error().code == Errc::not_found;
+}
+
 Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes) {
     State& s = *state_;
     uint64_t held = stat().bytes;

@@ -176,7 +176,7 @@ bool RunningRole::finished(std::string* reason) const {
         return true;
     }
     if (replica_ && replica_->lost_sync()) {
-        *reason = "a sync of its log failed";
+        *reason = "its log was removed, or a sync of it failed";
         return true;
     }
     return engine_ && engine_->finished(reason);

@@ -397,7 +397,7 @@ bool Engine::finished(std::string* reason) const {
         return true;
     }
     if (lost_sync()) {
-        *reason = "a sync of its log failed";
+        *reason = "its log was removed, or a sync of it failed";
         return true;
     }
     if (!state_->idle_long_enough()) return false;

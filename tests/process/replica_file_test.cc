@@ -139,6 +139,18 @@ TEST_CASE("replica file: one that SQLite cannot open at the start is made again"
     CHECK(pair.equal_soon());
 }
 
+// To make room on a full disk.
+TEST_CASE("replica file: a log that is removed under its daemon is begun anew") {
+    WithBackup pair;
+    std::string log;
+    SUBCASE("on the primary") { log = Layout(pair.primary).log(); }
+    SUBCASE("on the replica") { log = Layout(pair.replica).log(); }
+    fs::remove_all(log);
+    CHECK(eventually([&] { return fs::exists(log); }));
+    pair.touch_one_row();
+    CHECK(pair.equal_soon());
+}
+
 TEST_CASE("replica file: one that was removed is made again") {
     WithBackup pair;
     fs::remove(pair.replica);
