@@ -205,7 +205,8 @@ Status Applier::State::commit(Batch& batch) {
     return ok_status();
 }
 
-Result<ApplyOutcome> Applier::apply(LogReader& log, Lsn up_to) {
+Result<ApplyOutcome> Applier::apply(LogReader& log, Lsn up_to,
+                                    const std::function<bool()>& goes_on) {
     State& state = *state_;
     ApplyOutcome outcome;
     if (state.syncing) {
@@ -223,6 +224,7 @@ Result<ApplyOutcome> Applier::apply(LogReader& log, Lsn up_to) {
         outcome.sync_reason = batch.stopped;
         if (batch.end == state.applied || batch.end.position.lsn < state.cover) break;
         TANIST_TRY(state.commit(batch));
+        if (state.applied.position.lsn < up_to && goes_on && !goes_on()) break;
         // maintain() tries again and reports the error.
         if (!state.writer.checkpoint_if_longer_than(kCheckpointFramesBusy).ok()) break;
     }

@@ -6,6 +6,7 @@
 // records after that point.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,8 +34,10 @@ class Applier {
     // Applies (applied, up_to] in one or more local commits of about kMergedBytesMax of payload
     // each (a single record may be larger), with passive checkpoints between them. Returns
     // needs_sync before a GAP, a change of the page size, a record that was dropped, or one that
-    // does not continue this history.
-    Result<ApplyOutcome> apply(LogReader& log, Lsn up_to);
+    // does not continue this history. `goes_on` is called between two local commits; false ends the
+    // call.
+    Result<ApplyOutcome> apply(LogReader& log, Lsn up_to,
+                               const std::function<bool()>& goes_on = {});
     // After a power failure: the log's last record, if it is a commit whose outcome only the
     // primary knows. The database may be at that record, so the replay waits until apply() may
     // include it.

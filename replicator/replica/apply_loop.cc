@@ -232,7 +232,16 @@ void ApplyLoop::apply_what_is_due() {
         retry_ = false;
         return;
     }
-    auto outcome = applier_->apply(*reader_, target);
+    const auto tell = [&] {
+        applied_to(applier_->applied());
+        shared_.to_net.put(receiver_event::Applied{applier_->applied().position.lsn});
+    };
+    // Catching up may take minutes. Commits that wait, and an operator's hold, cannot wait for its
+    // end.
+    auto outcome = applier_->apply(*reader_, target, [&] {
+        tell();
+        return shared_.held.load() == held;
+    });
     if (!outcome) {
         if (!retry_)
             note(NoteLevel::error, "apply is held up", {{"reason", outcome.error().message}});
@@ -242,8 +251,7 @@ void ApplyLoop::apply_what_is_due() {
     }
     if (retry_) shared_.control.set_problem("");
     retry_ = false;
-    applied_to(outcome->applied);
-    shared_.to_net.put(receiver_event::Applied{outcome->applied.position.lsn});
+    tell();
     if (outcome->needs_sync) {
         stuck_ = true;
         shared_.to_net.put(receiver_event::NeedsSync{outcome->sync_reason});

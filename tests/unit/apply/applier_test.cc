@@ -111,6 +111,20 @@ TEST_CASE("applier: a record larger than any batch is one commit") {
     CHECK(replica.applier->handle().checkpoint_info()->backfilled > 0);
 }
 
+TEST_CASE("applier: while it catches up, its caller hears of each local commit and may stop it") {
+    Replica replica;
+    for (int i = 1; i <= 4; ++i) replica.insert(i, 1 << 20);
+    std::string seen;
+    const auto outcome =
+        replica.applier->apply(*replica.reader, replica.primary.end().position.lsn, [&] {
+            seen += replica.ask("SELECT count(*) FROM t");
+            return seen.size() < 2;
+        });
+    CHECK(seen == "12");
+    CHECK(outcome->applied != replica.primary.end());
+    CHECK(replica.apply().applied == replica.primary.end());
+}
+
 TEST_CASE("applier: epoch records advance the position without a page") {
     Replica replica;
     replica.primary.mark(RecordKind::epoch);
