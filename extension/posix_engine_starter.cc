@@ -196,7 +196,19 @@ Status start_daemon(const Layout& layout) {
     return cannot_start(layout, daemon_path() + " ended at once (see " + layout.engine_log() + ")");
 }
 
+// False if SQLite was built or configured for one thread. It then protects none of its globals.
+bool sqlite_allows_threads() {
+    sqlite3* probe = nullptr;
+    sqlite3_open_v2(":memory:", &probe, SQLITE_OPEN_READWRITE | SQLITE_OPEN_FULLMUTEX, nullptr);
+    const bool has_mutex = probe != nullptr && sqlite3_db_mutex(probe) != nullptr;
+    sqlite3_close(probe);
+    return has_mutex;
+}
+
 Status start_thread(const Layout& layout) {
+    if (!sqlite_allows_threads()) {
+        return cannot_start(layout, "this program's SQLite allows no second thread");
+    }
     using Start = int (*)(const sqlite3_api_routines*, const char*, NoteSink);
     const std::string module = own_directory() + "/tanist-ship.so";
     void* handle = ::dlopen(module.c_str(), RTLD_NOW | RTLD_LOCAL);

@@ -53,6 +53,16 @@ TEST_CASE("ship=thread: the engine runs in the application and ends with it") {
     CHECK(cluster.engine_pid() == 0);
 }
 
+TEST_CASE("ship=thread: no thread is started in a SQLite that is configured for one") {
+    Cluster cluster;
+    CHECK(in_child([&] {
+              sqlite3_shutdown();
+              sqlite3_config(SQLITE_CONFIG_SINGLETHREAD);
+              App app(cluster.uri("&ship=thread"));
+              return app.ask("CREATE TABLE t(x)") + who_takes_signals();
+          }) == "there is no thread");
+}
+
 // A handler that runs on a thread of ours would run on a stack and at a moment that nobody expects.
 TEST_CASE("ship=thread: the engine's threads take no signal, the application's mask stays") {
     Cluster cluster;
