@@ -1,11 +1,12 @@
 way=extension
-version() { NODE_PATH=$hosts/js/node_modules "$node24" -p 'const D = require("better-sqlite3"); `Node ${process.versions.node}, better-sqlite3 ${require("better-sqlite3/package.json").version} | ${new D(":memory:").prepare("SELECT sqlite_version()").pluck().get()}`'; }
+module=better-sqlite3
+version() { "$node24" -p 'const at = process.argv[1], {name, version} = require(at + "/package.json"), D = require(at); `Node ${process.versions.node}, ${name} ${version} | ${new D(":memory:").prepare("SELECT sqlite_version()").raw().get()}`' "$hosts/js/node_modules/$module"; }
 commit() {
-    NODE_PATH=$hosts/js/node_modules "$node24" - "$extension" "$1" <<'P'
-const [extension, file] = process.argv.slice(2), Database = require('better-sqlite3');
+    "$node24" - "$hosts/js/node_modules/$module" "$extension" "$1" <<'P'
+const [driver, extension, file] = process.argv.slice(2), Database = require(driver);
 new Database(':memory:').loadExtension(extension);
 const db = new Database(file);
 db.exec('CREATE TABLE t(x); INSERT INTO t VALUES(42)');
-console.log(db.prepare('PRAGMA tanist_role').pluck().get());
+console.log(db.prepare('PRAGMA tanist_role').raw().get()[0]);
 P
 }
