@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <unordered_set>
 
+#include "replicator/apply/wal_writer.h"
 #include "replicator/os/file.h"
 #include "replicator/sync/page_reader.h"
 
@@ -82,6 +83,10 @@ Result<std::string> why_not_ours(SqliteHandle& database, LogReader& log, const D
     // For example, the file was emptied.
     if (!reader && reader.error().code == Errc::invalid) return std::string(kNotOurs);
     if (!reader) return std::move(reader).error();
+    // A fresh copy of the primary has all pages, but every program could write to it.
+    Bytes page_1(reader->page_bytes());
+    TANIST_TRY(reader->read_as_stored(1, page_1));
+    if (!is_replica_page_1(page_1)) return std::string(kNotOurs);
     ContentCheck check(*reader, log);
     for (Lsn lsn = note.at.next(); lsn <= note.through; lsn = lsn.next()) {
         const Result<RecordHeader> record = log.header_of(lsn);

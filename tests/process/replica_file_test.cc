@@ -151,6 +151,21 @@ TEST_CASE("replica file: a log that is removed under its daemon is begun anew") 
     CHECK(pair.equal_soon());
 }
 
+TEST_CASE("replica file: an equal copy of the primary in its place becomes read-only") {
+    WithBackup pair;
+    const std::string endpoint = pair.replica_daemon.endpoint();
+    REQUIRE(eventually(
+        [&] { return shell(pair.dir, kTanist + " status app.db").says(" streaming "); }));
+    pair.touch_one_row();
+    REQUIRE(pair.equal_soon());
+    REQUIRE(pair.replica_daemon.stop() == 0);
+    REQUIRE(shell(pair.dir, kTanist + " backup app.db equal.db").code == 0);
+    REQUIRE(shell(pair.dir, "cp equal.db replica.db").code == 0);
+    pair.start_replica(endpoint);
+    CHECK(eventually(
+        [&] { return StockSqlite(pair.replica).run("DELETE FROM t WHERE 0") == SQLITE_READONLY; }));
+}
+
 TEST_CASE("replica file: one that was removed is made again") {
     WithBackup pair;
     fs::remove(pair.replica);
