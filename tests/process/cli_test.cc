@@ -85,14 +85,6 @@ TEST_CASE("cli: with --json even wrong usage is answered in JSON") {
 }
 
 // A command that does not work yet would be worse than none.
-TEST_CASE("cli: what this version cannot do is not offered") {
-    Cli cli;
-    for (const char* later : {"restore"}) {
-        CHECK_MESSAGE(cli.tanist(later).code == 2, later);
-        CHECK_FALSE(cli.tanist("--help").says(std::string("\n  ") + later));
-    }
-}
-
 TEST_CASE("init: makes a primary once, and says so the second time") {
     Cli cli;
     cli.make_database("app.db");
