@@ -13,6 +13,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/ship_lock.h"
+#include "replicator/wire/heap_guard.h"
 
 namespace tanist {
 namespace {
@@ -128,6 +129,7 @@ Status Node::Parts::open() {
 }
 
 Status Node::Parts::bind() {
+    limit_heap_growth(kHeapGrowthBytesMax);
     auto created = Link::create();
     if (!created) return std::move(created).error();
     bound = std::move(created).value();

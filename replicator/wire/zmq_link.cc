@@ -14,6 +14,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/wire/connection_limiter.h"
+#include "replicator/wire/heap_guard.h"
 #include "replicator/wire/link.h"
 #include "replicator/wire/loopback.h"
 #include "replicator/wire/message.h"
@@ -227,6 +228,7 @@ class ZmqLink final : public Link {
     }
 
     uint64_t wait(const std::vector<int>& wake, Nanos timeout) override {
+        if (heap_.is_exceeded(boot_now())) drop_connections();
         polled_.clear();
         news_.clear();
         received_ = 0;
@@ -375,17 +377,6 @@ class ZmqLink final : public Link {
         news_.push_back(&news);
     }
 
-    // False: the socket did not take the part, which is unchanged.
-    static bool put(zmq::socket_t& socket, zmq::message_t& part, bool more) {
-        try {
-            auto flags = more ? zmq::send_flags::dontwait | zmq::send_flags::sndmore
-                              : zmq::send_flags::dontwait;
-            return socket.send(part, flags).has_value();
-        } catch (const zmq::error_t&) {
-            return false;  // EHOSTUNREACH and the like: the peer is gone
-        }
-    }
-
     static bool send_now(zmq::socket_t& socket, Outgoing& message) {
         bool has_body = message.body.size() != 0;
         if (!put(socket, message.envelope, has_body)) return false;
@@ -421,15 +412,6 @@ class ZmqLink final : public Link {
             connector.pending.pop_front();
         }
         return true;
-    }
-
-    // False: no message.
-    static bool take(zmq::socket_t& socket, zmq::message_t& part) {
-        try {
-            return socket.recv(part, zmq::recv_flags::dontwait).has_value();
-        } catch (const zmq::error_t&) {
-            return false;
-        }
     }
 
     zmq::socket_t make_binder(const Binder& binder) {
@@ -481,6 +463,18 @@ class ZmqLink final : public Link {
             return;
         }
         try_bind(binder);
+    }
+
+    // A connector's owner learns of the loss at its next send().
+    void drop_connections() {
+        for (size_t i = 0; i < binders_.size(); ++i) renew(i);
+        for (auto& [id, connector] : connectors_) {
+            try {
+                connector.socket = make_connector(context_);
+            } catch (const zmq::error_t&) {  // no descriptor is left; the old socket stays
+            }
+            connector.connected = true;
+        }
     }
 
     // libzmq closes a replaced socket in the background and removes its ipc path last. It must not
@@ -577,6 +571,7 @@ class ZmqLink final : public Link {
     std::map<LinkId, Connector> connectors_;
     LinkId last_turn_ = 0;  // the connector that was read last
     int received_ = 0;      // messages since the last wait()
+    HeapGuard heap_;
     Peers peers_;
     LinkId last_id_ = 0;
     uint64_t dropped_ = 0;

@@ -36,6 +36,24 @@ zmq::socket_t make_connector(zmq::context_t& context) {
     return socket;
 }
 
+bool put(zmq::socket_t& socket, zmq::message_t& part, bool more) {
+    try {
+        auto flags =
+            more ? zmq::send_flags::dontwait | zmq::send_flags::sndmore : zmq::send_flags::dontwait;
+        return socket.send(part, flags).has_value();
+    } catch (const zmq::error_t&) {
+        return false;  // EHOSTUNREACH and the like: the peer is gone
+    }
+}
+
+bool take(zmq::socket_t& socket, zmq::message_t& part) {
+    try {
+        return socket.recv(part, zmq::recv_flags::dontwait).has_value();
+    } catch (const zmq::error_t&) {
+        return false;
+    }
+}
+
 Error not_an_endpoint(const std::string& endpoint) {
     return {Errc::invalid, endpoint + " is not an endpoint; write tcp://HOST:PORT or ipc://PATH"};
 }

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "replicator/base/limits.h"
+#include "replicator/wire/heap_guard.h"
 #include "replicator/wire/link.h"
 #include "replicator/wire/message.h"
 #include "tests/support/eventually.h"
@@ -88,5 +89,23 @@ TEST_CASE("frame limit: a frame within it is taken") {
         return heard.has_value();
     }));
 }
+
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)  // they have their own heap
+TEST_CASE("heap guard: a link ends its connections when the heap has grown beyond the limit") {
+    auto link = std::move(Link::create()).value();
+    const TempDir dir;
+    const LinkId to = *link->connect(*link->bind("ipc://" + dir.path("socket")));
+    const Raw raw(dir.path("socket"));
+    limit_heap_growth(8 << 20);
+    link->wait({}, Nanos(0));
+    const Bytes grown(16 << 20);
+    CHECK(testing::eventually([&] {
+        link->wait({}, Nanos(0));
+        return !link->send(to, Bytes(kEnvelopeBytes), {});
+    }));
+    limit_heap_growth(0);
+    CHECK(raw.is_put_out());
+}
+#endif
 
 }  // namespace tanist
