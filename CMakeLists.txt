@@ -20,7 +20,8 @@ set(CMAKE_CXX_VISIBILITY_PRESET hidden)
 set(CMAKE_VISIBILITY_INLINES_HIDDEN ON)
 find_program(CCACHE ccache)
 if(CCACHE)
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
+  # Without these two, ccache keeps nothing that uses a precompiled header.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
 endif()
 
 add_compile_definitions(TANIST_VERSION="${PROJECT_VERSION}")
@@ -39,7 +40,7 @@ if(TANIST_SANITIZE)
   add_link_options(-fsanitize=${TANIST_SANITIZE})
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
-  add_compile_options(-D_FORTIFY_SOURCE=2 -fstack-protector-strong)
+  add_compile_options(-O2 -D_FORTIFY_SOURCE=2 -fstack-protector-strong)
   add_link_options(-Wl,-z,relro,-z,now)
 endif()
 
@@ -154,6 +155,12 @@ if(EXISTS ${CMAKE_SOURCE_DIR}/failover/tanist_main.cc)
   target_link_libraries(tanist PRIVATE tanist_archive tanist_peer tanist_status tanist_adapters)
 endif()
 
+# No commit passes through this code. It is half of the build, and -Og saves a third of that.
+foreach(target tanist tanistd tanist_config tanist_members tanist_process tanist_status tanist_http
+               tanist_store tanist_archive_command tanist_node)
+  target_compile_options(${target} PRIVATE -Og)
+endforeach()
+
 if(TARGET tanist AND TARGET tanistd AND TARGET tanist_so AND TARGET tanist_ship_so)
   include(examples/packaging/install.cmake)
 endif()
@@ -166,6 +173,15 @@ if(TANIST_TESTS)
   # doctest's main takes longer to compile than most tests: one object for all of them.
   add_library(test_main OBJECT tests/unit/main.cc)
   target_link_libraries(test_main PUBLIC doctest::doctest)
+  # The standard headers are a third of a test's compile time. A precompiled header serves only
+  # targets of its own kind, so it belongs to an empty program.
+  file(CONFIGURE OUTPUT test_headers.cc CONTENT "")
+  add_executable(test_headers ${CMAKE_BINARY_DIR}/test_headers.cc)
+  target_link_libraries(test_headers PRIVATE test_main)
+  target_compile_options(test_headers PRIVATE ${TANIST_TEST_OPTIONS})
+  target_precompile_headers(test_headers PRIVATE <algorithm> <atomic> <chrono> <deque> <filesystem>
+    <fstream> <functional> <map> <memory> <mutex> <optional> <random> <set> <span> <sstream>
+    <thread> <variant> <vector> <doctest/doctest.h>)
   # One binary per folder of tests/unit, run as one ctest entry.
   file(GLOB unit_folders CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/unit/*)
   foreach(folder ${unit_folders})
@@ -176,6 +192,7 @@ if(TANIST_TESTS)
       target_link_libraries(unit_${name} PRIVATE tanist_${name} test_main)
       target_compile_definitions(unit_${name} PRIVATE TANIST_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
       target_compile_options(unit_${name} PRIVATE ${TANIST_TEST_OPTIONS})
+      target_precompile_headers(unit_${name} REUSE_FROM test_headers)
       add_test(NAME unit_${name} COMMAND unit_${name})
       set_property(GLOBAL APPEND PROPERTY TANIST_QUICK unit_${name})
       set_tests_properties(unit_${name} PROPERTIES LABELS unit TIMEOUT 300)

@@ -12,6 +12,7 @@ target_include_directories(crash_layer PRIVATE ${CMAKE_SOURCE_DIR})
 target_compile_options(crash_layer PRIVATE -U_FORTIFY_SOURCE)
 target_link_libraries(crash_layer PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
 
+add_compile_options(-Og)
 add_library(crash_parts STATIC disk.cc machine.cc ledger.cc)
 target_link_libraries(crash_parts PUBLIC test_programs)
 add_executable(crash_writer writer_main.cc step_vfs.cc)

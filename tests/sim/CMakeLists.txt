@@ -1,4 +1,5 @@
 # The simulator: the failover core once more, with faults that can be planted (mutation.h).
+set(CMAKE_UNITY_BUILD ${TANIST_UNITY})
 add_library(tanist_failover_mutable STATIC ${failover_core_sources})
 target_compile_definitions(tanist_failover_mutable PUBLIC TANIST_MUTATIONS)
 target_include_directories(tanist_failover_mutable PUBLIC ${CMAKE_SOURCE_DIR})

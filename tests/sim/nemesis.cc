@@ -7,13 +7,6 @@ namespace tanist::sim {
 
 using namespace failover;
 
-namespace {
-
-constexpr int64_t kMs = 1'000'000;
-constexpr int64_t kSecond = 1'000 * kMs;
-
-}  // namespace
-
 void World::plan_fault() {
     if (healing_ || oracle_.breach()) return;
     fault();

@@ -17,7 +17,6 @@ uint64_t half(const Chain& chain) {
 std::string text(Lsn lsn) { return std::to_string(lsn.value); }
 std::string text(Epoch epoch) { return std::to_string(epoch.value); }
 std::string text(int node) { return "n" + std::to_string(node); }
-int number_of(const NodeKey& key) { return key.bytes[0] - 1; }
 
 }  // namespace
 

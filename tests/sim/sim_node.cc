@@ -10,12 +10,6 @@ namespace tanist::sim {
 
 using namespace failover;
 
-namespace {
-
-int number_of(const NodeKey& key) { return key.bytes[0] - 1; }
-
-}  // namespace
-
 SimNode::SimNode(World& world, int number) : world_(world), number_(number), signer_(number) {
     disk_.boot.bytes[0] = static_cast<uint8_t>(number + 1);
 }

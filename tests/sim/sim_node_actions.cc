@@ -9,12 +9,6 @@ namespace tanist::sim {
 
 using namespace failover;
 
-namespace {
-
-int number_of(const NodeKey& key) { return key.bytes[0] - 1; }
-
-}  // namespace
-
 void SimNode::perform(Actions&& actions) {
     const uint64_t incarnation = incarnation_;
     for (const Action& action : actions) {

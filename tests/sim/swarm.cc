@@ -10,9 +10,6 @@ namespace {
 using namespace std::chrono_literals;
 using namespace failover;
 
-constexpr int64_t kMs = 1'000'000;
-constexpr int64_t kSecond = 1'000 * kMs;
-
 struct Shape {
     int data, witnesses, k;
 };

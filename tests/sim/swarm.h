@@ -9,6 +9,11 @@
 
 namespace tanist::sim {
 
+constexpr int64_t kMs = 1'000'000;
+constexpr int64_t kSecond = 1'000 * kMs;
+
+inline int number_of(const NodeKey& key) { return key.bytes[0] - 1; }
+
 using failover::Dice;
 
 // Random choices with the bounds in one place.

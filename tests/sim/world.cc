@@ -8,13 +8,6 @@ namespace tanist::sim {
 
 using namespace failover;
 
-namespace {
-
-constexpr int64_t kMs = 1'000'000;
-constexpr int64_t kSecond = 1'000 * kMs;
-
-}  // namespace
-
 World::World(uint64_t seed, Swarm swarm, size_t trace_kept)
     : seed_(seed),
       swarm_(std::move(swarm)),

@@ -1,4 +1,5 @@
 # Rules of the house that a compiler does not know; see docs/testing.md, "tidy".
+add_compile_options(-Og)
 add_executable(tidy tidy_main.cc rules.cc source_file.cc)
 target_include_directories(tidy PRIVATE ${CMAKE_SOURCE_DIR})
 add_test(NAME tidy COMMAND tidy ${CMAKE_SOURCE_DIR})
