@@ -24,6 +24,7 @@
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
+#include "replicator/peer/membership.h"
 #include "replicator/peer/ship_lock.h"
 #include "replicator/process/background.h"
 #include "replicator/process/daemonize.h"
@@ -293,7 +294,12 @@ Result<std::unique_ptr<HttpServer>> serve_http(const Layout& layout, const Setti
                          " would show the status to everybody who reaches this machine; use "
                          "127.0.0.1, or add --status-open true"};
     }
-    return HttpServer::start(settings.http, [layout] { return status_json(layout); });
+    const auto status = [layout] { return status_json(layout); };
+    const auto members = [layout] {
+        const Result<Membership> membership = read_membership(layout);
+        return membership ? membership_json(layout, *membership) : "";
+    };
+    return HttpServer::start(settings.http, {.status = status, .members = members});
 }
 
 // True if the holder of ship.lock makes another engine unnecessary. It is a working engine, or a

@@ -1,28 +1,17 @@
 #include "replicator/http/answers.h"
 
 #include "replicator/config/settings.h"
-#include "replicator/http/fields.h"
+#include "replicator/status/fields.h"
 
 namespace tanist {
 namespace {
 
 constexpr double kHeardLately = 5;  // seconds
 
-std::string html_escaped(const std::string& plain) {
-    std::string out;
-    for (const char c : plain) {
-        if (c == '&') {
-            out += "&amp;";
-        } else if (c == '<') {
-            out += "&lt;";
-        } else if (c == '>') {
-            out += "&gt;";
-        } else {
-            out.push_back(c);
-        }
-    }
-    return out;
-}
+// CMake makes a string literal of page.html.
+constexpr const char* kPage =
+#include "replicator/http/page.inc"
+    ;
 
 HttpAnswer verdict(const std::string& why_not) {
     if (why_not.empty()) return {200, "text/plain; charset=utf-8", "yes\n"};
@@ -76,18 +65,7 @@ HttpAnswer probe_replica(const Json& status, const std::optional<std::string>& l
     return verdict(why_no_replica(status, most));
 }
 
-HttpAnswer page(const Json& status) {
-    const std::string problem = text(status, "problem");
-    std::string body =
-        "<!doctype html><meta charset=utf-8><meta http-equiv=refresh content=2>"
-        "<title>tanist</title><style>body{font:15px/1.5 sans-serif;margin:2em}"
-        "pre{background:#f4f4f4;padding:1em;overflow:auto}.bad{color:#b00}</style><h1>" +
-        html_escaped(text(status, "role")) + " of " + html_escaped(text(status, "database")) +
-        "</h1><p>position " + html_escaped(text(status, "position"));
-    if (!problem.empty()) body += "<p class=bad>" + html_escaped(problem);
-    body += "<pre>" + html_escaped(status.dump(2)) + "</pre>\n";
-    return {200, "text/html; charset=utf-8", std::move(body)};
-}
+Json or_null(const std::optional<double>& value) { return value ? Json(*value) : Json(); }
 
 // Another local user who knows the cluster id could act as the primary of a replica here
 // (wire/authority.h).
@@ -109,9 +87,40 @@ HttpAnswer answer_http(const std::string& path, const std::optional<std::string>
     if (path == "/primary") return verdict(why_no_primary(status));
     if (path == "/replica") return probe_replica(status, lag);
     if (path == "/status") return {200, "application/json", without_ids(status).dump() + "\n"};
-    if (path == "/") return page(without_ids(status));
+    if (path == "/") return {200, "text/html; charset=utf-8", kPage};
     return {404, "text/plain; charset=utf-8",
             "there are /metrics, /health, /primary, /replica, /replica?lag=5s, /status and /\n"};
+}
+
+HttpAnswer answer_overview(const std::string& status_text, const std::string& members_text,
+                           const Timeline& timeline, Instant now) {
+    const Json status = Json::parse(status_text, nullptr, false);
+    if (!status.is_object()) return verdict("no status");
+    const auto ago = [&](Instant when) {
+        return std::chrono::duration<double>(now - when).count();
+    };
+    Json json{{"status", without_ids(status)},
+              {"why_no_primary", why_no_primary(status)},
+              {"why_no_replica", why_no_replica(status, std::nullopt)},
+              {"members", Json::array()},
+              {"samples", Json::array()},
+              {"changes", Json::array()}};
+    const Json members = Json::parse(members_text, nullptr, false);
+    for (const Json& member : at(members, "members")) {
+        json["members"].push_back({{"name", text(member, "name")},
+                                   {"endpoint", text(member, "endpoint")},
+                                   {"state", text(member, "state")}});
+    }
+    for (const Timeline::Sample& sample : timeline.samples()) {
+        json["samples"].push_back({{"ago", ago(sample.when)},
+                                   {"commits", or_null(sample.commits_per_second)},
+                                   {"at_risk", or_null(sample.commits_at_risk)},
+                                   {"lag", sample.lag_seconds}});
+    }
+    for (const Timeline::Change& change : timeline.changes()) {
+        json["changes"].push_back({{"ago", ago(change.when)}, {"sentence", change.sentence}});
+    }
+    return {200, "application/json", json.dump() + "\n"};
 }
 
 }  // namespace tanist

@@ -5,7 +5,8 @@
 //   /primary   200 if this node accepts writes now, else 503
 //   /replica   200 if this replica hears its primary; with ?lag=5s also at most that far behind
 //   /status    the status itself
-//   /          the status as a web page
+//   /          the page for people, page.html
+//   /overview  what that page shows; its form may change with the page
 //
 // /health, /primary and /replica are probes for load balancers, which only need the code. The body
 // has the reason.
@@ -13,6 +14,8 @@
 
 #include <optional>
 #include <string>
+
+#include "replicator/status/timeline.h"
 
 namespace tanist {
 
@@ -26,6 +29,9 @@ struct HttpAnswer {
 // an invalid status.
 HttpAnswer answer_http(const std::string& path, const std::optional<std::string>& lag,
                        const std::string& status);
+// `members`: as `tanist members list --json` prints them. Keys and operators are left out.
+HttpAnswer answer_overview(const std::string& status, const std::string& members,
+                           const Timeline& timeline, Instant now);
 // The text for /metrics. Format: https://prometheus.io/docs/instrumenting/exposition_formats/
 std::string metrics_text(const std::string& status);
 

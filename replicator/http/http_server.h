@@ -17,12 +17,18 @@
 
 namespace tanist {
 
+// JSON texts, see answers.h. Both functions are called on the server's thread.
+struct HttpSources {
+    std::function<std::string()> status;
+    std::function<std::string()> members;
+};
+
 class HttpServer {
   public:
     // `address`: HOST:PORT; port *: any free one. busy: in use, or not of this machine. invalid:
-    // not an address. `status` is called on the server's thread.
+    // not an address.
     static Result<std::unique_ptr<HttpServer>> start(const std::string& address,
-                                                     std::function<std::string()> status);
+                                                     HttpSources sources);
     ~HttpServer();
     const std::string& address() const;  // as bound
 

@@ -1,5 +1,5 @@
 #include "replicator/http/answers.h"
-#include "replicator/http/fields.h"
+#include "replicator/status/fields.h"
 
 namespace tanist {
 namespace {

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "replicator/config/settings.h"
 #include "replicator/http/http_server.h"
 #include "replicator/http/request.h"
 #include "replicator/os/clock.h"
@@ -47,6 +48,7 @@ namespace {
 
 constexpr size_t kConnectionsMost = 64;
 constexpr Nanos kTimeForOne = std::chrono::seconds(2);
+constexpr Nanos kSampleEvery = std::chrono::seconds(1);
 constexpr int kWaiting = 64;
 constexpr Nanos kNoDescriptorPause = std::chrono::milliseconds(50);
 
@@ -103,7 +105,9 @@ int port_of(const HttpSocket& socket) {
 }  // namespace
 
 struct HttpServer::State {
-    std::function<std::string()> status;
+    HttpSources sources;
+    Timeline timeline;
+    Instant next_sample;
     std::string address;
     HttpSocket listener;
     Event stop;
@@ -129,11 +133,11 @@ HttpServer::~HttpServer() {
 const std::string& HttpServer::address() const { return state_->address; }
 
 Result<std::unique_ptr<HttpServer>> HttpServer::start(const std::string& address,
-                                                      std::function<std::string()> status) {
+                                                      HttpSources sources) {
     Result<HttpSocket> listener = listen_on(address);
     if (!listener.ok()) return std::move(listener).error();
     auto state = std::make_unique<State>();
-    state->status = std::move(status);
+    state->sources = std::move(sources);
     state->listener = std::move(*listener);
     state->address =
         address.substr(0, address.rfind(':') + 1) + std::to_string(port_of(state->listener));
@@ -147,6 +151,10 @@ void HttpServer::State::run() {
         wait(polled);
         if (polled[1].revents != 0) accept_all();
         const Instant now = boot_now();
+        if (now >= next_sample) {
+            timeline.add(sources.status(), now);
+            next_sample = now + kSampleEvery;
+        }
         for (auto it = connections.begin(); it != connections.end();) {
             const bool goes_on = now - it->since < kTimeForOne && serve(*it);
             it = goes_on ? std::next(it) : connections.erase(it);
@@ -154,18 +162,17 @@ void HttpServer::State::run() {
     }
 }
 
-// Waits for an event, or until the oldest connection times out.
+// Waits for an event, for the next sample, or until the oldest connection times out.
 int HttpServer::State::wait(std::vector<pollfd>& polled) {
     polled = {{stop.fd(), POLLIN, 0}, {listener.fd(), POLLIN, 0}};
     for (const HttpConnection& connection : connections) {
         const short wanted = connection.answered ? POLLOUT : POLLIN;
         polled.push_back({connection.socket.fd(), wanted, 0});
     }
-    int millis = -1;
-    if (!connections.empty()) {
-        const Nanos left = kTimeForOne - (boot_now() - connections.front().since);
-        millis = static_cast<int>(std::max<int64_t>(left.count() / 1'000'000, 0)) + 1;
-    }
+    Instant until = next_sample;
+    if (!connections.empty()) until = std::min(until, connections.front().since + kTimeForOne);
+    const Nanos left = until - boot_now();
+    const int millis = static_cast<int>(std::max<int64_t>(left.count() / 1'000'000, 0)) + 1;
     return ::poll(polled.data(), polled.size(), millis);
 }
 
@@ -223,7 +230,17 @@ std::string HttpServer::State::answer(const std::string& received) const {
     if (head_only && request->method != "HEAD" && request->method != "OPTIONS") {
         return response_text({405, "text/plain", "only GET, HEAD and OPTIONS\n"}, false);
     }
-    return response_text(answer_http(request->path, request->lag, status()), head_only);
+    if (is_local_endpoint("tcp://" + address) && names_foreign_host(*request)) {
+        return response_text({403, "text/plain",
+                              "this server answers only to localhost or an IP address; "
+                              "let a proxy send Host: localhost\n"},
+                             head_only);
+    }
+    const std::string status = sources.status();
+    return response_text(request->path == "/overview"
+                             ? answer_overview(status, sources.members(), timeline, boot_now())
+                             : answer_http(request->path, request->lag, status),
+                         head_only);
 }
 
 }  // namespace tanist

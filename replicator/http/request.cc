@@ -1,5 +1,6 @@
 #include "replicator/http/request.h"
 
+#include <cctype>
 #include <charconv>
 
 namespace tanist {
@@ -11,6 +12,8 @@ const char* reason_of(int code) {
             return "OK";
         case 400:
             return "Bad Request";
+        case 403:
+            return "Forbidden";
         case 404:
             return "Not Found";
         case 405:
@@ -51,6 +54,17 @@ std::optional<std::string> parameter(std::string_view query, std::string_view na
     return std::nullopt;
 }
 
+std::optional<std::string> host_of(std::string_view received) {
+    constexpr std::string_view kField = "\nhost:";
+    std::string head(received);
+    for (char& c : head) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    const size_t field = head.find(kField);
+    if (field == head.npos) return std::nullopt;
+    head.erase(0, head.find_first_not_of(" \t", field + kField.size()));
+    const size_t address_end = head.starts_with('[') ? head.find_first_of("]\r\n") : 0;
+    return head.substr(0, head.find_first_of(": \t\r\n", address_end));
+}
+
 }  // namespace
 
 bool is_whole_request(std::string_view received) {
@@ -69,13 +83,23 @@ std::optional<HttpRequest> parse_request(std::string_view received) {
     request.method = line.substr(0, first);
     request.path = decode_percent(target.substr(0, query));
     if (query < target.size()) request.lag = parameter(target.substr(query + 1), "lag");
+    request.host = host_of(received);
     return request;
+}
+
+bool names_foreign_host(const HttpRequest& request) {
+    if (!request.host) return false;  // a probe: every browser sends the header
+    const std::string& host = *request.host;
+    const bool is_address =
+        host.starts_with('[') || host.find_first_not_of("0123456789.") == host.npos;
+    return !is_address && host != "localhost";
 }
 
 std::string response_text(const HttpAnswer& answer, bool head_only) {
     std::string text = "HTTP/1.1 " + std::to_string(answer.code) + " " + reason_of(answer.code) +
                        "\r\nContent-Type: " + answer.type +
                        "\r\nContent-Length: " + std::to_string(answer.body.size()) +
+                       "\r\nX-Content-Type-Options: nosniff"
                        "\r\nCache-Control: no-store\r\nConnection: close\r\n\r\n";
     if (!head_only) text += answer.body;
     return text;

@@ -16,13 +16,17 @@ constexpr size_t kRequestBytesMax = 8u << 10;
 struct HttpRequest {
     std::string method;
     std::string path;
-    std::optional<std::string> lag;  // query parameter
+    std::optional<std::string> lag;   // query parameter
+    std::optional<std::string> host;  // header, in lower case and without the port
 };
 
 // True if `received` has the end of the headers.
 bool is_whole_request(std::string_view received);
 // Nothing: there is no valid request line.
 std::optional<HttpRequest> parse_request(std::string_view received);
+// True if the request names the server by a name that DNS resolves. A web site can point its own
+// name at 127.0.0.1 (DNS rebinding), and a browser then lets it read the answers.
+bool names_foreign_host(const HttpRequest& request);
 // `head_only`: leave out the body.
 std::string response_text(const HttpAnswer& answer, bool head_only);
 

@@ -25,7 +25,7 @@ const std::map<std::string, std::set<std::string>>& allowed() {
         {"replicator/members", {"replicator/config"}},
         {"replicator/process", {"replicator/config"}},
         {"replicator/status", {"replicator/shm", "replicator/config"}},
-        {"replicator/http", {"replicator/config"}},
+        {"replicator/http", {"replicator/config", "replicator/status"}},
         {"replicator/apply", {"replicator/sqlite", "replicator/log"}},
         {"replicator/sync",
          {"replicator/sqlite", "replicator/log", "replicator/wire", "replicator/apply"}},

@@ -110,13 +110,14 @@ TEST_CASE("http: a status of any form is answered") {
     CHECK(code("/elsewhere", primary()) == 404);
 }
 
-TEST_CASE("http: the page shows names as text") {
+TEST_CASE("http: the overview has the members' names, and no key, operator or cluster id") {
     Json status = primary();
-    status["database"] = "/srv/<script>.db";
-    const HttpAnswer answer = answer_http("/", {}, status.dump());
-    CHECK(answer.type.starts_with("text/html"));
-    CHECK(answer.body.find("<script>") == std::string::npos);
-    CHECK(answer.body.find("&lt;script&gt;") != std::string::npos);
+    status["cluster"] = "hidden";
+    const std::string members =
+        R"({"members": [{"name": "berlin", "key": "hidden"}], "operators": [{"name": "hidden"}]})";
+    const std::string body = answer_overview(status.dump(), members, {}, {}).body;
+    CHECK(body.find("berlin") != std::string::npos);
+    CHECK(body.find("hidden") == std::string::npos);
 }
 
 TEST_CASE("metrics: a primary's") {

@@ -24,6 +24,19 @@ TEST_CASE("http request: a lone percent sign stands for itself") {
     CHECK(parse_request("GET /100%?lag=%z HTTP/1.0\n\n")->lag == "%z");
 }
 
+TEST_CASE("http request: every host but localhost and an IP address is foreign") {
+    const auto foreign = [](const std::string& header) {
+        return names_foreign_host(*parse_request("GET / HTTP/1.1\r\n" + header + "\r\n\r\n"));
+    };
+    for (const char* own : {"", "Host: LocalHost:80", "Host:127.0.0.1", "Host: [::1]:7480"}) {
+        CHECK_MESSAGE(!foreign(own), std::string(own));
+    }
+    for (const char* other : {"hOST:\tx.example:7480", "Host: 127.0.0.1.example", "Host: cafe",
+                              "Host: localhost.example", "X-Host: localhost\r\nHost: x"}) {
+        CHECK_MESSAGE(foreign(other), std::string(other));
+    }
+}
+
 TEST_CASE("http response: HEAD gets the length and not the body") {
     const HttpAnswer answer{200, "text/plain", "four"};
     CHECK(response_text(answer, false).ends_with("\r\n\r\nfour"));

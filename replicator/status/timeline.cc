@@ -1,0 +1,98 @@
+#include "replicator/status/timeline.h"
+
+#include "replicator/base/json_text.h"
+#include "replicator/status/fields.h"
+
+namespace tanist {
+namespace {
+
+using Facts = std::map<std::string, std::string>;
+
+// The subject of a condition begins with this. The end of a condition is a change, too.
+constexpr char kCondition = '~';
+
+std::optional<double> known(const Json& value) {
+    return value.is_number() ? std::optional(value.get<double>()) : std::nullopt;
+}
+
+Facts facts_of(const Json& status) {
+    if (!status.is_object()) return {{"node", "this node does not answer"}};
+    Facts facts = {{"node", "this node is " + text(status, "role") + " in epoch " +
+                                at(status, "epoch").dump()}};
+    for (const Json& replica : at(status, "replicas")) {
+        const std::string endpoint = text(replica, "endpoint");
+        facts["replica " + endpoint] = endpoint + " is " + text(replica, "state");
+    }
+    const Json& failover = at(status, "failover");
+    if (const Json& holder = at(failover, "holder"); holder.is_object()) {
+        facts["elected"] =
+            text(holder, "name") + " is elected for epoch " + at(failover, "epoch").dump();
+    }
+    if (const std::string state = text(status, "state"); !state.empty()) {
+        facts["state"] = "state: " + state;
+    }
+    const auto condition = [&](const std::string& kind, const std::string& sentence) {
+        if (sentence.empty()) return;
+        // A sentence may count seconds. It is still the same condition.
+        std::string subject = kCondition + kind + sentence;
+        std::erase_if(subject, [](char c) { return c >= '0' && c <= '9'; });
+        facts[subject] = kind + sentence;
+    };
+    condition("problem: ", text(status, "problem"));
+    condition("alarm: ", text(status, "alarm"));
+    condition("the archive fails: ", text(at(status, "archive"), "failing"));
+    condition("commits do not wait for ", text(at(status, "commits_confirmed"), "degraded"));
+    if (at(at(failover, "policy"), "paused") == true) condition("", "failover is paused");
+    return facts;
+}
+
+// A replica that does not hear its primary knows nothing of the primary's commits.
+bool follows(const Json& status) {
+    return at(at(status, "engine"), "answers") == true && text(status, "state") == "connected";
+}
+
+std::map<std::string, double> lags_of(const Json& status) {
+    std::map<std::string, double> lags;
+    const auto take = [&](const std::string& endpoint, const Json& node) {
+        if (const auto lag = known(at(at(node, "lag"), "seconds"))) lags[endpoint] = *lag;
+    };
+    if (follows(status)) take("", status);
+    for (const Json& replica : at(status, "replicas")) take(text(replica, "endpoint"), replica);
+    return lags;
+}
+
+}  // namespace
+
+void Timeline::add(const std::string& status_text, Instant now) {
+    const Json status = parse_outside_json<Json>(status_text);
+    Facts facts = facts_of(status);
+    for (const auto& [subject, sentence] : facts_) {
+        if (!subject.starts_with(kCondition) || facts.contains(subject)) continue;
+        if (status.is_object()) {
+            changes_.push_back({now, "ended: " + sentence});
+        } else {
+            facts[subject] = sentence;  // silence ends no condition
+        }
+    }
+    for (const auto& [subject, sentence] : facts) {
+        const auto before = facts_.find(subject);
+        const bool is_new = before == facts_.end() ||
+                            (!subject.starts_with(kCondition) && before->second != sentence);
+        if (is_new) changes_.push_back({now, sentence});
+    }
+
+    Sample sample{now, {}, known(at(at(status, "data_at_risk"), "transactions")), lags_of(status)};
+    const auto commits = known(at(status, follows(status) ? "applied" : "commits"));
+    const bool same_counter = commits && commits_ && facts["node"] == facts_["node"];
+    if (same_counter && *commits >= *commits_ && now > samples_.back().when) {
+        const std::chrono::duration<double> passed = now - samples_.back().when;
+        sample.commits_per_second = (*commits - *commits_) / passed.count();
+    }
+    samples_.push_back(std::move(sample));
+    facts_ = std::move(facts);
+    commits_ = commits;
+    while (now - samples_.front().when > kSpan) samples_.pop_front();
+    while (changes_.size() > kChangesMax) changes_.pop_front();
+}
+
+}  // namespace tanist
