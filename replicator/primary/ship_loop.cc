@@ -88,6 +88,7 @@ void ShipLoop::stop(Nanos patience, bool rests) {
         if (peer->main != 0) link_->send(peer->main, envelope, std::move(body));
     }
     for (auto& peer : peers_) perform(*peer, replica_progress_action::Disconnect{});
+    witness_links_->maintain(*link_, {}, boot_now());  // the daemon's link outlives this engine
     syncs_.reset();
     own_link_.reset();
 }
