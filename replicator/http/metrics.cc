@@ -177,6 +177,8 @@ std::string metrics_text(const std::string& status_text) {
     Exposition out;
     if (!status.is_object()) return "";
     add_node(out, status);
+    out.one("takes_writes", "gauge", "1 while /primary answers 200",
+            Json(answer_http("/primary", std::nullopt, status_text).code == 200));
     if (at(status, "role") == "replica") {
         add_replica(out, status);
     } else {

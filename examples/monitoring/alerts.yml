@@ -1,0 +1,104 @@
+# Alert rules for Prometheus. They need the job name and the label `database` of prometheus.yml.
+groups:
+  - name: tanist
+    rules:
+      - alert: TanistDaemonDown
+        expr: up{job="tanist"} == 0 or tanist_daemon_alive == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "tanistd on {{ $labels.instance }} does not answer"
+          description: "Start it, or repair the network to it."
+
+      - alert: TanistNotScraped
+        expr: absent(up{job="tanist"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus watches no tanistd"
+          description: "Name the job tanist, as prometheus.yml does."
+
+      - alert: TanistNoPrimary
+        expr: group by (database) (up{job="tanist"}) unless on (database) tanist_takes_writes == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.database }} takes writes"
+          description: "Run tanist status on a node that lives."
+
+      - alert: TanistTwoPrimaries
+        expr: sum by (database) (tanist_takes_writes) > 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Several nodes of {{ $labels.database }} take writes"
+          description: "Run tanist fence on the one with the lower epoch."
+
+      - alert: TanistNewEpoch
+        expr: max by (database) (tanist_epoch) > max by (database) (tanist_epoch offset 10m)
+        labels: {severity: info}
+        annotations:
+          summary: "The primary of {{ $labels.database }} has changed or started again"
+          description: "Run tanist diverged list on the old primary."
+
+      - alert: TanistProblem
+        expr: tanist_problem == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports a problem"
+          description: "Read the reason at http://{{ $labels.instance }}/."
+
+      - alert: TanistSecurityAlarm
+        expr: tanist_alarm == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} raised a security alarm"
+          description: "Read it with tanist status, and see docs/security.md."
+
+      - alert: TanistCommitsUnconfirmed
+        expr: tanist_degraded == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Commits on {{ $labels.instance }} do not wait for replicas"
+          description: "Bring the replicas back."
+
+      - alert: TanistDataAtRisk
+        expr: tanist_at_risk_seconds > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Only {{ $labels.instance }} has its newest commits"
+          description: "Bring a replica back, or run tanist backup."
+
+      - alert: TanistReplicaAway
+        expr: tanist_replica_connected == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.replica }} is not connected to its primary"
+          description: "Start its tanistd, or repair the network to it."
+
+      - alert: TanistReplicaBehind
+        expr: tanist_replica_lag_seconds > 30 and tanist_replica_connected == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.replica }} falls behind"
+          description: "Check its disk and the network to it."
+
+      - alert: TanistCopiesDiffer
+        expr: tanist_differing_pages > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A replica of {{ $labels.database }} differs from the primary"
+          description: "Run tanist verify, then tanist resync."
+
+      - alert: TanistArchiveFails
+        expr: tanist_archive_failing == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot archive"
+          description: "Read the reason with tanist status."

@@ -1,0 +1,111 @@
+# promtool test rules alerts_test.yml. Each test lists all alerts that fire within 15 minutes.
+rule_files: [alerts.yml]
+evaluation_interval: 15s
+tests:
+  - name: a short restart of a replica alerts nobody
+    interval: 15s
+    input_series:
+      - {series: 'up{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'up{job="tanist", database="app", instance="b"}', values: 1 0 0 1x60}
+      - {series: 'tanist_replica_connected{job="tanist", database="app", instance="a"}', values: 1 0 0 1x60}
+      - {series: 'tanist_degraded{job="tanist", database="app", instance="a"}', values: 0 1 1 0x60}
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples: []
+
+  - name: a switchover is only noted, though one scrape sees two primaries
+    interval: 15s
+    input_series:
+      - {series: 'up{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="a"}', values: 1x20 0x40}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="b"}', values: 0x19 1x41}
+      - {series: 'tanist_epoch{job="tanist", database="app", instance="b"}', values: 1x20 2x40}
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TanistNewEpoch"}', value: 1}
+
+  - name: the primary of another database does not hide a dead one
+    interval: 15s
+    input_series:
+      - {series: 'up{job="tanist", database="app", instance="a"}', values: 0x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="b"}', values: 0x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="other", instance="x"}', values: 1x60}
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TanistDaemonDown"}', value: 1}
+          - {labels: '{alertname="TanistNoPrimary"}', value: 1}
+
+  - name: two primaries that last
+    interval: 15s
+    input_series:
+      - {series: 'up{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="b"}', values: 1x60}
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TanistTwoPrimaries"}', value: 1}
+
+  - name: a lost replica is away, not behind
+    interval: 15s
+    input_series:
+      - {series: 'up{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_replica_connected{job="tanist", database="app", instance="a"}', values: 0x60}
+      - {series: 'tanist_replica_lag_seconds{job="tanist", database="app", instance="a"}', values: 0+15x60}
+      - {series: 'tanist_at_risk_seconds{job="tanist", database="app", instance="a"}', values: 0+15x60}
+      - {series: 'tanist_degraded{job="tanist", database="app", instance="a"}', values: 1x60}
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TanistReplicaAway"}', value: 1}
+          - {labels: '{alertname="TanistDataAtRisk"}', value: 1}
+          - {labels: '{alertname="TanistCommitsUnconfirmed"}', value: 1}
+
+  - name: a slow replica is behind
+    interval: 15s
+    input_series:
+      - {series: 'up{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_replica_connected{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_replica_lag_seconds{job="tanist", database="app", instance="a"}', values: 0+5x60}
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TanistReplicaBehind"}', value: 1}
+
+  - name: what a node reports is passed on
+    interval: 15s
+    input_series:
+      - {series: 'up{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_problem{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_alarm{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_differing_pages{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_archive_failing{job="tanist", database="app", instance="a"}', values: 1x60}
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TanistProblem"}', value: 1}
+          - {labels: '{alertname="TanistSecurityAlarm"}', value: 1}
+          - {labels: '{alertname="TanistCopiesDiffer"}', value: 1}
+          - {labels: '{alertname="TanistArchiveFails"}', value: 1}
+
+  - name: silence is not health
+    interval: 15s
+    input_series: []
+    promql_expr_test:
+      - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TanistNotScraped"}', value: 1}
