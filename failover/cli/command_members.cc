@@ -4,6 +4,7 @@
 #include "failover/cli/which_database.h"
 #include "replicator/config/audit.h"
 #include "replicator/members/node_address.h"
+#include "replicator/members/short_name.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/membership.h"
 
@@ -63,6 +64,13 @@ int run(const MembersOptions& options, Kind kind, const char* done) {
     return kExitDone;
 }
 
+int run_on_member(MembersOptions options, Kind kind, const char* done) {
+    const Result<std::string> name = member_name(options.target, options.as, options.node);
+    if (!name) return print_error(name.error(), options.json);
+    options.node = *name;
+    return run(options, kind, done);
+}
+
 void print_membership(const MembersOptions& options, const Json& membership) {
     const Json members = membership.value("members", Json::array());
     const Json operators = membership.value("operators", Json::array());
@@ -83,6 +91,22 @@ void print_membership(const MembersOptions& options, const Json& membership) {
 }
 
 }  // namespace
+
+Result<std::string> member_name(const std::string& target, const std::string& as,
+                                const std::string& typed) {
+    if (typed.empty()) return typed;
+    MembersOptions options;
+    options.target = target;
+    options.as = as;
+    const Result<Json> membership = carry_out(options, Kind::members_list);
+    // A whole name needs no list. If the target is at fault, the command itself says so.
+    if (!membership) return typed;
+    std::vector<std::string> names;
+    for (const char* kind : {"members", "operators"}) {
+        for (const Json& one : membership->value(kind, Json())) names.push_back(text(one, "name"));
+    }
+    return expand_short_name(names, typed);
+}
 
 int run_members_list(const MembersOptions& options) {
     const Result<Json> membership = carry_out(options, Kind::members_list);
@@ -124,11 +148,11 @@ int run_members_add(const MembersOptions& given) {
 }
 
 int run_members_allow_lead(const MembersOptions& options) {
-    return run(options, Kind::members_allow_lead, " may be the primary now");
+    return run_on_member(options, Kind::members_allow_lead, " may be the primary now");
 }
 
 int run_members_remove(const MembersOptions& options) {
-    return run(options, Kind::members_remove, " is no member any more");
+    return run_on_member(options, Kind::members_remove, " is no member any more");
 }
 
 }  // namespace tanist

@@ -20,9 +20,11 @@ double seconds_to_wait(const Json& answer) {
 
 // Waits if that helps: a member that started a moment ago does not vote at once.
 Result<Json> switch_over(const SwitchoverOptions& options) {
+    const Result<std::string> to = member_name(options.target, options.as, options.to);
+    if (!to) return to.error();
     CommandAsk ask{.target = options.target,
                    .command = {.kind = OperatorCommand::Kind::switchover,
-                               .to = options.to,
+                               .to = *to,
                                .dry_run = options.dry_run},
                    .as = options.as};
     const Instant give_up = boot_now() + kSwitchoverPatience;

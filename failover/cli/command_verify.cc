@@ -127,7 +127,9 @@ int run_verify(const VerifyOptions& options) {
 }
 
 int run_resync(const VerifyOptions& options) {
-    return run(options, {.kind = OperatorCommand::Kind::resync, .node = options.node});
+    const Result<std::string> node = member_name(options.target, options.as, options.node);
+    if (!node) return print_error(node.error(), options.json);
+    return run(options, {.kind = OperatorCommand::Kind::resync, .node = *node});
 }
 
 }  // namespace tanist

@@ -30,6 +30,13 @@ Result<Json> command_node(const CommandAsk& ask, Json* whole = nullptr);
 // The key to speak with to a node: from an operator's directory, or of a database's node.
 Result<Identity> identity_of(const std::string& as);
 
+// command_members.cc
+
+// The whole name of the member of `target`'s cluster that `typed` stands for
+// (members/short_name.h).
+Result<std::string> member_name(const std::string& target, const std::string& as,
+                                const std::string& typed);
+
 // posix_engine.cc
 
 // Starts `tanistd --engine --db DB` and returns when it has detached itself.
