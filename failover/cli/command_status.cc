@@ -6,6 +6,7 @@
 #include "failover/cli/node_command.h"
 #include "failover/cli/output.h"
 #include "failover/cli/status_ask.h"
+#include "failover/cli/status_screen.h"
 #include "replicator/base/json_text.h"
 #include "replicator/config/node_file.h"
 #include "replicator/members/identity.h"
@@ -279,13 +280,12 @@ Result<Json> status_of(const std::string& target, const std::string& as) {
     return parse_status(layout.db, status_json(layout));
 }
 
-int print_status(const StatusOptions& options, bool redraw) {
+int print_status(const StatusOptions& options) {
     Result<Json> status = status_of(options.target, options.as);
-    if (redraw) std::printf("\033[H\033[J");
     if (!status) return print_error(status.error(), options.json);
     if (options.json) {
         print_json(*status);
-    } else if (options.watch && !redraw) {
+    } else if (options.watch) {
         print_line(render_line(*status));
     } else {
         print_line(render(*status));
@@ -293,13 +293,25 @@ int print_status(const StatusOptions& options, bool redraw) {
     return kExitDone;
 }
 
+void redraw_status(const StatusOptions& options, Timeline& timeline) {
+    const Result<Json> status = status_of(options.target, options.as);
+    timeline.add(status ? status->dump() : "", boot_now());
+    draw_status_screen(
+        status ? render(*status) : options.target + "\n  problem    " + status.error().message,
+        timeline);
+}
+
 }  // namespace
 
 int run_status(const StatusOptions& options) {
-    if (!options.watch) return print_status(options, false);
+    if (!options.watch) return print_status(options);
     const bool redraw = terminal() && !options.json;
-    for (;;) {
-        print_status(options, redraw);
+    for (Timeline timeline;;) {
+        if (redraw) {
+            redraw_status(options, timeline);
+        } else {
+            print_status(options);
+        }
         if (std::ferror(stdout) != 0) return kExitFailed;
         std::this_thread::sleep_for(kWatchEvery);
     }

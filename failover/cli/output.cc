@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
+#include <map>
 
 #include "replicator/base/printable.h"
 
@@ -14,14 +16,42 @@ std::string text(const Json& json, const char* key) {
     return value;
 }
 
+std::string coloured(const std::string& text) {
+    constexpr int kRed = 31;
+    constexpr int kGreen = 32;
+    constexpr int kYellow = 33;
+    static const std::map<std::string, int> kColours = {
+        {"ok", kGreen},       {"running", kGreen}, {"streaming", kGreen},   {"connected", kGreen},
+        {"equal", kGreen},    {"warn", kYellow},   {"connecting", kYellow}, {"syncing", kYellow},
+        {"waiting", kYellow}, {"notice", kYellow}, {"fail", kRed},          {"problem", kRed},
+        {"alarm", kRed},      {"degraded", kRed},  {"refused", kRed},       {"fenced", kRed},
+        {"silent", kRed},     {"DIFFERS", kRed}};
+    const char* unwanted = std::getenv("NO_COLOR");
+    if (!terminal() || (unwanted != nullptr && *unwanted != '\0')) return text;
+    std::string out;
+    for (size_t at = 0; at < text.size();) {
+        const size_t end = std::min(text.find_first_of(" ,:\n", at), text.size());
+        const std::string word = text.substr(at, end - at);
+        const bool begins = out.empty() || out.ends_with('\n') || out.ends_with("  ");
+        const auto colour = begins ? kColours.find(word) : kColours.end();
+        out += colour == kColours.end()
+                   ? word
+                   : "\033[" + std::to_string(colour->second) + "m" + word + "\033[m";
+        out += text.substr(end, 1);
+        at = end + 1;
+    }
+    return out;
+}
+
 void print_line(const std::string& text) {
-    std::printf("%s\n", printable(text).c_str());
+    std::puts(coloured(printable(text)).c_str());
     std::fflush(stdout);
 }
 
 void print_json(const Json& json) {
     // Paths may hold bytes that are not UTF-8.
-    print_line(json.dump(-1, ' ', false, Json::error_handler_t::replace));
+    std::puts(printable(json.dump(-1, ' ', false, Json::error_handler_t::replace)).c_str());
+    std::fflush(stdout);
 }
 
 int print_error(const Error& error, bool json, ExitCode code) {
