@@ -5,6 +5,7 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
@@ -375,7 +376,7 @@ int64_t file_clock_ns() {
 Status replace_file(const std::string& path, ByteView content) {
     // The thread's id in the name separates two threads that replace the same file. A crash may
     // leave the new file behind, and another user may have put a link there.
-    const std::string fresh = path + ".new-" + std::to_string(::gettid());
+    const std::string fresh = path + ".new-" + std::to_string(::syscall(SYS_gettid));
     ::unlink(fresh.c_str());
     auto write = [&]() -> Status {
         Result<File> file = File::open(fresh, File::Mode::create_new);

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -38,8 +39,8 @@ Result<int> open_log(const std::string& path) {
 // Closes all descriptors above the standard streams except `kept`.
 bool close_all_but(int kept) {
     const auto first = static_cast<unsigned>(std::max(kept, STDERR_FILENO));
-    return (first <= 3 || ::close_range(3, first - 1, 0) == 0) &&
-           ::close_range(first + 1, ~0u, 0) == 0;
+    return (first <= 3 || ::syscall(SYS_close_range, 3, first - 1, 0) == 0) &&
+           ::syscall(SYS_close_range, first + 1, ~0u, 0) == 0;
 }
 
 }  // namespace

@@ -12,10 +12,15 @@
 #include <cstring>
 #include <optional>
 
+#include "replicator/os/file.h"
 #include "replicator/process/command_run.h"
 #include "replicator/process/run_command.h"
 
 extern char** environ;
+
+#ifndef SYS_pidfd_open  // examples/packaging/portable builds with the headers of Linux 4.18
+#define SYS_pidfd_open 434
+#endif
 
 namespace tanist {
 namespace {
@@ -64,7 +69,16 @@ int spawn(const ShellCommand& command, int output, pid_t& pid) {
     posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
     posix_spawn_file_actions_adddup2(&files, output, 1);
     posix_spawn_file_actions_adddup2(&files, output, 2);
+#if __GLIBC_PREREQ(2, 34)
     posix_spawn_file_actions_addclosefrom_np(&files, 3);
+#else
+    // What another thread opens after this listing has O_CLOEXEC.
+    const Result<std::vector<std::string> > open = list_directory("/proc/self/fd");
+    for (const std::string& name : open ? *open : std::vector<std::string>{}) {
+        const int fd = std::atoi(name.c_str());
+        if (fd > STDERR_FILENO) posix_spawn_file_actions_addclose(&files, fd);
+    }
+#endif
     posix_spawnattr_t attributes;
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setflags(

@@ -54,3 +54,15 @@ replica_shows() {
     done
     fail "the replica answered '$got' to $2, not '$3'"
 }
+
+# readme_block LEAD: the block of commands after the line of README.md that begins with LEAD.
+readme_block() {
+    awk "/^$1/"' {found = 1} found && /^```/ {if (inside) exit; inside = 1; next} inside' \
+        "$(dirname "$0")/../../README.md" | grep . || fail "README.md has no commands after \"$1\""
+}
+# in_root DIR COMMANDS: in a Debian of tests/support/debian-root. No process outlives it.
+in_root() {
+    env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONTEND=noninteractive \
+        unshare --mount --pid --fork --kill-child --root "$1" --wd /root \
+        bash -ec "mount -t proc proc /proc; $2"
+}
