@@ -27,13 +27,34 @@ foreach(page tanistd.8 tanist.1)
     VERBATIM)
   list(APPEND pages ${output})
 endforeach()
-add_custom_target(manual ALL DEPENDS ${pages})
+set(settings_page ${CMAKE_BINARY_DIR}/packaging/tanist.toml.5)
+add_custom_command(
+  OUTPUT ${settings_page}
+  COMMAND ${CMAKE_CURRENT_LIST_DIR}/settings_page ${CMAKE_SOURCE_DIR}/docs/operations.md
+          > ${settings_page}
+  DEPENDS docs/operations.md ${CMAKE_CURRENT_LIST_DIR}/settings_page
+  VERBATIM)
+add_custom_target(manual ALL DEPENDS ${pages} ${settings_page})
+install(FILES ${settings_page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
 install(FILES ${CMAKE_BINARY_DIR}/packaging/tanist.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${CMAKE_BINARY_DIR}/packaging/tanistd.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 
-install(FILES README.md LICENSE CHANGELOG.md ${CMAKE_CURRENT_LIST_DIR}/example.toml
-        DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(FILES docs/operations.md docs/architecture.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+# The same tree as in the repository, so that every link between the pages holds.
+install(FILES README.md LICENSE CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY docs examples findings DESTINATION ${CMAKE_INSTALL_DOCDIR})
+# /etc belongs to the prefix /usr. Any other installation stays below its prefix.
+install(CODE "if(\"\${CMAKE_INSTALL_PREFIX}\" MATCHES \"/usr$\")
+                file(INSTALL \"${CMAKE_CURRENT_LIST_DIR}/example.toml\"
+                     DESTINATION \"\${CMAKE_INSTALL_PREFIX}/../etc/tanist\")
+              endif()")
+
+set(completion ${CMAKE_CURRENT_LIST_DIR}/completion)
+install(PROGRAMS ${completion}/complete DESTINATION ${CMAKE_INSTALL_DATADIR}/tanist)
+install(FILES ${completion}/_tanist DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions)
+foreach(program tanist tanistd)
+  install(FILES ${completion}/tanist.bash RENAME ${program}
+          DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
+endforeach()
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "The Tanist authors <tanist@localhost>")
@@ -43,5 +64,9 @@ set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_LIST_DIR}/postinst)
+# The programs load libcurl at run time, so dpkg-shlibdeps does not see it.
+set(CPACK_DEBIAN_PACKAGE_DEPENDS libcurl4)
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "sqlite3, bash-completion")
+set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_LIST_DIR}/postinst
+                                       ${CMAKE_CURRENT_LIST_DIR}/conffiles)
 include(CPack)
