@@ -89,12 +89,13 @@ serve() {
 invitation() { eventually grep invite= "$work/$1.log" && grep -om1 "tanist://[^']*" "$work/$1.log"; }
 get() { curl --silent --show-error --fail-with-body --max-time 10 "$@"; }
 is_primary() { get "$1:7480/primary"; }
+leads() { is_primary "$1" && prints '"k":1' get "$1:7480/status" && get "$2:7480/replica"; }
 can_fail_over() {
     for name in a b w; do
-        prints '"automatic_possible":true.*"k":1.*"suspect":false.*"withholds_seconds":null' \
+        prints '"automatic_possible":true.*"suspect":false.*"withholds_seconds":null' \
             get "$name:7480/status" || return
     done
-    { is_primary a && get b:7480/replica; } || { is_primary b && get a:7480/replica; }
+    leads a b || leads b a
 }
 found_cluster() {
     for name in a b w; do boot $name; done
