@@ -5,9 +5,32 @@ function(script_test name)
   set_tests_properties(script_${name} PROPERTIES LABELS script TIMEOUT 300 SKIP_RETURN_CODE 77)
 endfunction()
 
+# The label `example` is part of `./tests/run`, so its tests install nothing.
+function(example_test label folder)
+  string(JOIN _ name example ${folder} ${ARGN})
+  add_test(NAME ${name}
+           COMMAND ${CMAKE_SOURCE_DIR}/examples/${folder}/run ${CMAKE_BINARY_DIR} ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 900 SKIP_RETURN_CODE 77)
+endfunction()
+
 if(TARGET manual)
   script_test(install)
   script_test(readme)
+  foreach(name page terminal package portable witness)
+    script_test(${name})
+  endforeach()
+  set_tests_properties(script_portable PROPERTIES TIMEOUT 3600)  # compiles everything again
+  add_test(NAME script_errors COMMAND ${CMAKE_SOURCE_DIR}/tests/tidy/errors --check)
+  set_tests_properties(script_errors PROPERTIES LABELS script)
+  foreach(name two-machines deploy three-nodes)
+    example_test(example ${name})
+  endforeach()
+  foreach(name auto-failover haproxy keepalived primary-only monitoring)
+    example_test(script ${name})
+  endforeach()
+  foreach(framework django express rails)
+    example_test(script web ${framework})
+  endforeach()
   # Three ways into a program: it loads the extension, LD_PRELOAD, and from outside.
   add_test(NAME script_hosts
            COMMAND ${CMAKE_SOURCE_DIR}/tests/compat/hosts/run ${CMAKE_BINARY_DIR} python php fossil)
