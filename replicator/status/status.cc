@@ -159,6 +159,18 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
            "; restart process " + std::to_string(control->engine_pid.load());
 }
 
+// The rule that commits should wait for and do not; null: there is none. With manual failover a
+// writer gives the rule up. With automatic failover the voters store a smaller k.
+Json degraded_rule(const Control& control) {
+    if (const uint32_t rule = control->degraded.load()) return to_string(unpack_ack_rule(rule));
+    Json failover = Json::parse(control.failover(), nullptr, false);
+    if (!failover.is_object() || failover["gate"] != "open") return {};
+    const Json policy = failover.value("policy", Json::object());
+    const int wanted = policy.value("configured_k", 0);
+    if (policy.value("k", 0) >= wanted) return {};
+    return policy.value("level", "") + ":" + std::to_string(wanted);
+}
+
 void add_primary(Json& json, const Control& control, const Layout& layout, uint64_t end,
                  Instant now, bool live) {
     std::vector<PeerReport> peers = peers_of(control);
@@ -168,12 +180,10 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
         replicas.push_back(peer_json(peers[i], (late >> i & 1) != 0, end, now, live));
     }
     json["replicas"] = replicas;
-    const uint32_t degraded = control->degraded.load();
-    json["commits_confirmed"] = {
-        {"committed", control->committed_lsn.load()},
-        {"degraded", degraded == 0 ? Json() : Json(to_string(unpack_ack_rule(degraded)))},
-        {"degradations", control->degradations.load()},
-        {"unconfirmed", control->degraded_commits.load()}};
+    json["commits_confirmed"] = {{"committed", control->committed_lsn.load()},
+                                 {"degraded", degraded_rule(control)},
+                                 {"degradations", control->degradations.load()},
+                                 {"unconfirmed", control->degraded_commits.load()}};
     json["commit_rule"] = commit_rule(control);
     json["data_at_risk"] = live ? data_at_risk(control.at_risk(now)) : Json();
     json["archive"] = live ? archive_json(control) : Json();
