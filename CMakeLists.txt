@@ -92,7 +92,8 @@ tanist_folder(replicator/config tanist_os)
 tanist_folder(replicator/members tanist_config)
 tanist_folder(replicator/process tanist_config)
 # An object of its own, so that the linker leaves it out of tanist.so.
-set_source_files_properties(replicator/status/timeline.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(replicator/status/status_history.cc
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 tanist_folder(replicator/status tanist_config tanist_shm)
 tanist_folder(replicator/http tanist_status)
 file(READ replicator/http/page.html page)

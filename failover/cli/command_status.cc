@@ -293,12 +293,12 @@ int print_status(const StatusOptions& options) {
     return kExitDone;
 }
 
-void redraw_status(const StatusOptions& options, Timeline& timeline) {
+void redraw_status(const StatusOptions& options, StatusHistory& history) {
     const Result<Json> status = status_of(options.target, options.as);
-    timeline.add(status ? status->dump() : "", boot_now());
+    history.add(status ? status->dump() : "", boot_now());
     draw_status_screen(
         status ? render(*status) : options.target + "\n  problem    " + status.error().message,
-        timeline);
+        history);
 }
 
 }  // namespace
@@ -306,9 +306,9 @@ void redraw_status(const StatusOptions& options, Timeline& timeline) {
 int run_status(const StatusOptions& options) {
     if (!options.watch) return print_status(options);
     const bool redraw = terminal() && !options.json;
-    for (Timeline timeline;;) {
+    for (StatusHistory history;;) {
         if (redraw) {
-            redraw_status(options, timeline);
+            redraw_status(options, history);
         } else {
             print_status(options);
         }

@@ -22,11 +22,11 @@ std::string time_of_day(Instant when) {
     return text.data();
 }
 
-std::optional<double> commit_rate(const Timeline::Sample& sample) {
+std::optional<double> commit_rate(const StatusHistory::Sample& sample) {
     return sample.commits_per_second;
 }
 
-std::optional<double> worst_lag(const Timeline::Sample& sample) {
+std::optional<double> worst_lag(const StatusHistory::Sample& sample) {
     std::optional<double> worst;
     for (const auto& lag : sample.lag_seconds) worst = std::max(worst.value_or(0), lag.second);
     return worst;
@@ -35,12 +35,13 @@ std::optional<double> worst_lag(const Timeline::Sample& sample) {
 std::string say_rate(double rate) { return std::to_string(std::llround(rate)); }
 
 // One bar for each sample, the newest on the right. An unknown value leaves a gap.
-std::string plot(const Timeline& timeline, std::optional<double> (*of)(const Timeline::Sample&),
+std::string plot(const StatusHistory& history,
+                 std::optional<double> (*of)(const StatusHistory::Sample&),
                  std::string (*say)(double)) {
     static constexpr std::array kBars = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
     std::vector<std::optional<double>> values(kSamplesPlotted);
-    const auto newest = timeline.samples().rbegin();
-    std::transform(newest, newest + std::min(timeline.samples().size(), values.size()),
+    const auto newest = history.samples().rbegin();
+    std::transform(newest, newest + std::min(history.samples().size(), values.size()),
                    values.rbegin(), of);
     const double top = std::max_element(values.begin(), values.end())->value_or(0);
     std::string bars;
@@ -70,11 +71,11 @@ std::vector<std::string> rows_of(const std::string& text, size_t columns) {
 
 }  // namespace
 
-void draw_status_screen(const std::string& report, const Timeline& timeline) {
-    std::string text = time_of_day(timeline.samples().back().when) + "  " + report +
-                       "\n\n  commits/s  " + plot(timeline, commit_rate, say_rate) +
-                       "\n  lag        " + plot(timeline, worst_lag, say_seconds) + "\n";
-    for (auto change = timeline.changes().rbegin(); change != timeline.changes().rend(); ++change) {
+void draw_status_screen(const std::string& report, const StatusHistory& history) {
+    std::string text = time_of_day(history.samples().back().when) + "  " + report +
+                       "\n\n  commits/s  " + plot(history, commit_rate, say_rate) +
+                       "\n  lag        " + plot(history, worst_lag, say_seconds) + "\n";
+    for (auto change = history.changes().rbegin(); change != history.changes().rend(); ++change) {
         text += "\n  " + time_of_day(change->when) + "  " + change->sentence;
     }
     const TerminalSize size = terminal_size();

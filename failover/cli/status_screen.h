@@ -3,12 +3,12 @@
 
 #include <string>
 
-#include "replicator/status/timeline.h"
+#include "replicator/status/status_history.h"
 
 namespace tanist {
 
 // Replaces what the terminal shows. `report`: the status for people, or why there is none.
-// Requires: `timeline` has a sample.
-void draw_status_screen(const std::string& report, const Timeline& timeline);
+// Requires: `history` has a sample.
+void draw_status_screen(const std::string& report, const StatusHistory& history);
 
 }  // namespace tanist

@@ -93,7 +93,7 @@ HttpAnswer answer_http(const std::string& path, const std::optional<std::string>
 }
 
 HttpAnswer answer_overview(const std::string& status_text, const std::string& members_text,
-                           const Timeline& timeline, Instant now) {
+                           const StatusHistory& history, Instant now) {
     const Json status = Json::parse(status_text, nullptr, false);
     if (!status.is_object()) return verdict("no status");
     const auto ago = [&](Instant when) {
@@ -111,13 +111,13 @@ HttpAnswer answer_overview(const std::string& status_text, const std::string& me
                                    {"endpoint", text(member, "endpoint")},
                                    {"state", text(member, "state")}});
     }
-    for (const Timeline::Sample& sample : timeline.samples()) {
+    for (const StatusHistory::Sample& sample : history.samples()) {
         json["samples"].push_back({{"ago", ago(sample.when)},
                                    {"commits", or_null(sample.commits_per_second)},
                                    {"at_risk", or_null(sample.commits_at_risk)},
                                    {"lag", sample.lag_seconds}});
     }
-    for (const Timeline::Change& change : timeline.changes()) {
+    for (const StatusHistory::Change& change : history.changes()) {
         json["changes"].push_back({{"ago", ago(change.when)}, {"sentence", change.sentence}});
     }
     return {200, "application/json", json.dump() + "\n"};

@@ -15,7 +15,7 @@
 #include <optional>
 #include <string>
 
-#include "replicator/status/timeline.h"
+#include "replicator/status/status_history.h"
 
 namespace tanist {
 
@@ -31,7 +31,7 @@ HttpAnswer answer_http(const std::string& path, const std::optional<std::string>
                        const std::string& status);
 // `members`: as `tanist members list --json` prints them. Keys and operators are left out.
 HttpAnswer answer_overview(const std::string& status, const std::string& members,
-                           const Timeline& timeline, Instant now);
+                           const StatusHistory& history, Instant now);
 // The text for /metrics. Format: https://prometheus.io/docs/instrumenting/exposition_formats/
 std::string metrics_text(const std::string& status);
 

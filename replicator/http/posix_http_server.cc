@@ -106,7 +106,7 @@ int port_of(const HttpSocket& socket) {
 
 struct HttpServer::State {
     HttpSources sources;
-    Timeline timeline;
+    StatusHistory history;
     Instant next_sample;
     std::string address;
     HttpSocket listener;
@@ -152,7 +152,7 @@ void HttpServer::State::run() {
         if (polled[1].revents != 0) accept_all();
         const Instant now = boot_now();
         if (now >= next_sample) {
-            timeline.add(sources.status(), now);
+            history.add(sources.status(), now);
             next_sample = now + kSampleEvery;
         }
         for (auto it = connections.begin(); it != connections.end();) {
@@ -238,7 +238,7 @@ std::string HttpServer::State::answer(const std::string& received) const {
     }
     const std::string status = sources.status();
     return response_text(request->path == "/overview"
-                             ? answer_overview(status, sources.members(), timeline, boot_now())
+                             ? answer_overview(status, sources.members(), history, boot_now())
                              : answer_http(request->path, request->lag, status),
                          head_only);
 }

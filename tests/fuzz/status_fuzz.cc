@@ -15,8 +15,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     for (const char* path : {"/metrics", "/health", "/replica"}) {
         if (answer_http(path, std::nullopt, text).code < 200) std::abort();
     }
-    Timeline timeline;
-    timeline.add(text, Instant{1});
-    timeline.add(text, Instant{2});
+    StatusHistory history;
+    history.add(text, Instant{1});
+    history.add(text, Instant{2});
     return 0;
 }

@@ -13,7 +13,7 @@
 
 namespace tanist {
 
-class Timeline {
+class StatusHistory {
   public:
     static constexpr Nanos kSpan = std::chrono::minutes(10);
     static constexpr size_t kChangesMax = 100;

@@ -1,4 +1,4 @@
-#include "replicator/status/timeline.h"
+#include "replicator/status/status_history.h"
 
 #include "replicator/base/json_text.h"
 #include "replicator/status/fields.h"
@@ -63,7 +63,7 @@ std::map<std::string, double> lags_of(const Json& status) {
 
 }  // namespace
 
-void Timeline::add(const std::string& status_text, Instant now) {
+void StatusHistory::add(const std::string& status_text, Instant now) {
     const Json status = parse_outside_json<Json>(status_text);
     Facts facts = facts_of(status);
     for (const auto& [subject, sentence] : facts_) {

@@ -1,11 +1,11 @@
-#include "replicator/status/timeline.h"
+#include "replicator/status/status_history.h"
 
 #include <doctest/doctest.h>
 
 namespace tanist {
 namespace {
 
-struct Watched : Timeline {
+struct Watched : StatusHistory {
     Instant now;
 
     void sees(const std::string& fields) {
@@ -16,7 +16,7 @@ struct Watched : Timeline {
     const std::string& said() const { return changes().back().sentence; }
 };
 
-TEST_CASE_FIXTURE(Watched, "timeline: the rate of commits is unknown across a restart") {
+TEST_CASE_FIXTURE(Watched, "status history: the rate of commits is unknown across a restart") {
     sees(R"("commits": 10)");
     CHECK_FALSE(last().commits_per_second);
     sees(R"("commits": 16)");
@@ -25,14 +25,15 @@ TEST_CASE_FIXTURE(Watched, "timeline: the rate of commits is unknown across a re
     CHECK_FALSE(last().commits_per_second);
 }
 
-TEST_CASE_FIXTURE(Watched, "timeline: a replica without a primary does not know its lag") {
+TEST_CASE_FIXTURE(Watched, "status history: a replica without a primary does not know its lag") {
     sees(R"("engine": {"answers": true}, "state": "connected", "lag": {"seconds": 0})");
     CHECK(last().lag_seconds.size() == 1);
     sees(R"("engine": {"answers": true}, "state": "waiting", "lag": {"seconds": 0})");
     CHECK(last().lag_seconds.empty());
 }
 
-TEST_CASE_FIXTURE(Watched, "timeline: a problem that counts seconds begins once and ends once") {
+TEST_CASE_FIXTURE(Watched,
+                  "status history: a problem that counts seconds begins once and ends once") {
     sees(R"("problem": "silent for 9 s")");
     sees(R"("problem": "silent for 11 s")");
     CHECK(said() == "problem: silent for 9 s");
@@ -40,7 +41,7 @@ TEST_CASE_FIXTURE(Watched, "timeline: a problem that counts seconds begins once 
     CHECK(said() == "ended: problem: silent for 11 s");
 }
 
-TEST_CASE_FIXTURE(Watched, "timeline: a node that does not answer ends no problem") {
+TEST_CASE_FIXTURE(Watched, "status history: a node that does not answer ends no problem") {
     sees(R"("problem": "the disk is full")");
     const size_t before = changes().size();
     add("", now);
@@ -48,7 +49,7 @@ TEST_CASE_FIXTURE(Watched, "timeline: a node that does not answer ends no proble
     CHECK(said() == "this node does not answer");
 }
 
-TEST_CASE_FIXTURE(Watched, "timeline: its memory is bounded") {
+TEST_CASE_FIXTURE(Watched, "status history: its memory is bounded") {
     for (int epoch = 0; epoch < 1000; ++epoch) sees(R"("epoch": )" + std::to_string(epoch));
     CHECK(now - samples().front().when == kSpan);
     CHECK(changes().size() == kChangesMax);
