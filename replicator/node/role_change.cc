@@ -363,16 +363,14 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
 void RoleChange::save_diverged(const Divergence& found) {
     if (!role_.replica()) return;
     const auto saved = save_tail(found);
-    if (!saved) {
-        note(NoteLevel::error, "diverged commits are not saved, so they stay in the log",
-             {{"reason", saved.error().message}});
-        site_.control.set_problem("diverged commits cannot be saved: " + saved.error().message);
-    }
-    if (role_.replica()) return;
     // A log that was cut back to a proved common record lacks no acknowledged record that still
     // counts. Without such a record it may.
     auto started = role_.start_replica(saved && found.proved);
     if (!started) role_.end_daemon_without_role(started.error());
+    if (saved) return;
+    note(NoteLevel::error, "diverged commits are not saved, so nothing is replaced",
+         {{"reason", saved.error().message}});
+    site_.control.set_problem("diverged commits cannot be saved: " + saved.error().message);
 }
 
 Result<std::unique_ptr<Log>> RoleChange::open_log() const {

@@ -1,8 +1,9 @@
 // Commits that a failover discarded, kept for the operator in <db>-tanist/diverged/<epoch>-<lsn>/,
-// named after the last record:
+// named after the last record. If that name is taken, "-2", "-3", ... is added.
 //   facts   text (TOML): the fields below
 //   log/    the records, in the format of the replication log; `tanist log dump` reads them. With a
-//           GAP among them, some changes are in no record. Then a last COMMIT has all pages.
+//           GAP among them, or without a proved common record, some changes are in no record. Then
+//           a last COMMIT has all other pages of the database.
 // A directory without `facts` is incomplete and is written anew.
 #pragma once
 
@@ -28,11 +29,13 @@ struct DivergedTail {
     std::string primary;
 };
 
-// Copies the records of `log` after `tail.common`. Requires: the database has all changes of `log`.
-// Fills name, end, commits, bytes and time. Durable on return. A tail that was saved before is left
+// Copies the records of `log` after `tail.common`. Requires: nothing writes to the database. Fills
+// name, end, commits, bytes and time. Durable on return. A tail that was saved before is left
 // unchanged.
 Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layout,
                                         const Settings& settings, Log& log, DivergedTail tail);
+// Whether the whole database was saved when its log was cut back to `base`.
+bool is_database_saved(const Layout& layout, const LogPoint& base);
 std::string facts_text(const DivergedTail& tail);
 
 }  // namespace tanist

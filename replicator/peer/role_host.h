@@ -23,8 +23,7 @@ struct Superseded {
 // The new primary lacks the records after `common` that this node's log has.
 struct Divergence {
     LogPoint common;
-    // False: the primary's log no longer reaches back to a common record. All records of this
-    // node's log then count as diverged.
+    // False: the two logs have no record in common. The whole database then counts as diverged.
     bool proved = false;
     Epoch primary_epoch;
     std::string primary;

@@ -1,40 +1,50 @@
 #include "replicator/replica/history_search.h"
 
+#include <algorithm>
+
 namespace tanist {
 
-HistorySearch::HistorySearch(const LogPoint& base, const LogPoint& end)
-    : base_(base), common_(base), end_(end), different_(end.position.lsn.next()) {
+HistorySearch::HistorySearch(const LogPoint& base, const LogPoint& end, const PrimaryLog& primary)
+    : common_(base),
+      end_(end),
+      primary_(primary),
+      open_(std::max(base.position.lsn, primary.base)),
+      different_(end.position.lsn) {
     // Before the first record all histories are equal.
-    proved_ = base.position.lsn.value == 0;
+    if (base.position.lsn.value == 0) is_common(base);
+}
+
+void HistorySearch::is_common(const LogPoint& point) {
+    common_ = point;
+    proved_ = true;
+    open_ = std::max(open_, point.position.lsn.next());
+    if (point == end_) step_ = Step::over;
 }
 
 std::optional<Lsn> HistorySearch::next() const {
-    const uint64_t low = common_.position.lsn.value;
-    const uint64_t high = different_.value;
-    if (low + 1 >= high) {
-        // Nothing in this log is common. The primary may still know the point where it begins.
-        return proved_ || base_asked_ ? std::nullopt : std::optional<Lsn>(base_.position.lsn);
-    }
-    // Asks for the end first. If nothing diverged, that is the only question.
-    if (different_ == end_.position.lsn.next()) return end_.position.lsn;
-    return Lsn(low + (high - low) / 2);
+    if (step_ == Step::end) return end_.position.lsn;
+    if (step_ == Step::their_base) return primary_.base;
+    if (step_ == Step::over || open_ >= different_) return std::nullopt;
+    return Lsn(open_.value + (different_.value - open_.value) / 2);
 }
 
+// If the primary's log has dropped this log's end, no chain can be compared. But an epoch has one
+// writer: a history with a later record of the same epoch has this log's records, too.
 void HistorySearch::answer(const History& theirs, const std::optional<LogPoint>& ours) {
     if (next() != theirs.asked) return;
-    if (theirs.asked == base_.position.lsn) {
-        base_asked_ = true;
-        proved_ = theirs.known && theirs.position == base_.position && theirs.chain == base_.chain;
-        other_history_ = theirs.known && !proved_;
-        return;
-    }
-    const bool same =
-        theirs.known && ours && ours->position == theirs.position && ours->chain == theirs.chain;
-    if (same) {
-        common_ = *ours;
-        proved_ = true;
-    } else {
+    const Epoch epoch = end_.position.epoch;
+    if (step_ == Step::their_base) {
+        step_ = Step::over;
+        if (theirs.known && theirs.position.epoch == epoch) is_common(end_);
+    } else if (theirs.known && ours == LogPoint{theirs.position, theirs.chain}) {
+        is_common(*ours);
+    } else if (step_ == Step::between || theirs.known || theirs.asked > primary_.end) {
+        step_ = Step::between;
         different_ = theirs.asked;
+    } else if (primary_.epoch == epoch) {
+        is_common(end_);
+    } else {
+        step_ = primary_.base > theirs.asked ? Step::their_base : Step::over;
     }
 }
 

@@ -10,32 +10,41 @@
 
 namespace tanist {
 
+// The primary's log, as this replica knows it when a sync begins.
+struct PrimaryLog {
+    Epoch epoch;  // in which the primary leads
+    Lsn base;     // it cannot answer for earlier records
+    Lsn end;      // its history reaches at least this far
+};
+
 class HistorySearch {
   public:
-    // Requires: base.position.lsn <= end.position.lsn. `base` counts as common even if no chain
-    // proves it.
-    HistorySearch(const LogPoint& base, const LogPoint& end);
+    // Requires: base.position.lsn <= end.position.lsn.
+    HistorySearch(const LogPoint& base, const LogPoint& end, const PrimaryLog& primary);
     // The LSN to ask for; nothing if the search is over. It stays the same until answer() is
     // called.
     std::optional<Lsn> next() const;
     // `ours`: the point at that LSN in this replica's log; nothing if it cannot be read. Answers to
     // other questions are ignored.
     void answer(const History& theirs, const std::optional<LogPoint>& ours);
-    // After the search: the last common point, and whether a chain proved it.
+    // After the search: the last common point. If it is not proved, it is the base of this log, and
+    // the histories may have parted before it.
     const LogPoint& common() const { return common_; }
     bool proved() const { return proved_; }
-    bool nothing_diverged() const { return common_ == end_; }
-    // True if the primary has another record at the point where this log begins.
-    bool is_other_history() const { return other_history_; }
+    bool nothing_diverged() const { return proved_ && common_ == end_; }
 
   private:
-    LogPoint base_;
-    LogPoint common_;  // the highest point known to be common, or the base
+    // `their_base`: the primary's log begins after the end of this one.
+    enum class Step { end, their_base, between, over };
+    void is_common(const LogPoint& point);
+
+    LogPoint common_;
     LogPoint end_;
-    Lsn different_;  // lowest LSN known not to be common; the one after the end at first
+    PrimaryLog primary_;
+    Step step_ = Step::end;
+    Lsn open_;       // lowest LSN that is still in question
+    Lsn different_;  // lowest LSN known not to be common
     bool proved_ = false;
-    bool base_asked_ = false;
-    bool other_history_ = false;
 };
 
 }  // namespace tanist

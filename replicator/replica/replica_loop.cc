@@ -8,6 +8,7 @@
 #include "replicator/members/setup.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/peer/diverged_tail.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -253,7 +254,8 @@ void ReplicaLoop::act(receiver_action::KeepSyncLog&) {
 }
 
 void ReplicaLoop::check_tail() {
-    if (tail_check_.begin(receiver_->view(), *shared_.log)) go_on_with_sync();
+    const Lsn base = begins_.base.position.lsn;
+    if (tail_check_.begin(receiver_->view(), base, *shared_.log)) go_on_with_sync();
 }
 
 // For clusters without keys: stores the list of members, in case this node is promoted.
@@ -307,8 +309,9 @@ void ReplicaLoop::go_on_with_sync() {
         send(view.link, question);
         return;
     }
-    if (std::optional<Divergence> found = tail_check_.divergence()) {
-        note(NoteLevel::warning, "our log has records that the primary does not have",
+    const std::optional<Divergence> found = tail_check_.divergence();
+    if (found && !is_database_saved(shared_.layout, shared_.log->end())) {
+        note(NoteLevel::warning, "this node has commits that the primary does not have",
              {{"common", to_string(found->common.position)},
               {"end", to_string(shared_.log->end().position)},
               {"primary", found->primary}});

@@ -2,22 +2,23 @@
 
 namespace tanist {
 
-bool TailCheck::begin(const ReceiverView& view, Log& log) {
+bool TailCheck::begin(const ReceiverView& view, Lsn sync_base, Log& log) {
     view_ = view;
     search_.reset();
     const LogStat stat = log.stat();
     waiting_ = view.end.position.lsn > stat.end.position.lsn;
     if (waiting_) return false;
-    of_its_epoch_ = stat.end.position.epoch >= view.epoch;
-    const bool nothing_held = stat.end.position.lsn <= stat.base.position.lsn;
-    if (!nothing_held) search_.emplace(stat.base, stat.end);
+    // A log without records is compared, too: the database has the commits up to its base.
+    search_.emplace(stat.base, stat.end, PrimaryLog{view.epoch, view.primary_base, sync_base});
     return true;
 }
 
 bool TailCheck::answered(const History& theirs, Log& log) {
     if (!search_ || search_->next() != theirs.asked) return false;
     std::optional<LogPoint> ours;
-    if (auto header = log.reader()->header_of(theirs.asked)) {
+    if (theirs.asked == log.base().position.lsn) {
+        ours = log.base();
+    } else if (auto header = log.reader()->header_of(theirs.asked)) {
         ours = LogPoint{header->position(), header->chain};
     }
     search_->answer(theirs, ours);
@@ -28,11 +29,6 @@ std::optional<Lsn> TailCheck::question() const { return search_ ? search_->next(
 
 std::optional<Divergence> TailCheck::divergence() const {
     if (!search_ || search_->next() || search_->nothing_diverged()) return std::nullopt;
-    // Records of the primary's own epoch came from the primary. If it was restored from a backup,
-    // it may lack them, and it has a common or another record where this log begins. Otherwise its
-    // log was removed or cut, and its database has the records.
-    const bool was_restored = search_->proved() || search_->is_other_history();
-    if (of_its_epoch_ && !was_restored) return std::nullopt;
     return Divergence{search_->common(), search_->proved(), view_.epoch, view_.primary_name};
 }
 

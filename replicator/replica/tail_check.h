@@ -1,7 +1,7 @@
-// Before a delta sync discards a replica's log, checks whether the log has records that the primary
-// does not have. Such commits are discarded by a failover, or by a primary that was restored from a
-// backup. They must be saved first (LOSS-KNOWN). Used on the net thread. Pure except for reading
-// the log.
+// Before a delta sync replaces a replica's log and database, checks whether they have commits that
+// the primary does not have. Such commits are discarded by a failover, or by a primary that was
+// restored from a backup. They must be saved first (LOSS-KNOWN). Used on the net thread. Pure
+// except for reading the log.
 #pragma once
 
 #include <optional>
@@ -16,8 +16,8 @@ class TailCheck {
   public:
     // Call it when a sync wants to begin. True: continue with question(), divergence(), or the
     // sync. False: the log is still storing earlier records (waiting()); call begin() again when it
-    // has stored them.
-    bool begin(const ReceiverView& view, Log& log);
+    // has stored them. `sync_base`: where the sync begins in the primary's log.
+    bool begin(const ReceiverView& view, Lsn sync_base, Log& log);
     bool waiting() const { return waiting_; }
     // Takes an answer of the primary. False: it belongs to an earlier search.
     bool answered(const History& theirs, Log& log);
@@ -29,7 +29,6 @@ class TailCheck {
   private:
     ReceiverView view_;
     bool waiting_ = false;
-    bool of_its_epoch_ = false;  // the log's last record is of the primary's epoch
     std::optional<HistorySearch> search_;
 };
 

@@ -243,23 +243,89 @@ TEST_CASE("replica file: a program with the extension makes a copy of it an ordi
 }
 
 // After the first restore, the replica's log begins with a record of the restored primary.
-TEST_CASE("replica file: what a restored primary lacks is saved, also at a second restore") {
-    Pair pair("CREATE TABLE t(x)");
-    REQUIRE(pair.equal_soon());
-    REQUIRE(pair.engine.stop() == 0);
-    fs::create_directory(pair.dir.path("backup"));
-    REQUIRE(shell(pair.dir, "sh -c 'cp -a app.db* backup'").code == 0);
-    for (const char* saved : {"1", "2"}) {
-        CAPTURE(saved);
-        pair.start_engine();
-        REQUIRE(pair.equal_soon());  // so that the commit comes through the log
-        StockSqlite(pair.primary).must(std::string("INSERT INTO t VALUES(") + saved + ")");
-        REQUIRE(pair.equal_soon());
-        REQUIRE(pair.engine.stop() == 0);
-        REQUIRE(shell(pair.dir, "sh -c 'rm -r app.db*; cp -a backup/app.db* .'").code == 0);
+namespace {
+
+// The primary has a backup of all its files.
+struct Restored : Pair {
+    Restored() : Pair("CREATE TABLE t(x); CREATE TABLE other(x)") {
+        REQUIRE(equal_soon());
+        REQUIRE(engine.stop() == 0);
+        REQUIRE(shell(dir, "sh -c 'mkdir backup; cp -a app.db* backup'").code == 0);
+        start_engine();
     }
-    pair.start_engine();
-    REQUIRE(pair.equal_soon());
-    const std::string list = shell(pair.dir, kTanist + " diverged list replica.db --json").text;
-    CHECK_MESSAGE(nlohmann::json::parse(list)["diverged"].size() == 2, list);
+    void commit(const std::string& table, const std::string& value) const {
+        StockSqlite(primary).must("INSERT INTO " + table + " VALUES('" + value + "')");
+    }
+    void commit_by_log(const std::string& table, const std::string& value) const {
+        commit(table, value);
+        REQUIRE(equal_soon());
+    }
+    void commit_by_sync(const std::string& value) {
+        REQUIRE(engine.stop() == 0);
+        commit("t", value);
+        start_engine();
+        REQUIRE(equal_soon());
+    }
+    void restore() {
+        REQUIRE(engine.stop() == 0);
+        REQUIRE(shell(dir, "sh -c 'rm -r app.db*; cp -a backup/app.db* .'").code == 0);
+        start_engine();
+        REQUIRE_MESSAGE(equal_soon(), replica_daemon.said());
+    }
+    // The values that the replica has saved; a semicolon ends each tail.
+    std::string saved() const {
+        const auto list =
+            nlohmann::json::parse(shell(dir, kTanist + " diverged list replica.db --json").text);
+        std::string values;
+        for (const auto& tail : list["diverged"]) {
+            const std::string name = tail["name"];
+            shell(dir, kTanist + " diverged export replica.db " + name + " " + name);
+            values +=
+                StockSqlite(dir.path(name)).ask("SELECT group_concat(here) FROM tanist_row") + ";";
+        }
+        return values;
+    }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(Restored, "restored primary: what it lacks is saved at every restore") {
+    for (const char* value : {"1", "2", "3"}) {
+        commit_by_log("t", value);
+        restore();
+    }
+    CHECK(saved() == "1;2;3;");
+}
+
+TEST_CASE_FIXTURE(Restored, "restored primary: commits that came by a delta sync are saved") {
+    commit_by_sync("first");
+    commit_by_sync("second");
+    restore();
+    CHECK(saved() == "first,second;");
+}
+
+TEST_CASE_FIXTURE(Restored, "restored primary: the database is saved with the log after it") {
+    commit_by_sync("synced");
+    commit_by_log("other", "logged");
+    restore();
+    CHECK(saved() == "logged,synced;");
+}
+
+TEST_CASE_FIXTURE(Restored, "restored primary: a sync that cuts nothing saves nothing") {
+    commit_by_sync("first");
+    commit_by_sync("second");
+    CHECK(saved() == "");
+}
+
+TEST_CASE_FIXTURE(Restored, "restored primary: a replica that cannot save replaces nothing") {
+    commit_by_sync("kept");
+    write_text(Layout(replica).diverged(), "not a directory");
+    REQUIRE(engine.stop() == 0);
+    REQUIRE(shell(dir, "sh -c 'rm -r app.db*; cp -a backup/app.db* .'").code == 0);
+    start_engine();
+    CHECK(eventually([&] { return shell(dir, kTanist + " status replica.db").says("be saved"); }));
+    CHECK(ask_replica("SELECT x FROM t") == "kept");
+    fs::remove(Layout(replica).diverged());
+    REQUIRE(equal_soon());
+    CHECK(saved() == "kept;");
 }

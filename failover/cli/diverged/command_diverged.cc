@@ -89,8 +89,9 @@ int run_diverged_show(const DivergedOptions& options) {
     print_line(table(rows));
     if (!facts->common_proved) {
         print_line(
-            "The primary's log did not reach back far enough to find the last common commit, "
-            "so some of these may be in the database as well.");
+            "The two logs had no record in common, so the whole database was saved. The primary "
+            "may "
+            "have some or all of its commits.");
     }
     return kExitDone;
 }

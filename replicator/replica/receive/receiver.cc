@@ -119,6 +119,7 @@ void Receiver::State::hello(const ev::Received& event, const Hello& hello) {
     primary = hello.node;
     primary_name = hello.name;
     primary_end = hello.end;
+    primary_base = hello.log_first.value == 0 ? hello.end.lsn : Lsn(hello.log_first.value - 1);
     if (adopting || self.group.is_zero() || self.cluster.is_zero()) {
         adopting = true;
         self.cluster = hello.cluster;
@@ -417,6 +418,7 @@ ReceiverView Receiver::view() const {
     view.durable = s.durable;
     view.applied = s.applied;
     view.primary_end = s.primary_end;
+    view.primary_base = s.primary_base;
     view.heard = s.heard;
     if (s.now - s.refusal.at < kRefusalShown) view.refusal = s.refusal.text;
     return view;

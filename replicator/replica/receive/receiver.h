@@ -221,6 +221,7 @@ struct ReceiverView {
     Lsn durable, applied;
     bool whole = false;  // the log can bring the database to `end`
     Position primary_end;
+    Lsn primary_base;  // of the primary's log, when the session began
     Instant heard{0};
     // The primary that was refused within the last kRefusalShown, and why; "" if there was none.
     std::string refusal;

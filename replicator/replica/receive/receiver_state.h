@@ -24,6 +24,7 @@ struct Receiver::State {
     Instant second_since{0};   // since when another process has the primary's identity
     bool second_told = false;  // the operator knows
     Position primary_end;
+    Lsn primary_base;
     Lsn rests_at;  // the primary's end if it last said that nobody uses its database; else zero
     // accepted >= received: sent to the log, and confirmed by the log. From SyncLogBegun on this is
     // the sync's log; `held` is then the end of the log that belongs to the database.

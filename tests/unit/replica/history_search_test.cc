@@ -38,7 +38,9 @@ struct Searched {
 
 Searched search(const Records& ours, const Records& theirs, uint64_t our_base = 0,
                 uint64_t their_first = 1) {
-    HistorySearch search(ours.at(our_base), ours.at(ours.count));
+    HistorySearch search(
+        ours.at(our_base), ours.at(ours.count),
+        {theirs.at(theirs.count).position.epoch, Lsn(their_first), Lsn(theirs.count)});
     Searched result;
     while (auto asked = search.next()) {
         ++result.questions;
@@ -73,12 +75,22 @@ TEST_CASE("history_search: finds the last common record wherever the histories p
 
 // A primary was restored twice from one backup: its log goes on differently after the backup's end.
 TEST_CASE("history_search: another record where this log begins means another history") {
-    const Records ours{.count = 10};
-    const Records theirs{.count = 20, .forked = 5};
-    HistorySearch search(ours.at(5), ours.at(10));
-    while (auto asked = search.next()) search.answer(theirs.answer(*asked), ours.at(asked->value));
-    CHECK_FALSE(search.proved());
-    CHECK(search.is_other_history());
+    CHECK_FALSE(search({10}, {.count = 20, .forked = 5}, 5).proved);
+}
+
+TEST_CASE("history_search: a log without records is compared at its base") {
+    CHECK(search({10}, {20}, 10).nothing_diverged);
+    CHECK_FALSE(search({10}, {5}, 10).proved);
+    CHECK_FALSE(search({10}, {.count = 20, .forked = 8}, 10).proved);
+}
+
+TEST_CASE("history_search: records that the primary has dropped hide no later common one") {
+    CHECK(search({100}, {.count = 120, .forked = 90}, 10, 80).common.position.lsn == Lsn(89));
+}
+
+TEST_CASE("history_search: a later record of the same epoch stands for a dropped one") {
+    CHECK(search({100}, {500}, 10, 300).nothing_diverged);
+    CHECK(search({100}, {.count = 500, .forked = 400}, 10, 300).nothing_diverged);
 }
 
 TEST_CASE("history_search: a primary whose log is shorter has a part of ours") {
@@ -97,7 +109,7 @@ TEST_CASE("history_search: a primary that has forgotten everything proves nothin
 
 TEST_CASE("history_search: an answer to another question changes nothing") {
     Records ours{100};
-    HistorySearch search(ours.at(0), ours.at(100));
+    HistorySearch search(ours.at(0), ours.at(100), {Epoch(1), Lsn(0), Lsn(100)});
     search.answer(ours.answer(Lsn(7)), ours.at(7));
     CHECK(search.next() == Lsn(100));
 }
