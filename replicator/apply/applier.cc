@@ -79,17 +79,25 @@ Lsn last_appliable(LogReader& log, Lsn from) {
     }
 }
 
-// Returns the log's record `last` if only the primary knows its outcome. Only commits are held
-// back. A record that was the target of a local commit was already settled.
-std::optional<RecordHeader> unsettled(LogReader& log, Lsn last, const LogPoint& target) {
-    Result<RecordHeader> record = log.header_of(last);
-    if (!record.ok() || record->kind != RecordKind::commit) return std::nullopt;
-    if (log.header_of(last.next()).ok()) return std::nullopt;
-    if (target == LogPoint{record->position(), record->chain}) return std::nullopt;
-    return *record;
+// A record up to the target of a local commit was already settled.
+std::optional<RecordHeader> unsettled(LogReader& log, Lsn last, const Intent& intent) {
+    const std::optional<RecordHeader> record = unsettled_commit(log, last);
+    if (!record || log.header_of(last.next()).ok()) return std::nullopt;
+    const bool settled = intent.target == LogPoint{record->position(), record->chain} ||
+                         intent.target.position > record->position();
+    return settled ? std::nullopt : record;
 }
 
 }  // namespace
+
+std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end) {
+    for (Lsn lsn = end; lsn.value != 0; lsn = Lsn(lsn.value - 1)) {
+        const Result<RecordHeader> record = log.header_of(lsn);
+        if (record.ok() && record->kind == RecordKind::commit) return *record;
+        if (!record.ok() || record->kind != RecordKind::epoch || record->page_bytes != 0) break;
+    }
+    return std::nullopt;
+}
 
 Result<std::unique_ptr<Applier>> Applier::open(const SqliteApi& api, const std::string& db_path,
                                                IntentFile& intent, LogReader& log) {
@@ -117,7 +125,7 @@ Result<std::unique_ptr<Applier>> Applier::open(const SqliteApi& api, const std::
         state.cover = last_appliable(log, last->durable.position.lsn);
         if (last->bounded) state.cover = std::min(state.cover, last->target.position.lsn);
         if (!state.syncing && state.applied.position.lsn < state.cover) {
-            state.waits_for = unsettled(log, state.cover, last->target);
+            state.waits_for = unsettled(log, state.cover, *last);
         }
     }
     if (!state.syncing && !state.waits_for && state.applied.position.lsn < state.cover) {

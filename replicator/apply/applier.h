@@ -23,6 +23,11 @@ struct ApplyOutcome {
     std::string sync_reason;
 };
 
+// The commit whose outcome only a primary knows, of a log that ends at `end`. Every later record
+// settles a commit, except an EPOCH that names no place in a WAL: its writer may not have shown the
+// commit (primary/barrier_shipper.h).
+std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end);
+
 class Applier {
   public:
     // Opens the database (WAL mode) and completes an interrupted commit from the log. not_found:
@@ -38,9 +43,8 @@ class Applier {
     // call.
     Result<ApplyOutcome> apply(LogReader& log, Lsn up_to,
                                const std::function<bool()>& goes_on = {});
-    // After a power failure: the log's last record, if it is a commit whose outcome only the
-    // primary knows. The database may be at that record, so the replay waits until apply() may
-    // include it.
+    // After a power failure: the log's unsettled_commit(). The database may be at that record, so
+    // the replay waits until apply() may include it.
     std::optional<RecordHeader> waits_for() const;
     // For a database that is not at waits_for(): replays all records before that one.
     Status replay_without_last(LogReader& log);

@@ -255,6 +255,12 @@ void FailoverHost::act(failover::action::AppendBarrier&) {
     owner_.ordered(election::AppendBarrier{});
 }
 
+// Writers need no such order: they see acknowledgements in the control block.
+void FailoverHost::act(failover::action::Committed&) {
+    if (node_->leader().phase() != failover::LeaderPhase::starting) return;
+    owner_.ordered(election::Confirmed{node_->leader().epoch()});
+}
+
 void FailoverHost::act(failover::action::StepDown& action) {
     note(NoteLevel::warning, "this node gives its primacy up", {{"reason", action.reason}});
     owner_.ordered(election::StepDown{action.epoch, std::move(action.reason)});

@@ -30,6 +30,9 @@ namespace election {
 struct Begin {
     failover::Token token;
 };
+struct Confirmed {  // the barrier is committed, and the gate waits until it is applied
+    Epoch epoch;
+};
 struct StepDown {
     Epoch epoch;
     std::string reason;
@@ -45,9 +48,9 @@ struct Told {
 };
 struct Opened {};  // the gate is open
 }  // namespace election
-using ElectionOrder =
-    std::variant<election::Begin, election::StepDown, election::Follow, election::Drain,
-                 election::Resume, election::AppendBarrier, election::Told, election::Opened>;
+using ElectionOrder = std::variant<election::Begin, election::Confirmed, election::StepDown,
+                                   election::Follow, election::Drain, election::Resume,
+                                   election::AppendBarrier, election::Told, election::Opened>;
 
 class FailoverOwner {
   public:
@@ -117,7 +120,7 @@ class FailoverHost {
     void act(failover::action::SetGate& action);  // step() has already set the gate
     void act(failover::action::BeginEpoch& action);
     void act(failover::action::AppendBarrier&);
-    void act(failover::action::Committed&) {}  // writers see acknowledgements in the control block
+    void act(failover::action::Committed&);
     void act(failover::action::StepDown& action);
     void act(failover::action::Follow& action);
     void act(failover::action::Drain&) { owner_.ordered(election::Drain{}); }

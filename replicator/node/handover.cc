@@ -188,9 +188,32 @@ void Handover::carry_out(ElectionOrder& order) {
     std::visit([this](auto& o) { on(o); }, order);
 }
 
+// A leader that handed over had committed its whole log. If commits wait for no replica, readers
+// always see commits that a failover may discard.
 void Handover::on(election::Begin& order) {
     const Epoch next = order.token.epoch();
     if (elections_.host()->view().promised > next) return;
+    change_.end_shipping_barrier();
+    const VoterList& voters = elections_.host()->list();
+    const bool unconfirmed = order.token.terms.kind != failover::VoteKind::handover &&
+                             voters.config.sync_k > 0 && role_.replica() &&
+                             role_.replica()->hides_records();
+    const Status done = unconfirmed ? change_.ship_barrier(next, voters) : lead(next);
+    if (!done) return cannot_lead(done.error());
+    elections_.host()->tell(failover::event::BarrierAppended{role_.log_state()->end});
+}
+
+void Handover::on(election::Confirmed& order) {
+    if (!role_.shipper() || role_.file().epoch != order.epoch) return;
+    change_.end_shipping_barrier();
+    if (elections_.host()->view().promised > order.epoch) return;
+    const Status done = lead(order.epoch);
+    if (done) return elections_.host()->tell(failover::event::Tick{});
+    cannot_lead(done.error());
+    elections_.stop(false);  // the lease must end; Elections::maintain() starts another host
+}
+
+Status Handover::lead(Epoch next) {
     Status done = role_.replica()
                       ? change_.become_primary(next, std::nullopt, &elections_.host()->list())
                   : role_.engine() ? change_.remain_primary(next)
@@ -199,13 +222,14 @@ void Handover::on(election::Begin& order) {
     audit_outcome_of(
         site_.layout,
         {"the voters", "promote, epoch " + std::to_string(next.value), site_.layout.db, ""}, done);
-    if (!done) {
-        note(NoteLevel::error, "elected, and cannot begin", {{"reason", done.error().message}});
-        site_.control.set_problem("it was elected, but " + done.error().message);
-        role_.end_daemon_without_role(done.error());
-        return finish(done);
-    }
-    elections_.host()->tell(failover::event::BarrierAppended{role_.engine()->log_end()});
+    return done;
+}
+
+void Handover::cannot_lead(const Error& why) {
+    note(NoteLevel::error, "elected, and cannot begin", {{"reason", why.message}});
+    site_.control.set_problem("it was elected, but " + why.message);
+    role_.end_daemon_without_role(why);
+    finish(why);
 }
 
 void Handover::on(election::StepDown& order) {
@@ -215,6 +239,7 @@ void Handover::on(election::StepDown& order) {
 
 void Handover::on(election::Follow& order) {
     const Epoch theirs = order.token.epoch();
+    change_.end_shipping_barrier();
     if (role_.engine()) {
         NodeFile next = role_.file();
         next.superseded_by = theirs;

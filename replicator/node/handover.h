@@ -46,6 +46,7 @@ class Handover {
     };
 
     void on(election::Begin& order);
+    void on(election::Confirmed& order);
     void on(election::StepDown& order);
     void on(election::Follow& order);
     void on(election::Drain& order);
@@ -53,6 +54,8 @@ class Handover {
     void on(election::AppendBarrier& order);
     void on(election::Told& order);
     void on(election::Opened& order);
+    Status lead(Epoch next);
+    void cannot_lead(const Error& why);
 
     // With voters. Each returns the answer, or null if the voters have to decide first.
     Json ask_voters(PendingCommand& begun);

@@ -53,6 +53,7 @@ Status RoleChange::start() {
 }
 
 void RoleChange::maintain() {
+    if (role_.shipper()) role_.shipper()->beat();
     if (mark_pending_ && mark_read_only(site_.api, site_.layout.db, 0s)) mark_pending_ = false;
     if (demotion_due_ && role_.engine()) give_way("it is no longer the holder of its epoch");
 }
@@ -170,6 +171,7 @@ Status RoleChange::demote(const Superseded& news) {
 
 void RoleChange::give_way(const std::string& why) {
     std::optional<WriteHold> hold = std::exchange(drained_, std::nullopt);
+    end_shipping_barrier();
     if (!role_.engine()) return;
     role_.show(Role::fenced);
     demotion_due_ = false;
@@ -290,6 +292,28 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
 }
 
 // -- to a primary
+
+Status RoleChange::ship_barrier(Epoch next_epoch, const VoterList& voters) {
+    role_.stop(Nanos(0));
+    const auto start = [&]() -> Status {
+        TANIST_TRY(know_members_of(site_.layout, voters));
+        TANIST_TRY(nothing_higher_is_kept(next_epoch));
+        NodeFile next = role_.file();
+        next.epoch = next_epoch;
+        TANIST_TRY(role_.write(next));
+        return role_.start_shipper();
+    };
+    Status done = start();
+    if (done) return done;
+    if (auto served = role_.start_replica(false); !served) role_.end_daemon(served.error());
+    return done;
+}
+
+void RoleChange::end_shipping_barrier() {
+    if (!role_.shipper()) return;
+    role_.stop(Nanos(0));
+    if (auto served = role_.start_replica(false); !served) role_.end_daemon(served.error());
+}
 
 // No process may write between the end of apply and the start of capture. The database stays marked
 // as a replica's until SQLite's write lock is held, and the lock until the engine watches.

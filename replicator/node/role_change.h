@@ -38,6 +38,10 @@ class RoleChange {
     // Makes the replica the primary of `next`. `at`: where its log must end; nothing: anywhere.
     // `voters`: the list that elected it; null: nobody votes here.
     Status become_primary(Epoch next, std::optional<LogPoint> at, const VoterList* voters);
+    // Ships the barrier of `next` in place of the replica (primary/barrier_shipper.h).
+    Status ship_barrier(Epoch next, const VoterList& voters);
+    // If the barrier is being shipped, the replica runs again. Without it the daemon ends.
+    void end_shipping_barrier();
     // The same node leads again: its engine continues under the new epoch.
     Status remain_primary(Epoch next);
     // On return, all visible commits are in the log and the database is at the log's end. Records

@@ -81,6 +81,14 @@ Status RunningRole::start_replica(bool log_is_whole) {
     return ok_status();
 }
 
+Status RunningRole::start_shipper() {
+    auto started = std::make_unique<BarrierShipper>(site_.control, site_.host);
+    TANIST_TRY(started->start(site_.api, site_.layout, site_.settings, file_));
+    std::lock_guard lock(mutex_);
+    shipper_ = std::move(started);
+    return ok_status();
+}
+
 Status RunningRole::start_witness() {
     auto started = std::make_unique<Witness>(site_.layout, site_.host);
     TANIST_TRY(started->start(site_.settings.invite_expires, file_.cluster));
@@ -104,11 +112,13 @@ Status RunningRole::finish_replica(std::optional<LogPoint> at) {
 void RunningRole::stop(Nanos patience) {
     std::unique_ptr<Engine> engine;
     std::unique_ptr<Replica> replica;
+    std::unique_ptr<BarrierShipper> shipper;
     std::unique_ptr<Witness> witness;
     {
         std::lock_guard lock(mutex_);
         engine = std::move(engine_);
         replica = std::move(replica_);
+        shipper = std::move(shipper_);
         witness = std::move(witness_);
     }
     if (engine) engine->stop(patience);
@@ -121,7 +131,7 @@ void RunningRole::end_daemon(const Error& why) {
 }
 
 void RunningRole::end_daemon_without_role(const Error& why) {
-    if (!engine_ && !replica_ && !witness_) end_daemon(why);
+    if (!engine_ && !replica_ && !shipper_ && !witness_) end_daemon(why);
 }
 
 // -- others
@@ -165,6 +175,7 @@ std::optional<failover::LogState> RunningRole::log_state() const {
     std::lock_guard lock(mutex_);
     if (engine_) return engine_->log_state();
     if (replica_) return replica_->log_state();
+    if (shipper_) return shipper_->log_state();
     if (witness_) return failover::LogState{};
     return std::nullopt;
 }

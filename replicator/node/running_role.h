@@ -16,6 +16,7 @@
 #include "replicator/election/witness.h"
 #include "replicator/node/node.h"
 #include "replicator/node/site.h"
+#include "replicator/primary/barrier_shipper.h"
 #include "replicator/primary/engine.h"
 #include "replicator/process/hook_runner.h"
 #include "replicator/replica/replica.h"
@@ -40,13 +41,15 @@ class RunningRole {
     // failure unsynced pages may be lost.
     bool was_cut_short() const;
 
-    Engine* engine() const { return engine_.get(); }     // null: no primary runs
-    Replica* replica() const { return replica_.get(); }  // null: no replica runs
+    Engine* engine() const { return engine_.get(); }            // null: no primary runs
+    Replica* replica() const { return replica_.get(); }         // null: no replica runs
+    BarrierShipper* shipper() const { return shipper_.get(); }  // runs in place of the replica
     // `database_is_at_log_end`: see EngineOptions. `holds_epoch`: the engine may ship at once;
     // always true in a group without voters.
     Status start_engine(bool database_is_at_log_end, bool holds_epoch);
     // `log_is_whole`: records that the log lacks do not count any more.
     Status start_replica(bool log_is_whole);
+    Status start_shipper();
     Status start_witness();
     // Applies all records up to `at`, or all that there are, and ends the replica.
     Status finish_replica(std::optional<LogPoint> at);
@@ -82,6 +85,7 @@ class RunningRole {
     mutable std::mutex mutex_;    // guards the fields below; only the node thread changes them
     std::unique_ptr<Engine> engine_;
     std::unique_ptr<Replica> replica_;
+    std::unique_ptr<BarrierShipper> shipper_;
     std::unique_ptr<Witness> witness_;
     std::string broken_;  // why no role could be started
 };

@@ -68,6 +68,8 @@ class CaptureLoop {
     ~CaptureLoop();
     Status start();  // opens the database and the capturer; then runs the thread
     void stop();     // captures what is visible, writes the clean stop
+    // Instead of start(), if nobody can write to the database: every barrier has passed.
+    void expect_no_commits() { view_.barriers_done.store(UINT64_MAX); }
     const CaptureView& view() const { return view_; }
     void set_needed(Lsn lsn) { view_.needed_lsn.store(lsn.value, std::memory_order_relaxed); }
     // The verifier needs the log from here on, too.

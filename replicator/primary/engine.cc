@@ -9,7 +9,6 @@
 #include "replicator/os/death_notice.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
-#include "replicator/os/random.h"
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/log_options.h"
 #include "replicator/peer/ship_lock.h"
@@ -47,12 +46,6 @@ Result<NodeFile> enter_epoch(const Layout& layout, NodeFile node, bool elected) 
         TANIST_TRY(write_node_file(layout.node(), node));
     }
     return node;
-}
-
-// The same for all engines of this process, one after the other.
-uint32_t own_process_number() {
-    static const auto number = static_cast<uint32_t>(random_u64()) | 1;
-    return number;
 }
 
 }  // namespace
@@ -262,12 +255,7 @@ Status Engine::State::run(const SqliteApi& api) {
         *log, control, [this] {
             if (ship) ship->log_grew();
         });
-    PrimaryIdentity self{.cluster = node.cluster,
-                         .group = node.group,
-                         .node = identity,
-                         .name = own_name(layout, identity),
-                         .epoch = node.epoch,
-                         .process = own_process_number()};
+    const PrimaryIdentity self = primary_identity(layout, node, identity);
     ship = std::make_unique<ShipLoop>(
         api,
         ShipLoopOptions{

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "replicator/base/lag_history.h"
+#include "replicator/config/node_file.h"
 #include "replicator/members/members.h"
 #include "replicator/os/mailbox.h"
 #include "replicator/peer/member_list_sender.h"
@@ -24,6 +25,9 @@
 
 namespace tanist {
 
+// How this node introduces itself to its replicas.
+PrimaryIdentity primary_identity(const Layout& layout, const NodeFile& node, const NodeKey& key);
+
 struct ShipLoopOptions {
     Layout layout;
     Settings settings;
@@ -32,11 +36,13 @@ struct ShipLoopOptions {
     RoleHost* host = nullptr;                  // lends its link; null: the loop has its own
     bool ships = true;  // false: serves its endpoint and connects to no member
     // Called on the ship thread if a member refuses our epoch and names a higher one.
-    std::function<void(const Superseded&)> superseded;
+    std::function<void(const Superseded&)> superseded = [](const auto&...) {};
     // Called on the ship thread with a replica's answer to the verifier.
-    std::function<void(const std::string& endpoint, Lsn at, const SyncPages&)> compared;
+    std::function<void(const std::string& endpoint, Lsn at, const SyncPages&)> compared =
+        [](const auto&...) {};
     // Called on the ship thread when the state of a member changes.
-    std::function<void(const std::string& endpoint, PeerState state)> reported;
+    std::function<void(const std::string& endpoint, PeerState state)> reported =
+        [](const auto&...) {};
 };
 
 class ShipLoop {

@@ -114,14 +114,11 @@ Status Replica::State::run() {
     return ok_status();
 }
 
-// For a start without the primary. The log's last record may be a commit that the primary still
-// holds back, or has taken back since. All earlier records are settled; otherwise no record would
-// follow them.
+// For a start without the primary, which may still hold the last commit back, or has taken it back.
 Lsn Replica::State::settled_in_log(Lsn end) const {
     if (end.value == 0) return end;
-    const std::optional<RecordHeader> last = shared.log->last();
-    if (!last || last->kind != RecordKind::commit) return end;
-    return std::max(Lsn(end.value - 1), apply.applied().position.lsn);
+    const std::optional<RecordHeader> last = unsettled_commit(*shared.log->reader(), end);
+    return last ? std::max(Lsn(last->lsn.value - 1), apply.applied().position.lsn) : end;
 }
 
 Result<std::unique_ptr<Replica>> Replica::start(const SqliteApi& api, ReplicaOptions options) {
@@ -204,6 +201,11 @@ failover::LogState Replica::log_state() const {
     log.end = shared.log_end();
     log.durable = std::min(durable, log.end.position.lsn);
     return log;
+}
+
+bool Replica::hides_records() const {
+    const failover::LogState log = log_state();
+    return log.whole && log.applied < log.end.position.lsn && !state_->shared.may_show_all.load();
 }
 
 bool Replica::log_was_short() const { return state_->apply.log_was_short(); }

@@ -121,9 +121,10 @@ struct ReplicaShared {
     std::atomic<uint64_t> keep_from_lsn{0};     // apply writes: the log is needed from here on
     // apply writes: the database is moving from the log to the sync's log.
     std::atomic<bool> installing{false};
-    std::atomic<bool> promoted{false};  // apply the whole log, settled or not
-    std::atomic<bool> held{false};      // apply nothing, by order of an operator
-    std::atomic<bool> holding{false};   // apply writes: `held`, as it obeys it
+    std::atomic<bool> may_show_all{false};  // apply writes: see Applier::waits_for()
+    std::atomic<bool> promoted{false};      // apply the whole log, settled or not
+    std::atomic<bool> held{false};          // apply nothing, by order of an operator
+    std::atomic<bool> holding{false};       // apply writes: `held`, as it obeys it
     bool applies_late() const { return held.load() || settings.apply_delay.count() != 0; }
 
     // apply: the database is about to change in a way that the log does not describe. Waits until

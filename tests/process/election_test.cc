@@ -74,6 +74,63 @@ TEST_CASE("elections: what a replica had acknowledged is kept although the clien
     CHECK(group.run("diverged list a.db --json").says("\"diverged\":[]"));
 }
 
+namespace {
+
+// b is elected with a commit that a never showed, and no replica is left to confirm b's barrier.
+struct Inherited : Electorate {
+    Application reader{a.db};  // keeps SQLite from recovering the commit out of the WAL
+
+    Inherited() : Electorate(true, "durable:1", {}, {}, false) {
+        REQUIRE(writes_soon(a, "before"));
+        REQUIRE(equal_soon(a, {&b}));
+        REQUIRE(reader.run("SELECT x FROM t") == "before");
+        OpenOptions options;
+        options.extension = kExtension;
+        options.parameters = "vfs=tanist&ack=durable:1";
+        Application writer(a.db, options);
+        writer.send("INSERT INTO t VALUES('held')", Accident::stop_after_commit_frame);
+        REQUIRE(writer.answer() == "stopped");
+        a.daemon.kill();
+        writer.kill();
+        REQUIRE_MESSAGE(waits_for_replica(b), story());
+    }
+    bool waits_for_replica(const Voter& node) const {
+        return eventually([&] {
+            auto view = failover(node);
+            return view["phase"] == "starting" && view["lease_seconds"].is_number();
+        });
+    }
+    static std::string rows(const Voter& node) { return node.ask("SELECT group_concat(x) FROM t"); }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(Inherited, "inherited commit: it is shown when the barrier is confirmed") {
+    CHECK(rows(b) == "before");
+    start(a);
+    REQUIRE_MESSAGE(writes_soon(b, "after"), story());
+    CHECK(rows(b) == "before,held,after");
+    CHECK(equal_soon(b, {&a}));
+}
+
+TEST_CASE_FIXTURE(Inherited, "inherited commit: a restart does not show it") {
+    b.daemon.kill();
+    start(b);
+    REQUIRE(waits_for_replica(b));
+    CHECK(rows(b) == "before");
+}
+
+TEST_CASE_FIXTURE(Inherited, "inherited commit: the next election may take it back unseen") {
+    b.pause();
+    start(a);
+    REQUIRE_MESSAGE(waits_for_replica(a), story());
+    CHECK(rows(b) == "before");
+    b.go_on();
+    REQUIRE_MESSAGE(writes_soon(a, "after"), story());
+    CHECK(equal_soon(a, {&b}));
+    CHECK(rows(b) == "before,after");
+}
+
 // As it is when the primary dies before it has told who belongs to the cluster.
 TEST_CASE("elections: who knows the voters alone finds the members among them") {
     Electorate group;

@@ -30,10 +30,11 @@ struct Electorate {
     std::vector<std::string> more;  // options of every daemon
     Voter a, b, c;                  // c is the witness, where there is one
 
-    // `prepare` is called before anything is made for `a`.
+    // `prepare` is called before anything is made for `a`. `degrades` matters with a witness only.
     explicit Electorate(bool with_witness = false, std::string rule = "durable:1",
                         std::vector<std::string> options = {},
-                        const std::function<void(const Voter& a)>& prepare = {})
+                        const std::function<void(const Voter& a)>& prepare = {},
+                        bool degrades = true)
         : ack(std::move(rule)), more(std::move(options)) {
         // Unix-domain endpoints keep their address when a daemon comes back.
         for (auto [node, name] : {std::pair{&a, "a"}, {&b, "b"}, {&c, "c"}}) {
@@ -47,7 +48,8 @@ struct Electorate {
         must("init a.db");
         std::string settings = "ack = \"" + ack + "\"\n";
         // With two data nodes, the loss of one leaves nobody to confirm anything.
-        if (with_witness) settings += "on_timeout = \"degrade\"\nack_timeout = \"1s\"\n";
+        if (with_witness && degrades)
+            settings += "on_timeout = \"degrade\"\nack_timeout = \"1s\"\n";
         write_text(a.db + "-tanist/tanist.toml", settings);
         start(b);
         start(c);

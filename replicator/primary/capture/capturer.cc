@@ -289,7 +289,7 @@ Result<bool> Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) 
 
 Status Capturer::State::append_epoch_if_newer() {
     const std::optional<RecordHeader> last = log.last();
-    const bool newer = last ? options.epoch > last->epoch : options.barrier;
+    const bool newer = options.barrier || (last && options.epoch > last->epoch);
     if (!newer) return ok_status();
     const Instant give_up = boot_now() + kGrantedWriterPatience;
     for (;;) {

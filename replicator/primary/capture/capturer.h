@@ -31,8 +31,9 @@ struct CaptureOptions {
     // When another program opened the database, its file was still the one that close_cleanly()
     // noted. All changes since then were written back from the WAL.
     bool file_stood = false;
-    // For an elected primary: append the EPOCH record even to an empty log. Committing this record
-    // commits everything before it.
+    // For an elected primary: append the EPOCH record even to an empty log, or after a
+    // BarrierShipper's, which names no place in the WAL. Committing this record commits everything
+    // before it.
     bool barrier = false;
 };
 

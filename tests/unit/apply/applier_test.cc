@@ -184,7 +184,7 @@ TEST_CASE("applier: after a reboot everything since the durable point is replaye
     for (int i = 5; i < 9; ++i) replica.insert(i);
     replica.primary.mark(RecordKind::epoch);
     replica.applier.reset();
-    replica.say_other_boot(durable);
+    replica.say_other_boot(durable, replica.primary.end());
     replica.open();
     CHECK(replica.applier->applied() == replica.primary.end());
     CHECK(replica.image() == replica.primary.image());
@@ -254,6 +254,18 @@ TEST_CASE("applier: after a reboot, a last commit that was ever to be applied is
     replica.open();
     CHECK(replica.applier->applied() == replica.primary.end());
     CHECK(replica.image() == replica.primary.image());
+}
+
+TEST_CASE("applier: after a reboot, a barrier that was only shipped settles no commit") {
+    Replica replica;
+    const LogPoint durable = replica.primary.end();
+    replica.insert(1);
+    replica.primary.mark(RecordKind::epoch);
+    replica.applier.reset();
+    replica.say_other_boot(durable);
+    replica.open();
+    REQUIRE(replica.applier->replay_without_last(*replica.reader).ok());
+    CHECK(replica.ask("SELECT count(*) FROM t") == "0");
 }
 
 TEST_CASE("applier: a commit that an ABORT takes back is never applied") {
