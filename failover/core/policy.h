@@ -20,7 +20,7 @@ struct Policy {
     PolicyId id;
     uint8_t k = 0;
     AckLevel level = AckLevel::durable;
-    bool paused = false;  // no automatic elections
+    bool paused = false;  // only the last leader is elected without an operator
     bool operator==(const Policy&) const = default;
 };
 

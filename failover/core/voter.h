@@ -122,6 +122,7 @@ class Voter {
     };
     Verdict judge(const NodeKey& from, const VoteAsk& ask, Instant now) const;
     Instant promise_ends_for(const NodeKey& from, const ReleaseCert* shown) const;
+    bool pause_excludes(const NodeKey& candidate) const;
     bool log_forbids(const LogPoint& base) const;
     void refuse(const NodeKey& to, Epoch epoch, uint64_t nonce, bool pre, const Verdict& verdict,
                 Actions& out);

@@ -208,7 +208,16 @@ void Voter::clear_suspect(Actions& out) {
 bool Voter::electable() const {
     const Member* me = node_context_.me();
     return me != nullptr && me->syncs() && !me->nofailover && !hard_state_.suspect &&
-           !hard_state_.lost && !hard_state_.policy.paused;
+           !hard_state_.lost && !pause_excludes(node_context_.self());
+}
+
+// A pause keeps the role where it is, or where its leader has sent it.
+bool Voter::pause_excludes(const NodeKey& candidate) const {
+    if (!hard_state_.policy.paused) return false;
+    if (!token_) return true;
+    const bool named =
+        release_ && release_->epoch == token_->epoch() && release_->successor == candidate;
+    return token_->leader() != candidate && !named;
 }
 
 Instant Voter::campaign_after() const {

@@ -107,10 +107,10 @@ Json Handover::begin_pause(PendingCommand& begun) {
     const failover::NodeView view = elections_.host()->view();
     if (view.leader != failover::LeaderPhase::open) {
         if (view.token && view.token->leader() == elections_.host()->self()) {
-            return failure({Errc::refused, site_.layout.db +
-                                               " is to be the primary and was not elected "
-                                               "since it started; first: tanist promote " +
-                                               site_.layout.db});
+            return failure(
+                {Errc::refused, site_.layout.db +
+                                    " was not elected since it started; see: tanist status " +
+                                    site_.layout.db});
         }
         const VoterAddress* leader =
             view.token ? elections_.host()->list().find(view.token->leader()) : nullptr;

@@ -246,7 +246,7 @@ void Elections::change_voters_when_due() {
     if (!next) {
         changed = std::move(next).error();
     } else if (*next && host_->view().policy.paused) {
-        // The new list needs an election, which a pause prevents.
+        // The new list needs an election, and an operator wants none.
         changed = Error{Errc::busy, "elections are paused (tanist resume)"};
     } else if (*next) {
         changed = change_voters(now, **next);

@@ -254,7 +254,6 @@ TEST_CASE("elections: a paused group leaves the role with a primary that restart
     group.must("pause a.db");
     CHECK(group.a.daemon.stop() == 0);
     group.start(group.a);
-    CHECK(eventually([&] { return group.run("promote a.db --yes").code == 0; }));
     CHECK(group.writes_soon(group.a, "after"));
 }
 

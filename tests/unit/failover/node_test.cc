@@ -233,6 +233,15 @@ TEST_CASE_FIXTURE(Three, "node: pause is stored by a majority, then nobody is el
     CHECK_FALSE(node(candidate_rank).view().policy.paused);
 }
 
+TEST_CASE_FIXTURE(Three, "node: a paused group hands over on order") {
+    step(old, event::Pause{true});
+    const int next = other(old);
+    step(old, event::SwitchOver{key_of(next)});
+    step(old, event::Drained{});
+    run(100ms);
+    CHECK(primary() == next);
+}
+
 TEST_CASE("node: B7, two and a witness go on alone when degrade is allowed, and restore") {
     ClusterFixture cluster;
     Config config = config_of(2, 1, 1);
