@@ -37,7 +37,7 @@ Candidate::Candidate(NodeContext& node_context, Voter& voter, uint64_t seed)
 // A node whose disk hangs, or whose own promise is alive, must not begin an election.
 bool Candidate::may_campaign(Instant now) const {
     const bool sound = node_context_.log.whole && node_context_.log.writable;
-    return voter_.electable() && sound && voter_.own_promise_over(now) &&
+    return node_context_.stands && voter_.electable() && sound && voter_.own_promise_over(now) &&
            now < node_context_.progress + node_context_.config.timing.lease;
 }
 

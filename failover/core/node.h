@@ -51,6 +51,11 @@ struct Acknowledged {
 struct BarrierAppended {
     LogPoint at;
 };
+// False: this node's config may have been replaced by force, so the node begins no election by
+// itself.
+struct MayStand {
+    bool may = true;
+};
 struct Drained {};
 struct AppGone {};    // the application or its engine is gone for good, the machine lives
 struct CleanStop {};  // everything is synced, the process ends
@@ -68,10 +73,11 @@ struct Recover {
     OperatorWord word;
 };
 }  // namespace event
-using Event = std::variant<event::Tick, event::Received, event::Persisted, event::PersistFailed,
-                           event::LogMoved, event::Progress, event::Acknowledged,
-                           event::BarrierAppended, event::Drained, event::AppGone, event::CleanStop,
-                           event::SwitchOver, event::Promote, event::Pause, event::Recover>;
+using Event =
+    std::variant<event::Tick, event::Received, event::Persisted, event::PersistFailed,
+                 event::LogMoved, event::Progress, event::Acknowledged, event::BarrierAppended,
+                 event::MayStand, event::Drained, event::AppGone, event::CleanStop,
+                 event::SwitchOver, event::Promote, event::Pause, event::Recover>;
 
 enum class NodeRole : uint8_t { replica, candidate, primary, witness, stopped };
 const char* to_string(NodeRole role);
@@ -127,6 +133,7 @@ class Node {
     void on(const event::Progress& event);
     void on(const event::Acknowledged& event);
     void on(const event::BarrierAppended& event);
+    void on(const event::MayStand& event) { node_context_.stands = event.may; }
     void on(const event::Drained& event);
     void on(const event::AppGone& event);
     void on(const event::CleanStop& event);

@@ -39,6 +39,7 @@ struct NodeContext {
     const Signer& signer;  // must outlive the node
     LogState log;
     Instant progress{0};  // when the log's disk last finished a sync or a canary write
+    bool stands = true;   // see event::MayStand
 
     NodeKey self() const { return signer.self(); }
     const Member* me() const { return config.find(self()); }

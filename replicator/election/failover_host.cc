@@ -14,6 +14,10 @@ using namespace std::chrono_literals;
 constexpr Nanos kElectionWait = 250ms;
 constexpr Nanos kLookAtRole = 2ms;  // while a role changes and events wait
 constexpr Nanos kPublishEvery = 200ms;
+// After a start, a voter that is silent for this time and kAskRounds counts as unreachable.
+constexpr Nanos kAskListsFor = 1s;
+constexpr int kAskRounds = 5;
+constexpr Nanos kListCountsFor = 10s;  // voters are asked every two seconds
 
 failover::NodeStart node_start(const FailoverStart& start, const failover::StoredState& found,
                                const NodeKey& self, const PromiseFile& promise) {
@@ -82,6 +86,7 @@ Status FailoverHost::open() {
     const failover::Timing& timing = start_.list.config.timing;
     const Instant now = boot_now();
     if (start_.was_primary) hopeful_until_ = now + timing.promise + timing.lease;
+    if (start_.was_away) asks_until_ = now + kAskListsFor + kAskRounds * timing.round;
     node_ = std::make_unique<failover::Node>(start, *signer_, now, first_);
     keeper_ = std::make_unique<HardStateKeeper>(
         std::move(store).value(), start_.layout.canary(), timing.lease / 3,
@@ -139,11 +144,20 @@ void FailoverHost::run() {
     while (!stopping_.load()) {
         link_.wait({inbox_.fd()}, until_deadline(boot_now()));
         link_.maintain(boot_now());
+        decide_whether_to_stand(boot_now());
         take_inbox();
         publish(boot_now());
     }
     if (for_good_.load()) step(failover::event::CleanStop{});
     control_.set_failover("");
+}
+
+// Voters that a forced promotion left out may return together, as a majority of their old list.
+// They must not elect a second primary while they can reach the first.
+void FailoverHost::decide_whether_to_stand(Instant now) {
+    const bool asks = now < asks_until_ && !link_.all_told_their_lists();
+    const bool stands = !asks && !link_.is_outranked(Instant{now.ns - kListCountsFor.count()});
+    if (std::exchange(stands_, stands) != stands) step(failover::event::MayStand{stands});
 }
 
 Nanos FailoverHost::until_deadline(Instant now) const {

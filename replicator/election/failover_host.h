@@ -67,6 +67,7 @@ struct FailoverStart {
     Settings settings;
     VoterList list;
     bool was_primary = false;  // writers wait for the first election instead of failing
+    bool was_away = false;     // the daemon has just started
 };
 
 class FailoverHost {
@@ -108,6 +109,7 @@ class FailoverHost {
         : start_(std::move(start)), owner_(owner), epoch_guard_(epoch_guard) {}
     Status open();
     void run();
+    void decide_whether_to_stand(Instant now);
     void take_inbox();
     // False: a role is changing, and the event must be repeated.
     bool step(const failover::Event& event);
@@ -150,6 +152,8 @@ class FailoverHost {
     std::deque<Input> deferred_;  // events that wait while a role changes
     failover::Gate gate_;
     Instant hopeful_until_{0};  // until then, writers wait although the gate is closed
+    Instant asks_until_{0};     // until then, this node waits for the other voters' lists
+    bool stands_ = true;        // as the node knows it
     Instant published_{0};
     std::tuple<failover::NodeRole, Epoch, failover::GateState, failover::LeaderPhase,
                failover::CandidatePhase, failover::Policy, bool>

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "failover/core/epoch_parts.h"
 #include "replicator/members/members.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -112,6 +113,25 @@ Instant VoteLink::heard_at(const NodeKey& voter) const {
     return peer == peers_.end() ? Instant{0} : peer->second.heard;
 }
 
+bool VoteLink::may_lead(const Peer& peer) const {
+    return !peer.witness && peer_auth_.may_lead(peer.address.node);
+}
+
+bool VoteLink::all_told_their_lists() const {
+    return std::all_of(peers_.begin(), peers_.end(), [this](const auto& entry) {
+        return entry.second.told || !may_lead(entry.second);
+    });
+}
+
+bool VoteLink::is_outranked(Instant since) const {
+    const uint16_t own = failover::parts_of(list_id_.epoch).generation;
+    return std::any_of(peers_.begin(), peers_.end(), [&](const auto& entry) {
+        const Peer& peer = entry.second;
+        return failover::parts_of(peer.has.epoch).generation > own && peer.heard >= since &&
+               may_lead(peer);
+    });
+}
+
 bool VoteLink::is_dead(Peer& peer, Instant now) const {
     const bool unsure = rotating(peer) != nullptr && peer.speaks_as.is_zero();
     if (!link_->holds(peer.link)) {
@@ -149,6 +169,7 @@ void VoteLink::receive_all(Instant now) {
         for (auto& [node, peer] : peers_) {
             if (peer.link != incoming->from || have.node != node) continue;
             peer.has = {have.epoch, have.version};
+            peer.told = true;
             heard(node, now);
         }
     }

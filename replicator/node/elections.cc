@@ -26,6 +26,7 @@ Status Elections::open(const NodeKey& self) {
     list_id_ = found->id;
     at_least_ = found->at_least;
     missing_ = found->missing;
+    was_away_ = found->votes;
     if (!found->votes) {
         site_.control->lease_deadline_ns.store(0);
         site_.control->writers_wait.store(0);
@@ -157,11 +158,13 @@ Status Elections::start() {
     auto list = read_voter_list(site_.layout.voters());
     if (!list) return std::move(list).error();
     if (!*list) return Error{Errc::not_found, site_.layout.voters() + " is gone"};
-    FailoverStart start{site_.layout, site_.settings, **list, role_.file().role == Role::primary};
+    FailoverStart start{site_.layout, site_.settings, **list, role_.file().role == Role::primary,
+                        was_away_};
     auto started = FailoverHost::start(std::move(start), *this, site_.host.epoch_guard());
     if (!started) return std::move(started).error();
     std::lock_guard lock(mutex_);
     host_ = std::move(started).value();
+    was_away_ = false;
     return ok_status();
 }
 

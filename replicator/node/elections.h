@@ -90,8 +90,9 @@ class Elections final : FailoverOwner {
     const std::function<void()> key_changed_;
     NodeKey self_;
     std::string missing_;
-    failover::ConfigId at_least_;          // older lists are not accepted
-    failover::ConfigId own_;               // the last list that this process made
+    bool was_away_ = false;        // this node voted before its start, and no host has run since
+    failover::ConfigId at_least_;  // older lists are not accepted
+    failover::ConfigId own_;       // the last list that this process made
     std::optional<VoterInquiry> inquiry_;  // members are being asked
     Instant tried_{0};                     // when the list was last to be created or changed
     std::string told_;                     // why that failed

@@ -14,8 +14,7 @@ namespace {
 
 const std::string kForce = " --yes --force --accept-loss --assert-fenced a";
 
-// What is elected after a forced promotion. Those who come back together may still elect one of
-// their own by the old list, until they hear of it.
+// What is elected after a forced promotion.
 bool is_forced(const nlohmann::json& view) {
     return view.is_object() && view.value("epoch", uint64_t{0}) >> 48 > 0;
 }
@@ -63,6 +62,18 @@ TEST_CASE_FIXTURE(LoneSuccessor, "forced voters: who was left out comes back, fo
     CHECK_MESSAGE(equal_soon(b, {&a, &c}), story());
     CHECK_MESSAGE(leader_of_all(0) != nullptr, story());
     CHECK(b.ask("SELECT count(*) FROM t") == "2");
+}
+
+// The pause keeps b from giving them its list, so that they have time for an election.
+TEST_CASE_FIXTURE(LoneSuccessor, "forced voters: two that return together elect nobody") {
+    must("promote b.db" + kForce);
+    must("pause b.db");
+    start(a);
+    start(c);
+    CHECK_FALSE(
+        eventually([&] { return is_primary(a) || is_primary(c); }, std::chrono::seconds(5)));
+    must("resume b.db");
+    CHECK_MESSAGE(leader_of_all(0) != nullptr, story());
 }
 
 // Elections count on k confirmations of a commit. One voter can ask for none, and a group that goes
