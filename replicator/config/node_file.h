@@ -16,7 +16,7 @@ struct NodeFile {
     // fenced: a primary that refuses writes until `tanist unfence`, or until it has become a
     // replica. witness: a voter without data.
     Role role = Role::unknown;
-    // The name under which the cluster knows this node. "": the machine's name.
+    // The name under which the cluster knows this node. "": it was not told.
     std::string name;
     ClusterId cluster;  // zero: a replica that belongs to no cluster yet
     GroupId group;

@@ -183,6 +183,10 @@ std::vector<Member> members_under(const VoterList& list, std::vector<Member> hel
         const NodeKey key = address.secured ? address.node : NodeKey{};
         const auto same = [&](const Member& m) { return m.endpoint == address.endpoint; };
         if (taken_off(key) || std::any_of(held.begin(), held.end(), same)) continue;
+        // A primary lists itself with its own word for its address. That is no further member.
+        std::erase_if(held, [&](const Member& m) {
+            return m.name == address.name && m.key == key && list.at(m.endpoint) == nullptr;
+        });
         const failover::Member* voter = list.config.find(address.node);
         held.push_back({.name = address.name,
                         .endpoint = address.endpoint,

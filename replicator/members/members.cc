@@ -5,7 +5,6 @@
 
 #include "replicator/base/bytes.h"
 #include "replicator/base/limits.h"
-#include "replicator/config/host_name.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/settings.h"
 #include "replicator/config/toml_text.h"
@@ -147,7 +146,9 @@ std::string own_name(const Layout& layout, const NodeKey& self) {
     const Result<MemberList> list = read_member_list(layout.member_list());
     if (const ListedNode* listed = list ? list->node_of(self) : nullptr) return listed->name;
     const Result<NodeFile> node = read_node_file(layout.node());
-    return node && !node->name.empty() ? node->name : host_name();
+    if (node && !node->name.empty()) return node->name;
+    // An earlier version noted no name. Without keys all nodes share one machine, and its name.
+    return layout.db;
 }
 
 }  // namespace tanist

@@ -91,7 +91,7 @@ Status list_new_node(const Layout& layout, const ListedNode& fresh, MemberList& 
         Result<Identity> self = Identity::load(layout.identity());
         if (!self) return std::move(self).error();
         list.cluster = node->cluster;
-        TANIST_TRY(add_listed(list, {.name = host_name(),
+        TANIST_TRY(add_listed(list, {.name = node->name.empty() ? host_name() : node->name,
                                      .endpoint = "",
                                      .key = self->key(),
                                      .old_key = {},

@@ -1,5 +1,6 @@
 // What the ship thread tells the members about this node and about each other.
 #include <algorithm>
+#include <utility>
 
 #include "replicator/os/random.h"
 #include "replicator/primary/ship_loop.h"
@@ -26,27 +27,39 @@ bool ShipLoop::is_self(const Member& member) const {
 // Sends the list of members to every member: after a promotion the new primary connects to all
 // others, and to this node.
 void ShipLoop::send_roster() {
-    if (roster_looked_ == members_looked_) return;
-    roster_looked_ = members_looked_;
+    const bool due = std::exchange(roster_looked_, members_looked_) != members_looked_;
+    // A replica that streams may be promoted at any moment, so it does not wait for the next turn.
+    const auto wants = [&](const std::unique_ptr<Peer>& peer) {
+        if (!due && peer->roster_session == peer->session) return false;
+        const PeerState state = peer->progress->view().state;
+        return state == PeerState::streaming || (due && state == PeerState::syncing);
+    };
+    if (std::none_of(peers_.begin(), peers_.end(), wants)) return;
     // Without a signed member list connections are plain, and a key would ask for CURVE.
     const bool keyed = peer_auth_->list().version > 0;
     std::vector<Member> all;
     if (!own_endpoint_.empty()) {
         all.push_back({options_.self.name, own_endpoint_, keyed ? options_.self.node : NodeKey{}});
     }
+    uint64_t place = all.size();
     for (const auto& peer : peers_) {
         all.push_back({peer->member.name, peer->member.endpoint, peer->member.key});
     }
     all.insert(all.end(), witnesses_.begin(), witnesses_.end());
     const std::string text = members_text(all);
     for (auto& peer : peers_) {
-        const PeerState state = peer->progress->view().state;
-        const bool up = state == PeerState::streaming || state == PeerState::syncing;
+        ++place;
         const bool told = peer->roster_session == peer->session && peer->roster_told == text;
-        if (!up || told) continue;
+        if (!wants(peer) || told) continue;
         peer->roster_session = peer->session;
         peer->roster_told = text;
-        send_apart(*peer, Roster{text});
+        const Envelope to{
+            .session = peer->session, .epoch = options_.self.epoch, .lsn = {}, .offset = place};
+        Bytes envelope;
+        Bytes body;
+        encode(Message{to, Roster{text}}, envelope, body);
+        if (!link_->send(peer->main, envelope, std::move(body)))
+            step(*peer, replica_progress_event::LinkFailed{"the connection takes nothing"});
     }
 }
 

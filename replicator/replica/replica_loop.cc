@@ -270,7 +270,8 @@ void ReplicaLoop::keep_roster(const Envelope& envelope, const Roster& roster) {
     // A primary lists itself first. If it does not listen, it is missing from the list.
     const bool listens = !members->empty() && members->front().name == view.primary_name;
     keep_primary_endpoint(shared_.layout, listens ? members->front().endpoint : "");
-    keep_own_name(*members);
+    const uint64_t place = envelope.offset;
+    if (place != 0 && place <= members->size()) keep_own_name((*members)[place - 1].name);
     const auto replace_if_new = [&]() -> Status {
         // The node thread writes the same file when an operator forces a promotion.
         auto lock = lock_directory(shared_.layout.directory);
@@ -282,17 +283,12 @@ void ReplicaLoop::keep_roster(const Envelope& envelope, const Roster& roster) {
     if (auto kept = replace_if_new(); !kept) shared_.control.set_problem(kept.error().message);
 }
 
-// If this node is promoted, the others know it by this name. Its addresses may change.
-void ReplicaLoop::keep_own_name(const std::vector<Member>& members) {
-    const std::vector<std::string>& bound = shared_.host->endpoints();
-    const auto is_self = [&](const Member& member) {
-        return member.key == shared_.identity || member.endpoint == shared_.host->own_endpoint() ||
-               std::find(bound.begin(), bound.end(), member.endpoint) != bound.end();
-    };
-    const auto self = std::find_if(members.begin(), members.end(), is_self);
-    if (self == members.end() || self->name == shared_.node.name) return;
+// If this node is promoted, the others know it by this name. Only the primary can tell which entry
+// is this node's: one socket has many addresses.
+void ReplicaLoop::keep_own_name(const std::string& name) {
+    if (name == shared_.node.name) return;
     NodeFile node = shared_.node;
-    node.name = self->name;
+    node.name = name;
     if (auto written = write_node_file(shared_.layout.node(), node); !written) {
         return shared_.control.set_problem(written.error().message);
     }

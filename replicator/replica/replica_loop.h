@@ -62,7 +62,7 @@ class ReplicaLoop {
     void serve_status(const Incoming& incoming, const Envelope& asked);
     void publish_view();
     void keep_roster(const Envelope& envelope, const Roster& roster);
-    void keep_own_name(const std::vector<Member>& members);
+    void keep_own_name(const std::string& name);
     void check_tail();
     void go_on_with_sync();
 

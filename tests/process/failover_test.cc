@@ -186,6 +186,8 @@ TEST_CASE("promote: the old primary comes back as a replica, its lost commits sa
 TEST_CASE("promote: all lost commits are saved, though the log would keep only the last ones") {
     Trio trio;
     write_text(trio.a.db + "-tanist/tanist.toml", "log_segment_bytes = '64KiB'\n");
+    // A kill before the database is at rest leaves a gap, and the database is saved as well.
+    REQUIRE(eventually([&] { return !path_exists(trio.a.db + "-wal"); }));
     trio.b.daemon.kill();
     trio.c.daemon.kill();
     trio.a.daemon.kill();
@@ -360,6 +362,18 @@ TEST_CASE("members: every node lists the cluster by the same names, after a swit
     for (const TrioNode* node : {&trio.a, &trio.b, &trio.c})
         CHECK(eventually([&] { return names(*node) == founded; }));
     CHECK(trio.run("members remove b.db b").says("is this primary"));
+}
+
+TEST_CASE("members: a node that was added by another form of its address knows its name") {
+    Trio trio;
+    TrioNode d{trio.dir.path("d.db"), "ipc://" + trio.dir.path("d.sock"), {}, {}};
+    d.start(trio.dir);
+    trio.must("members add a.db ipc://" + trio.dir.path("./d.sock") + " --name d");
+    REQUIRE(eventually([&] { return trio.knows_all(d); }));
+    REQUIRE(eventually([&] { return trio.run("switchover a.db --to d").code == 0; }));
+    REQUIRE(trio.json("members list d.db")["members"][0]["name"] == "d");
+    CHECK(d.writes());
+    CHECK(Trio::equal_soon(d, {&trio.a}));
 }
 
 TEST_CASE("tanist_primary: every node names where the primary listens, also after it changed") {

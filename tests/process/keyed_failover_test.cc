@@ -17,6 +17,8 @@ struct KeyedTrio : KeyedNodes {
         add("c", " --no-lead");
         start("a");
         REQUIRE(equal_soon("a", {"b", "c"}));
+        // A replica has the database before its sync is over.
+        REQUIRE(eventually([&] { return !tanist("status a.db").says("syncing"); }));
         for (const char* node : {"b", "c"}) {
             REQUIRE(eventually([&] {
                 const std::string members = file_text(db(node) + "-tanist/members");
