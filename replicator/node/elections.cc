@@ -1,10 +1,13 @@
 #include "replicator/node/elections.h"
 
+#include <map>
+
 #include "failover/adapters/hard_state_store.h"
 #include "replicator/config/audit.h"
 #include "replicator/election/promise_file.h"
 #include "replicator/node/own_voters.h"
 #include "replicator/os/notes.h"
+#include "replicator/peer/status_poll.h"
 
 namespace tanist {
 namespace {
@@ -274,9 +277,10 @@ Result<Member> Elections::successor(const std::string& name) const {
     return Error{Errc::not_found, "no member is named " + name + "; see: tanist members list"};
 }
 
+// The engine's reports may be some seconds old, so the best members are asked, one after the other.
+// One that withholds its vote for a moment is taken only if no other can lead.
 std::optional<Member> Elections::best_successor(const std::vector<Member>& members) const {
-    std::optional<Member> best;
-    std::pair<uint16_t, Lsn> best_rank;  // priority, applied
+    std::multimap<std::pair<uint16_t, Lsn>, Member, std::greater<>> ranked;  // priority, applied
     for (const Member& member : members) {
         const std::optional<PeerReport> report = site_.control.peer_at(member.endpoint);
         if (!report || report->state != PeerState::streaming) continue;
@@ -284,12 +288,17 @@ std::optional<Member> Elections::best_successor(const std::vector<Member>& membe
         const VoterAddress* voter = host_ ? host_->list().at(member.endpoint) : nullptr;
         const auto* rules = voter == nullptr ? nullptr : host_->list().config.find(voter->node);
         if (host_ && (rules == nullptr || rules->nofailover)) continue;
-        const std::pair rank(rules == nullptr ? uint16_t{0} : rules->priority, report->applied);
-        if (best && rank <= best_rank) continue;
-        best = member;
-        best_rank = rank;
+        ranked.insert(
+            {{rules == nullptr ? uint16_t{0} : rules->priority, report->applied}, member});
     }
-    return best;
+    std::optional<Member> later;
+    for (const auto& [rank, member] : ranked) {
+        const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
+        if (!said.reached || said.late || said.suspect) continue;
+        if (said.withholds <= Nanos(0)) return member;
+        if (!later) later = member;
+    }
+    return later;
 }
 
 }  // namespace tanist

@@ -32,13 +32,14 @@ void Handover::carry_out(node_order::Command& command) {
 void Handover::carry_out(node_order::Leave& order) {
     const FailoverHost* host = elections_.host();
     const bool leads = host != nullptr && host->view().leader == failover::LeaderPhase::open;
-    if (!leads || host->view().policy.paused) return order.done();
+    if (!leads || host->view().policy.paused) return order.done(false);
     node_order::Command command{
         .asked = {.kind = Kind::switchover, .who = "tanistd, which is asked to end"},
         .answer = [done = std::move(order.done)](const std::string& answer) {
-            const std::string why = Json::parse(answer).value("error", "");
+            const Json said = Json::parse(answer);
+            const std::string why = said.value("error", "");
             if (!why.empty()) note(NoteLevel::warning, "no replica took over", {{"reason", why}});
-            done();
+            done(said.contains("wait_seconds"));
         }};
     carry_out(command);
 }

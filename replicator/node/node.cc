@@ -10,6 +10,7 @@
 #include "replicator/node/copy_commands.h"
 #include "replicator/node/handover.h"
 #include "replicator/node/own_voters.h"
+#include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/ship_lock.h"
@@ -250,9 +251,14 @@ Node::~Node() { stop(Nanos(0)); }
 
 void Node::hand_over(Nanos patience) {
     if (!parts_->votes.votes() || role() != Role::primary) return;
-    const auto decided = std::make_shared<std::promise<void>>();
-    parts_->orders.put(node_order::Leave{[decided] { decided->set_value(); }});
-    decided->get_future().wait_for(patience);
+    for (const Instant give_up = boot_now() + patience; boot_now() < give_up;) {
+        const auto told = std::make_shared<std::promise<bool>>();
+        std::future<bool> again = told->get_future();
+        parts_->orders.put(node_order::Leave{[told](bool soon) { told->set_value(soon); }});
+        if (again.wait_for(give_up - boot_now()) != std::future_status::ready || !again.get())
+            return;
+        pause_for(kLookEvery);
+    }
 }
 
 void Node::stop(Nanos patience) {

@@ -20,7 +20,7 @@ struct Command {
 };
 // The daemon is asked to end. If this node was elected, a replica takes over first, if one can.
 struct Leave {
-    std::function<void()> done;  // called once, when that is decided
+    std::function<void(bool again)> done;  // called once; `again`: a replica can take over soon
 };
 // In a switchover, the primary that this node follows gave up its epoch.
 struct TakeOver {

@@ -134,6 +134,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.log_end = {position ? position->epoch : Epoch(0), Lsn(number(log, "end"))};
     into.durable = Lsn(number(log, "durable"));
     into.applied = Lsn(number(json, "applied"));
+    into.late = json.value("late", Json()).is_object();
     const Json failover = json.value("failover", Json());
     into.votes = failover.is_object();
     if (!into.votes) return;

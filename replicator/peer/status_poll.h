@@ -23,6 +23,7 @@ struct PolledStatus {
     Position log_end;  // end of the node's log, received or captured
     Lsn durable;
     Lsn applied;
+    bool late = false;  // it applies late on purpose
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;       // epoch of the newest token that the node knows

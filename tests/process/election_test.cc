@@ -248,6 +248,30 @@ TEST_CASE("elections: a primary that is asked to end hands over before it ends")
     CHECK(group.run("diverged list a.db --json").text.find("\"diverged\":[]") != std::string::npos);
 }
 
+TEST_CASE("elections: a primary that ends passes over a replica that cannot take over") {
+    Electorate group;
+    REQUIRE(eventually([&] { return group.run("switchover a.db --to c --dry-run").code == 0; }));
+    SUBCASE("dead") { group.b.daemon.kill(); }
+    SUBCASE("held") {
+        group.must("hold b.db");
+        REQUIRE(eventually([&] { return group.status(group.a)["replicas"][0]["late"] == true; }));
+    }
+    CHECK(group.a.daemon.stop() == 0);
+    CHECK_MESSAGE(audited(group.a, "switchover", "done"), group.story());
+    CHECK(eventually([&] { return group.failover(group.c)["holder"]["self"] == true; }));
+}
+
+TEST_CASE("elections: a primary that ends waits for a replica that has just started") {
+    Electorate group;
+    group.c.daemon.kill();
+    group.b.daemon.kill();
+    std::filesystem::remove(group.b.db + "-tanist/promise");
+    group.start(group.b);
+    REQUIRE(group.writes_soon(group.a, "before"));
+    CHECK(group.a.daemon.stop() == 0);
+    CHECK_MESSAGE(audited(group.a, "switchover", "done"), group.story());
+}
+
 TEST_CASE("elections: a paused group leaves the role with a primary that restarts") {
     Electorate group;
     REQUIRE(group.writes(group.a, "before") == "ok");
