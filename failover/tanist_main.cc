@@ -114,6 +114,13 @@ void define_members(CLI::App& app, MembersOptions& options, Chosen& chosen) {
     finish_command(*allow, "  tanist members allow-lead app.db b\n", options.json);
     allow->callback([&] { chosen = [&] { return run_members_allow_lead(options); }; });
 
+    CLI::App* move = group->add_subcommand("move", "Tell a node that a member has a new address");
+    add_target(*move, "the database of a running tanistd", options.target, options.as);
+    move->add_option("name", options.name, "the member")->required();
+    move->add_option("endpoint", options.node, "where it listens now")->required();
+    finish_command(*move, "  tanist members move app.db b tcp://10.0.0.7:7400\n", options.json);
+    move->callback([&] { chosen = [&] { return run_members_move(options); }; });
+
     CLI::App* remove = group->add_subcommand("remove", "Stop replicating to a daemon");
     add_target(*remove, "the primary's database", options.target, options.as);
     remove->add_option("node", options.node, "its name or endpoint")->required();

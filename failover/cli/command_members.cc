@@ -123,6 +123,23 @@ int run_members_add(const MembersOptions& given) {
                    : " is a member now; `tanist status` shows how it comes up to date");
 }
 
+int run_members_move(const MembersOptions& options) {
+    const Result<Json> answer = command_node(
+        {.target = options.target,
+         .command = {.kind = Kind::members_move, .node = options.node, .name = options.name},
+         .as = options.as,
+         .starting = false,
+         .patience = kMembersPatience});
+    if (!answer) return print_error(answer.error(), options.json);
+    if (options.json) {
+        print_json(*answer);
+    } else {
+        print_line("This node reaches " + options.name + " at " + options.node +
+                   " now. With automatic failover, run this on every node.");
+    }
+    return kExitDone;
+}
+
 int run_members_allow_lead(const MembersOptions& options) {
     return run(options, Kind::members_allow_lead, " may be the primary now");
 }

@@ -20,7 +20,7 @@ struct MembersOptions {
     std::string target;        // the primary's database, or its tanist:// address
     std::string as;            // with an address: the directory of an operator's key
     std::string node;          // add: endpoint, tanist:// address or key; else name or endpoint
-    std::string name;          // add: "" for host:port
+    std::string name;          // add: "" for host:port; move: the member
     bool may_lead = true;      // add, by address: it may be promoted
     bool witness = false;      // add: the node votes and holds no data
     bool is_operator = false;  // add: `node` is the key of a person who may command
@@ -29,6 +29,7 @@ struct MembersOptions {
 int run_members_list(const MembersOptions& options);
 int run_members_add(const MembersOptions& options);
 int run_members_remove(const MembersOptions& options);
+int run_members_move(const MembersOptions& options);
 int run_members_allow_lead(const MembersOptions& options);
 
 struct KeysOptions {

@@ -34,6 +34,7 @@ constexpr Name kNames[] = {
     {Kind::members_add, "members add"},
     {Kind::members_remove, "members remove"},
     {Kind::members_allow_lead, "members allow-lead"},
+    {Kind::members_move, "members move"},
 };
 
 template <class T>

@@ -34,6 +34,7 @@ struct OperatorCommand {
         members_add,
         members_remove,
         members_allow_lead,
+        members_move,  // of this node alone, so not is_about_members()
     };
     Kind kind = Kind::ticket;
     std::string ticket = {};
@@ -41,7 +42,7 @@ struct OperatorCommand {
     std::string to = {};        // switchover: the member that takes over
     std::string asserted = {};  // promote: the node that the operator declares dead
     std::string node = {};      // members: an endpoint, an address, a key or a name; resync
-    std::string name = {};      // members add
+    std::string name = {};      // members add, members move
     bool dry_run = false;
     bool force = false;
     bool accept_loss = false;

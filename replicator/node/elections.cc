@@ -5,6 +5,7 @@
 #include "failover/adapters/hard_state_store.h"
 #include "replicator/config/audit.h"
 #include "replicator/election/promise_file.h"
+#include "replicator/members/setup.h"
 #include "replicator/node/own_voters.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/status_poll.h"
@@ -97,16 +98,21 @@ Status Elections::begin_voting(const VoterList& list, const NodeKey& founder) {
     return promise->write({founder, role_.file().epoch, until});
 }
 
-// Writes the voter's own files before the list that makes this node a voter. After a crash in
-// between, the node does not vote yet.
-Status Elections::adopt(const VoterList& list, const NodeKey& founder) {
-    if (list.config.id <= list_id_ || list.config.id < at_least_) return ok_status();
-    site_.host.epoch_guard().begin();
+// Writers wait until the next host is elected.
+void Elections::stop_for_new_list() {
     stop(false);
     if (role_.engine()) {
         site_.control->writers_wait.store(1);
         site_.control->lease_deadline_ns.store(kLeaseOver);
     }
+}
+
+// Writes the voter's own files before the list that makes this node a voter. After a crash in
+// between, the node does not vote yet.
+Status Elections::adopt(const VoterList& list, const NodeKey& founder) {
+    if (list.config.id <= list_id_ || list.config.id < at_least_) return ok_status();
+    site_.host.epoch_guard().begin();
+    stop_for_new_list();
     if (!path_exists(site_.layout.directory + "/ballot")) TANIST_TRY(begin_voting(list, founder));
     auto before = read_voter_list(site_.layout.voters());
     if (!before && before.error().code != Errc::corrupt) return std::move(before).error();
@@ -245,6 +251,33 @@ Result<std::vector<Member>> Elections::other_members() const {
     }
     erase_self(*members);
     return members;
+}
+
+Status Elections::move(const std::string& name, const std::string& endpoint) {
+    auto lock = lock_directory(site_.layout.directory);
+    if (!lock) return std::move(lock).error();
+    auto members =
+        host_ ? members_known(site_.layout, host_->list()) : read_members(site_.layout.members());
+    if (!members) return std::move(members).error();
+    const auto named = std::find_if(members->begin(), members->end(),
+                                    [&](const Member& member) { return member.name == name; });
+    if (named == members->end()) {
+        return Error{Errc::not_found, "no member is named " + name + "; see: tanist members list"};
+    }
+    Member moved = *named;
+    moved.endpoint = endpoint;
+    members->erase(named);
+    TANIST_TRY(add_member(*members, moved));
+    TANIST_TRY(write_members(site_.layout.members(), *members));
+    if (!host_) return ok_status();
+    VoterList list = host_->list();
+    for (VoterAddress& address : list.addresses) {
+        if (address.name == name) address.endpoint = endpoint;
+    }
+    if (list == host_->list()) return ok_status();
+    TANIST_TRY(write_voter_list(site_.layout.voters(), list));
+    stop_for_new_list();
+    return start();
 }
 
 // Without a members file this node must not count as a majority, so the voters are asked, too.

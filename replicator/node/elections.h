@@ -46,6 +46,9 @@ class Elections final : FailoverOwner {
     void adopt(const node_order::NewVoters& news);
     // Makes a list of epoch `forced` with this node and the `answering` members only.
     Status force_voters(Epoch forced, const std::vector<Member>& answering);
+    // Notes on this node that a member has another address. No quorum is needed: a voter counts by
+    // its key.
+    Status move(const std::string& name, const std::string& endpoint);
 
     // All members and voters but this node.
     Result<std::vector<Member>> whom_to_ask() const;
@@ -62,6 +65,7 @@ class Elections final : FailoverOwner {
     void ordered(ElectionOrder order) override { orders_.put(std::move(order)); }
     Status begin_voting(const VoterList& list, const NodeKey& founder);
     Status adopt(const VoterList& list, const NodeKey& founder);
+    void stop_for_new_list();
     void revive();
     bool watches_application() const;
     void watch_application();

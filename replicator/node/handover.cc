@@ -16,8 +16,8 @@ void Handover::carry_out(node_order::Command& command) {
     PendingCommand begun;
     begun.asked = std::move(command.asked);
     const OperatorCommand& asked = begun.asked;
-    const bool at_once =
-        asked.kind == Kind::fence || asked.kind == Kind::unfence || asked.kind == Kind::ticket;
+    const bool at_once = asked.kind == Kind::fence || asked.kind == Kind::unfence ||
+                         asked.kind == Kind::ticket || asked.kind == Kind::members_move;
     const bool by_vote = site_.host.epoch_guard().votes() && !at_once;
     const Json answer = by_vote ? ask_voters(begun) : execute(asked);
     if (!answer.is_null()) {
@@ -45,6 +45,11 @@ void Handover::carry_out(node_order::Leave& order) {
 }
 
 Json Handover::execute(const OperatorCommand& command) {
+    if (command.kind == Kind::members_move) {
+        if (pending_) return failure({Errc::busy, "another command is under way"});
+        const Status moved = elections_.move(command.name, command.node);
+        return moved ? success() : failure(moved.error());
+    }
     if (command.kind == Kind::recover) {
         return failure({Errc::refused,
                         "nobody votes here: failover is manual, so no log is suspect and no ballot "
