@@ -123,7 +123,8 @@ std::string render_failover(const Json& status) {
     for (const Json& refusal : child(failover, "refusals")) {
         out += "\n  refused    by " + text(refusal, "name") + ": " + text(refusal, "reason");
     }
-    if (std::string note = text(failover, "note"); !note.empty()) out += "\n  note       " + note;
+    const std::string note = text(failover, "note");
+    if (!text(status, "problem").ends_with(note)) out += "\n  note       " + note;
     return out + "\n";
 }
 

@@ -261,6 +261,14 @@ std::vector<NodeKey> Leader::reachable(Instant now) const {
     return nodes;
 }
 
+std::vector<NodeKey> Leader::renewing(Instant now) const {
+    std::vector<NodeKey> nodes;
+    for (const auto& [node, peer] : peers_) {
+        if (now < peer.renewed + node_context_.config.timing.lease) nodes.push_back(node);
+    }
+    return nodes;
+}
+
 void Leader::on_tick(Instant now, Actions& out) {
     if (!active() || phase_ == LeaderPhase::releasing) return;
     // The first renewal follows the barrier and begins the lease.

@@ -64,6 +64,7 @@ class Leader {
     // Sync members that acknowledged records in this epoch and were heard in the last three
     // heartbeats.
     std::vector<NodeKey> reachable(Instant now) const;
+    std::vector<NodeKey> renewing(Instant now) const;  // the voters that support the lease
     Instant deadline(Instant now) const;
     void check_invariants() const;
 

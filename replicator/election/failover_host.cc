@@ -325,10 +325,24 @@ void FailoverHost::publish_policy(const failover::NodeView& view) {
     control_->confirmations.store(decides ? view.policy.k + 1u : 0u, std::memory_order_release);
 }
 
+std::vector<NodeKey> FailoverHost::following(Instant now) const {
+    std::vector<NodeKey> voters = node_->leader().renewing(now);
+    std::erase_if(voters, [&](const NodeKey& voter) {
+        const VoterAddress* address = start_.list.find(voter);
+        if (address == nullptr) return true;
+        if (start_.list.config.find(voter)->witness) return false;
+        const std::optional<PeerReport> report = control_.peer_at(address->endpoint);
+        return !report || report->state != PeerState::streaming;
+    });
+    return voters;
+}
+
 void FailoverHost::publish(Instant now) {
     const failover::NodeView seen = node_->view();
     publish_policy(seen);
     const bool promises = seen.promise_until > now;
+    const bool leads = seen.role == failover::NodeRole::primary;
+    if (leads ? gate_.state == failover::GateState::open : promises) led_ = now;
     const auto shape = std::make_tuple(seen.role, seen.promised, seen.gate.state, seen.leader,
                                        seen.candidate, seen.policy, promises);
     if (shape == shape_ && now - published_ < kPublishEvery) return;
@@ -336,7 +350,8 @@ void FailoverHost::publish(Instant now) {
     published_ = now;
     if (gate_.state != failover::GateState::open) show_gate(now);
     control_.set_failover(failover_status(
-        {start_.list, seen, self(), gate_, log_.value_or(failover::LogState{}), now},
+        {start_.list, seen, self(), gate_, log_.value_or(failover::LogState{}), start_.endpoint,
+         now - led_ > start_.list.config.timing.lease, following(now)},
         [this](const NodeKey& voter) { return link_.heard_at(voter); }));
 }
 

@@ -68,6 +68,7 @@ struct FailoverStart {
     VoterList list;
     bool was_primary = false;  // writers wait for the first election instead of failing
     bool was_away = false;     // the daemon has just started
+    std::string endpoint;      // where this node listens
 };
 
 class FailoverHost {
@@ -131,6 +132,7 @@ class FailoverHost {
     void set_gate(const failover::Gate& gate);
     void show_gate(Instant now);
     void publish_policy(const failover::NodeView& view);
+    std::vector<NodeKey> following(Instant now) const;
     void publish(Instant now);
     void send_persisted();
     Nanos until_deadline(Instant now) const;
@@ -154,6 +156,7 @@ class FailoverHost {
     Instant hopeful_until_{0};  // until then, writers wait although the gate is closed
     Instant asks_until_{0};     // until then, this node waits for the other voters' lists
     bool stands_ = true;        // as the node knows it
+    Instant led_ = boot_now();  // when a primary was last known to take writes
     Instant published_{0};
     std::tuple<failover::NodeRole, Epoch, failover::GateState, failover::LeaderPhase,
                failover::CandidatePhase, failover::Policy, bool>

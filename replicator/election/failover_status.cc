@@ -1,5 +1,6 @@
 #include "replicator/election/failover_status.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 namespace tanist {
@@ -54,7 +55,8 @@ std::string note_on(const failover::Config& config) {
         electable += member.witness || member.nofailover ? 0 : 1;
     }
     if (config.members.size() < 3) {
-        return "manual promotion only: two voters have no majority when one is gone; add a witness";
+        return "manual promotion only: fewer than three voters have no majority when one is gone; "
+               "add a replica or a witness";
     }
     if (electable < 2) {
         return "nobody can take over: only " + std::to_string(electable) +
@@ -67,6 +69,52 @@ std::string note_on(const failover::Config& config) {
                std::to_string(data) + " data members, or an operator";
     }
     return "";
+}
+
+// How many data members an election that loses nothing needs, and then the new primary's barrier.
+size_t data_needed(const FailoverFacts& facts) {
+    const failover::Config& config = facts.list.config;
+    if (config.sync_k == 0) return 1;
+    const bool stored = facts.view.policy.id != failover::PolicyId{};
+    const size_t data = failover::k_max(config) + 1u;
+    const size_t k = std::min<size_t>(stored ? facts.view.policy.k : config.sync_k, data - 1);
+    const bool degrades = config.on_unavailable == failover::OnUnavailable::degrade;
+    return std::max<size_t>(data - k, degrades ? 1 : config.sync_k + 1u);
+}
+
+// Returns why the voters that follow this leader could not replace it, or "".
+std::string why_irreplaceable(const FailoverFacts& facts) {
+    const failover::Config& config = facts.list.config;
+    size_t data = 0;
+    bool electable = false;
+    std::string missing;
+    for (const failover::Member& member : config.members) {
+        if (member.node == facts.self) continue;
+        if (std::count(facts.following.begin(), facts.following.end(), member.node) == 0) {
+            const VoterAddress& address = *facts.list.find(member.node);
+            missing += (missing.empty() ? "" : ", ") + address.name + " at " + address.endpoint;
+        } else if (!member.witness) {
+            ++data;
+            electable = electable || !member.nofailover;
+        }
+    }
+    if (failover::is_majority(config, facts.following) && electable && data >= data_needed(facts))
+        return "";
+    if (!missing.empty()) return "it needs " + missing + "; start it, or correct its address";
+    if (facts.view.policy.k < config.sync_k) return "commits are degraded";
+    return "too few replicas would be left to confirm commits; add one";
+}
+
+// Returns why the loss of the primary would stop writes now, or "".
+std::string problem_of(const FailoverFacts& facts) {
+    if (facts.leaderless)
+        return "no primary is known to take writes; `tanist status` on this machine names the way "
+               "on";
+    std::string why = note_on(facts.list.config);
+    if (why.empty() && facts.view.policy.paused) why = "it is paused; `tanist resume` ends that";
+    if (why.empty() && facts.view.leader == failover::LeaderPhase::open)
+        why = why_irreplaceable(facts);
+    return why.empty() ? "" : "no automatic failover: " + why;
 }
 
 Json voters_json(const FailoverFacts& facts,
@@ -138,10 +186,18 @@ std::string failover_status(const FailoverFacts& facts,
         {"why_not", why_not},
         {"automatic_possible", possible},
         {"note", note},
+        {"problem", problem_of(facts)},
+        {"leaderless", facts.leaderless},
+        {"data_needed", data_needed(facts)},
+        {"endpoint", facts.endpoint},
         {"config", std::to_string(config.id.epoch.value) + "." + std::to_string(config.id.version)},
         {"voters", voters_json(facts, heard_at)},
         {"refusals", refusals}};
     return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+}
+
+std::string founding_status(const std::string& problem) {
+    return Json{{"problem", problem}}.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
 }  // namespace tanist

@@ -16,10 +16,15 @@ struct FailoverFacts {
     NodeKey self;
     failover::Gate gate;
     failover::LogState log;
-    Instant now;
+    std::string endpoint;            // where this node listens now
+    bool leaderless = false;         // no primary was known to take writes for a whole lease
+    std::vector<NodeKey> following;  // leader: the voters that renew its lease and take its records
 };
 
 std::string failover_status(const FailoverFacts& facts,
                             const std::function<Instant(const NodeKey&)>& heard_at);
+
+// The same for a primary that is to create the list of voters, and cannot.
+std::string founding_status(const std::string& problem);
 
 }  // namespace tanist

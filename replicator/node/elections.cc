@@ -167,8 +167,9 @@ Status Elections::start() {
     auto list = read_voter_list(site_.layout.voters());
     if (!list) return std::move(list).error();
     if (!*list) return Error{Errc::not_found, site_.layout.voters() + " is gone"};
-    FailoverStart start{site_.layout, site_.settings, **list, role_.file().role == Role::primary,
-                        was_away_};
+    FailoverStart start{site_.layout, site_.settings,
+                        **list,       role_.file().role == Role::primary,
+                        was_away_,    site_.host.own_endpoint()};
     auto started = FailoverHost::start(std::move(start), *this, site_.host.epoch_guard());
     if (!started) return std::move(started).error();
     std::lock_guard lock(mutex_);

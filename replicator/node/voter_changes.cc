@@ -6,6 +6,7 @@
 #include "failover/core/epoch_parts.h"
 #include "replicator/config/audit.h"
 #include "replicator/config/reachable.h"
+#include "replicator/election/failover_status.h"
 #include "replicator/node/elections.h"
 #include "replicator/node/own_voters.h"
 #include "replicator/os/event.h"
@@ -74,7 +75,11 @@ Result<VoterFacts> facts_of(const PeerAuth& keys, const Member& member,
 void Elections::tell(const std::string& problem, const Status& done) {
     const std::string why = done ? "" : problem + ": " + done.error().message;
     if (std::exchange(told_, why) == why) return;
-    site_.control.set_notice(why);
+    if (host_) {
+        site_.control.set_notice(why);
+    } else {
+        site_.control.set_failover(founding_status(why));
+    }
     if (!why.empty()) note(NoteLevel::warning, why);
 }
 
@@ -119,6 +124,7 @@ Result<std::optional<VoterList>> Elections::gather_voters() {
 void Elections::found_voters_when_due() {
     const bool wanted = site_.settings.failover.automatic && !site_.host.epoch_guard().votes() &&
                         role_.engine() && role_.file().role == Role::primary;
+    if (!wanted && !host_) tell("", ok_status());
     if (!wanted || (!inquiry_ && boot_now() - tried_ < kFoundEvery)) return;
     tried_ = boot_now();
     Status founded = ok_status();

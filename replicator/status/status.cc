@@ -38,6 +38,7 @@ Json lag(uint64_t end, uint64_t reached, uint64_t bytes, uint64_t ns) {
 // The lag of a replica that applies late on purpose is that of its log.
 Json peer_json(const PeerReport& peer, bool late, uint64_t end, Instant now, bool live) {
     const Lsn reached = late ? peer.durable : peer.applied;
+    const bool known = live && peer.heard_ns != 0;
     Json json{{"endpoint", peer.endpoint},
               {"state", live ? to_string(peer.state) : "unknown"},
               {"reason", live ? peer.reason : ""},
@@ -45,7 +46,7 @@ Json peer_json(const PeerReport& peer, bool late, uint64_t end, Instant now, boo
               {"durable", peer.durable.value},
               {"applied", peer.applied.value},
               {"late", late},
-              {"lag", live ? lag(end, reached.value, peer.lag_bytes, peer.lag_ns) : Json()}};
+              {"lag", known ? lag(end, reached.value, peer.lag_bytes, peer.lag_ns) : Json()}};
     json["heard_seconds_ago"] =
         peer.heard_ns == 0 ? Json() : Json(seconds_since(peer.heard_ns, now));
     if (live && peer.state == PeerState::syncing)
@@ -183,7 +184,7 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
     json["held_up"] = control->held_up_commits.load();
 }
 
-void add_replica(Json& json, const Control& control, Instant now) {
+void add_replica(Json& json, const Control& control, Instant now, bool live) {
     const uint64_t applied = control->applied_lsn.load();
     const uint64_t durable = control->durable_lsn.load();
     const uint64_t delay_ns = control->apply_delay_ns.load();
@@ -192,8 +193,12 @@ void add_replica(Json& json, const Control& control, Instant now) {
     int64_t heard = control->primary_heard_ns.load();
     json["primary_end"] = control->primary_lsn.load();
     json["primary_heard_seconds_ago"] = heard == 0 ? Json() : Json(seconds_since(heard, now));
-    json["lag"] = lag(control->primary_lsn.load(), late ? durable : applied,
-                      control->lag_bytes.load(), control->lag_ns.load());
+    const std::string state = control.text(control->replica_state, sizeof control->replica_state);
+    // Without its primary a replica cannot know what it lacks.
+    const bool known = live && (state.starts_with("connected") || state.starts_with("at rest"));
+    json["lag"] = !known ? Json()
+                         : lag(control->primary_lsn.load(), late ? durable : applied,
+                               control->lag_bytes.load(), control->lag_ns.load());
     // Null: the replica applies what it gets. `waiting`: commits of its log that readers do not
     // see.
     json["late"] = late ? Json{{"delay_seconds", seconds(delay_ns)},
@@ -203,7 +208,7 @@ void add_replica(Json& json, const Control& control, Instant now) {
     json["received"] = control.captured().position.lsn.value;
     json["durable"] = durable;
     json["applied"] = applied;
-    json["state"] = control.text(control->replica_state, sizeof control->replica_state);
+    json["state"] = state;
     if (uint64_t total = control->sync_total_bytes.load(); total > 0)
         json["sync"] = {{"done_bytes", control->sync_done_bytes.load()}, {"total_bytes", total}};
 }
@@ -222,9 +227,10 @@ std::string why_starting(uint32_t process) {
 }
 
 std::string no_engine(const Layout& layout, Role role) {
-    if (role == Role::replica) {
-        return "no tanistd runs for this replica; start `tanistd --db " + layout.db +
-               " --listen ENDPOINT`";
+    if (role == Role::replica || path_exists(layout.voters())) {
+        return std::string("no tanistd runs for this ") +
+               (role == Role::replica ? "replica" : "voter") + "; start `tanistd --db " +
+               layout.db + " --listen ENDPOINT`";
     }
     return "the engine does not run, so nothing is shipped; the next commit through the extension "
            "starts it, and so does `tanistd --engine --db " +
@@ -237,9 +243,9 @@ Json seconds_left(const Json& json, const char* key, Instant now) {
     return until_ns > now.ns ? Json(seconds(uint64_t(until_ns - now.ns))) : Json();
 }
 
-Json failover_json(const Control& control, Instant now) {
-    Json json = Json::parse(control.failover(), nullptr, false);
-    if (!json.is_object()) return {};
+// Null: this node does not vote.
+Json failover_json(Json json, Instant now) {
+    if (!json.contains("voters")) return {};
     for (const char* what : {"lease", "promise", "withholds"}) {
         const std::string until = std::string(what) + "_until_ns";
         json[std::string(what) + "_seconds"] = seconds_left(json, until.c_str(), now);
@@ -247,8 +253,7 @@ Json failover_json(const Control& control, Instant now) {
     }
     for (Json& voter : json["voters"]) {
         const int64_t heard_ns = voter.value("heard_ns", int64_t{0});
-        voter["heard_seconds_ago"] =
-            heard_ns == 0 ? Json() : Json(seconds(uint64_t(now.ns - heard_ns)));
+        voter["heard_seconds_ago"] = heard_ns == 0 ? Json() : Json(seconds_since(heard_ns, now));
         voter.erase("heard_ns");
     }
     return json;
@@ -297,7 +302,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
                    {"durable", control->durable_lsn.load()},
                    {"bytes", control->log_bytes.load()}};
     if (role == Role::replica)
-        add_replica(json, control, now);
+        add_replica(json, control, now, live && !begins);
     else if (role != Role::witness)
         add_primary(json, control, layout, end, now, live && !begins);
     json["engine"]["answers"] = live && silence.empty();
@@ -307,13 +312,16 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (json["problem"] == "" && role == Role::primary) json["problem"] = why_unequal(json);
     json["notice"] = live ? control.notice() : "";
     json["application"] = said_by_application(layout);
-    if (live) json["failover"] = failover_json(control, now);
+    const Json elections = live ? Json::parse(control.failover(), nullptr, false) : Json();
+    json["failover"] = failover_json(elections, now);
     if (json["failover"].is_object()) json["lease"] = json["failover"]["lease_seconds"];
     if (live && role == Role::fenced && json["problem"] == "") {
         json["problem"] = "fenced: every write is refused; `tanist unfence " + layout.db +
                           "` restores it, when this node is still the rightful primary";
     }
     if (json["problem"] == "") json["problem"] = why_unarchived(control, layout, role);
+    if (json["problem"] == "" && elections.is_object())
+        json["problem"] = elections.value("problem", "");
 }
 
 }  // namespace

@@ -54,11 +54,11 @@ void find_failover(const Layout& layout, Findings& findings) {
     if (!control || !engine_lives(layout.ship_lock())) return;
     const Json failover = Json::parse(control->failover(), nullptr, false);
     if (!failover.is_object()) return;
-    if (failover.value("automatic_possible", true)) {
-        findings.push_back({"failover", FindingLevel::ok, "automatic", ""});
-    } else {
-        findings.push_back({"failover", FindingLevel::warn, failover.value("note", ""),
+    if (const std::string problem = text(failover, "problem"); !problem.empty()) {
+        findings.push_back({"failover", FindingLevel::fail, problem,
                             "see docs/operations.md, \"Automatic failover\""});
+    } else if (failover.contains("voters")) {
+        findings.push_back({"failover", FindingLevel::ok, "automatic", ""});
     }
 }
 

@@ -72,6 +72,7 @@ struct ReplicaProgress::State {
         out.emplace_back(std::in_place_type<Action>, std::move(action));
     }
     bool up() const { return phase == Phase::streaming || phase == Phase::syncing; }
+    Instant silent_at() const { return std::max(heard, started) + limits::kPeerSilentAfter; }
     Envelope envelope() const {
         Envelope made;
         made.session = session;
@@ -137,7 +138,7 @@ void ReplicaProgress::State::connect() {
     renew = false;
     do session = uint64_t{self.process} << 32 | static_cast<uint32_t>(next_random(random));
     while (session == 0);
-    started = heard = now;
+    started = now;
     sent = credit = syncs = 0;
     sending = false;
     emit(act::Connect{});
@@ -236,7 +237,7 @@ void ReplicaProgress::State::on_time() {
         fail("the epoch changed", false);
         return;
     }
-    if (now - heard >= limits::kPeerSilentAfter) {
+    if (now >= silent_at()) {
         fail(up() ? "it went silent" : "it does not answer", false);
         return;
     }
@@ -476,7 +477,7 @@ Instant ReplicaProgress::deadline() const {
     const State& s = *state_;
     if (s.phase == State::Phase::idle) return s.due;
     if (s.renew) return s.now;
-    Instant silent = s.heard + limits::kPeerSilentAfter;
+    Instant silent = s.silent_at();
     if (!s.up()) return silent;
     bool idle = s.now - s.last_commit >= limits::kIdleAfter;
     Nanos every = idle ? Nanos(limits::kHeartbeatIdleEvery) : Nanos(limits::kHeartbeatEvery);
