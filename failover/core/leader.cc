@@ -61,8 +61,9 @@ void Leader::begin(const Token& token, Instant now, Actions& out) {
     policy_ = configured_policy(node_context_.config);
     policy_.id = {token.epoch(), policy_step_ = 0};
     // If the config asks for less than the stored policy, the weaker one must be stored first here,
-    // too.
-    policy_.k = std::max(policy_.k, stored_.k);
+    // too. A forced config may lack the members for that. A commit on all its members meets every
+    // election.
+    policy_.k = std::max(policy_.k, std::min(stored_.k, k_max(node_context_.config)));
     policy_.level = std::max(policy_.level, stored_.level);
     policy_.paused = stored_.paused;
     if (mutant(Mutation::inherit_policy) && stored_.k < policy_.k) policy_.k = stored_.k;

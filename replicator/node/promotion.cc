@@ -27,7 +27,7 @@ struct PromotionPlan {
     std::string impossible;           // why it cannot be done at all; "": it can
     std::vector<std::string> unsafe;  // reasons against it that only an operator can override
     bool behind = false;              // one of `unsafe`: an answering node has more of the history
-    bool majority = false;            // a majority of the data members answers
+    bool can_open = false;            // the answering members can elect it and confirm its barrier
     std::vector<Member> answering;
     Nanos slowest{0};   // longest time until an answer arrived
     size_t needed = 0;  // data members that must answer, this node included
@@ -86,14 +86,24 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
     plan.json["reached"] = reached;
     plan.json["voters"] = all;
     plan.json["needed"] = plan.needed;
-    plan.majority = reached * 2 > all;
+    plan.can_open = reached * 2 > all;
     if (reached < plan.needed) {
         plan.unsafe.push_back("only " + std::to_string(reached) + " of " + std::to_string(all) +
                               " data members can be asked, which is " +
-                              (plan.majority ? "too few" : "no majority") +
+                              (reached * 2 > all ? "too few" : "no majority") +
                               ": the primary may live, and others may have more of the history");
     }
     return highest;
+}
+
+// Witnesses make a majority, but they confirm nothing.
+void count_replicas(PromotionPlan& plan, const failover::Config& config) {
+    const auto replicas = std::count_if(plan.answering.begin(), plan.answering.end(),
+                                        [](const Member& member) { return !member.witness; });
+    const bool degrades = config.on_unavailable == failover::OnUnavailable::degrade;
+    if (!plan.can_open || degrades || replicas >= config.sync_k) return;
+    plan.can_open = false;
+    plan.unsafe.push_back("too few replicas answer to confirm its commits");
 }
 
 // A primary that lost its majority keeps its epoch and may write no more. It can be promoted.
@@ -117,6 +127,7 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role,
         return plan;
     }
     const Epoch highest = ask_members(plan, *members, site, role, host != nullptr);
+    if (host != nullptr) count_replicas(plan, host->list().config);
     const uint64_t lost = heard > end.lsn ? heard.value - end.lsn.value : 0;
     plan.json["lost_commits_at_least"] = lost;
     if (lost > 0) {
@@ -236,8 +247,8 @@ Json Handover::begin_promotion(PendingCommand& begun) {
                              "begun, by vote" + (word.empty() ? "" : ", asserted dead: " + word)});
     if (!logged) return failure(logged.error());
     // A majority that answers votes by all rules but the one that protects confirmed commits.
-    // Without a majority the list of voters is cut.
-    if (!plan.unsafe.empty() && !plan.majority) {
+    // Without a majority, or without replicas for the barrier, the list of voters is cut.
+    if (!plan.can_open) {
         const Status cut = elections_.force_voters(plan.next, plan.answering);
         const Status again = elections_.host() ? ok_status() : elections_.start();
         if (!cut) return failure(cut.error());
