@@ -6,6 +6,7 @@
 #include "failover/cli/node_command.h"
 #include "failover/cli/output.h"
 #include "failover/cli/status_ask.h"
+#include "failover/cli/way_on.h"
 #include "replicator/base/json_text.h"
 #include "replicator/config/node_file.h"
 #include "replicator/members/identity.h"
@@ -196,6 +197,10 @@ std::string render(const Json& status) {
     if (std::string problem = text(status, "problem"); !problem.empty()) {
         out += "  problem    " + problem + "\n";
     }
+    if (const Json way = child(status, "way_on"); way.is_object()) {
+        out += "  way on     " + text(way, "why") + ":\n             on " + text(way, "on") + ": " +
+               text(way, "command") + "\n";
+    }
     if (std::string alarm = text(status, "alarm"); !alarm.empty()) {
         out += "  alarm      " + alarm + "\n";
     }
@@ -277,7 +282,9 @@ Result<Json> status_of(const std::string& target, const std::string& as) {
         return Error{Errc::not_found,
                      layout.db + " is not set up for replication; run: tanist init " + target};
     }
-    return parse_status(layout.db, status_json(layout));
+    Result<Json> status = parse_status(layout.db, status_json(layout));
+    if (status) (*status)["way_on"] = find_way_on(layout, *status);
+    return status;
 }
 
 int print_status(const StatusOptions& options, bool redraw) {

@@ -24,11 +24,17 @@ struct PolledStatus {
     Lsn durable;
     Lsn applied;
     bool late = false;  // it applies late on purpose
+    bool held = false;
+    bool whole = false;  // its log leads its database to log_end
+    bool open = false;   // it takes writes
+    Lsn primary_end;     // as a replica last heard it
+    std::string database;
     // Set only if the node votes.
     bool votes = false;
-    Epoch elected;       // epoch of the newest token that the node knows
-    Nanos withholds{0};  // how long the node will grant no vote (Voter::withholds_until)
-    bool leads = false;  // the node holds an epoch
+    Epoch elected;           // epoch of the newest token that the node knows
+    Nanos withholds{0};      // how long the node will grant no vote (Voter::withholds_until)
+    bool leads = false;      // the node holds an epoch
+    size_t data_needed = 0;  // data members for a promotion that loses nothing
     bool suspect = false;
     bool lost_hard_state = false;
 };

@@ -20,7 +20,7 @@ foreach(source ${process_tests})
 endforeach()
 # They wait more than they work: see tests/run. The longest begins first.
 foreach(name archive_command election election_faults jitter operator readiness recover voter_files
-             voter_keys)
+             voter_keys way_on)
   set_tests_properties(process_${name}_test PROPERTIES LABELS "process;patient" TIMEOUT 900)
 endforeach()
 set_tests_properties(process_election_faults_test PROPERTIES COST 170)

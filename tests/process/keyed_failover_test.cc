@@ -72,6 +72,16 @@ TEST_CASE_FIXTURE(KeyedTrio,
     CHECK(equal_soon("c", {"a", "b"}));
 }
 
+TEST_CASE_FIXTURE(KeyedTrio, "keyed failover: the status names a node that may lead, or a backup") {
+    daemons["a"].kill();
+    CHECK(eventually([&] { return tanist("status c.db").says("on b: tanist promote"); }));
+    daemons["b"].kill();
+    CHECK(tanist("status c.db").says("on c: tanist backup " + db("c") + " new.db"));
+    must("backup c.db new.db");
+    must("init new.db");
+    StockSqlite(db("new")).must("INSERT INTO t VALUES('on')");
+}
+
 TEST_CASE_FIXTURE(KeyedTrio, "keyed failover: after its primary's death a refused one says why") {
     daemons["a"].kill();
     const Outcome refused = tanist("promote c.db --yes");

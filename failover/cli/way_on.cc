@@ -1,0 +1,175 @@
+#include "failover/cli/way_on.h"
+
+#include <algorithm>
+#include <cctype>
+#include <tuple>
+
+#include "replicator/base/ack_rule.h"
+#include "replicator/members/identity.h"
+#include "replicator/members/member_list.h"
+#include "replicator/peer/status_poll.h"
+
+namespace tanist {
+namespace {
+
+struct Asked {
+    std::string name;
+    bool may_lead = true;
+    PolledStatus said;
+};
+
+// Paths and names come from other nodes, and an operator pastes them into a shell.
+std::string shell_word(const std::string& word) {
+    const auto plain = [](unsigned char c) {
+        return std::isalnum(c) != 0 ||
+               std::string_view("/._:-").find(static_cast<char>(c)) != std::string_view::npos;
+    };
+    if (std::all_of(word.begin(), word.end(), plain)) return word;
+    std::string quoted = "'";
+    for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
+    return quoted + "'";
+}
+
+Json way(const std::string& why, const Asked& on, const std::string& verb,
+         const std::string& rest) {
+    return {{"why", why},
+            {"on", on.name},
+            {"command", "tanist " + verb + " " + shell_word(on.said.database) + rest}};
+}
+
+// Every node that is asked comes to the same choice.
+const Asked* best_of(const std::vector<Asked>& answering) {
+    const auto rank = [](const Asked& node) {
+        return std::tuple(node.said.whole && node.may_lead, node.said.log_end, node.said.leads,
+                          !node.said.late, !node.said.suspect);
+    };
+    return &*std::min_element(answering.begin(), answering.end(),
+                              [&](const auto& a, const auto& b) {
+                                  return rank(a) != rank(b) ? rank(a) > rank(b) : a.name < b.name;
+                              });
+}
+
+// Pure. Requires: `answering` has this node. `missing`: the names of the other members.
+Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing) {
+    const size_t all = answering.size() + missing.size();
+    size_t data = 0;
+    size_t data_needed = 0;
+    std::vector<const Asked*> without_ballot;
+    for (const Asked& node : answering) {
+        if (node.said.open) return {};
+        data += node.said.role != "witness" && !node.said.suspect;
+        data_needed = std::max(data_needed, node.said.votes ? node.said.data_needed : all - 1);
+        if (node.said.lost_hard_state) without_ballot.push_back(&node);
+    }
+    std::string why = "no node takes writes";
+    for (const std::string& name : missing)
+        why += (&name == &missing.front() ? "; start " : ", ") + name;
+    if (!missing.empty()) why += ", or if that cannot be done";
+    if (!without_ballot.empty()) {
+        if (missing.empty() && without_ballot.size() * 2 < all) return {};
+        return way(why, *without_ballot.front(), "recover", " --accept-suspect");
+    }
+    const Asked& best = *best_of(answering);
+    if (best.said.role == "witness") return {};
+    if (!best.may_lead || !best.said.whole) {
+        return way(why + ", begin a new cluster with a copy", best, "backup", " new.db");
+    }
+    if (best.said.held) return way(why + ", first", best, "hold --release", "");
+    const bool safe = answering.size() * 2 > all && data >= data_needed &&
+                      best.said.primary_end <= best.said.log_end.lsn;
+    if (safe) return best.said.leads ? Json() : way(why, best, "promote", "");
+    return way(why + ", at the risk of losing commits", best, "promote",
+               " --force --accept-loss --assert-fenced " +
+                   shell_word(missing.empty() ? "none" : missing.front()));
+}
+
+// The voters if this node votes, else the members.
+std::vector<Member> whom_to_ask(const Layout& layout, const Json& failover, bool keyed) {
+    if (!failover.is_object()) {
+        Result<std::vector<Member>> members = read_members(layout.members());
+        return members ? *members : std::vector<Member>{};
+    }
+    std::vector<Member> voters;
+    for (const Json& voter : failover["voters"]) {
+        NodeKey key;
+        if (keyed) parse_hex(text(voter, "key"), key.bytes.data(), key.bytes.size());
+        voters.push_back({text(voter, "name"), text(voter, "endpoint"), key});
+    }
+    return voters;
+}
+
+Json way_without_primary(const Layout& layout, const Json& failover, const MemberList& keys,
+                         const Asked& self) {
+    const std::vector<Member> members = whom_to_ask(layout, failover, keys.version > 0);
+    const std::vector<PolledStatus> answers =
+        poll_status(layout, Settings{}, members, kPollPatience);
+    const std::string listens = text(failover, "endpoint");
+    std::vector<Asked> answering = {self};
+    std::vector<std::string> missing;
+    for (size_t i = 0; i < members.size(); ++i) {
+        const Member& member = members[i];
+        const bool reached = answers[i].reached && answers[i].group == self.said.group;
+        if (member.name == self.name) {
+            if (reached || listens.empty() || listens == member.endpoint) continue;
+            Json move =
+                way("the voters look for this node at " + member.endpoint, self, "members move",
+                    " " + shell_word(self.name) + " " + shell_word(listens));
+            move["on"] = "every node";
+            return move;
+        }
+        const bool may_lead = keys.version == 0 || keys.rights_of(member.key).has(Right::lead);
+        if (reached) answering.push_back({member.name, may_lead, answers[i]});
+        if (!reached) missing.push_back(member.name);
+    }
+    for (const Asked& node : answering) {
+        if (node.said.role == "fenced" && !node.said.votes)
+            return way("the primary is fenced", node, "unfence", "");
+    }
+    Json chosen = choose_way(answering, missing);
+    // A primary that does not listen is in no list of members.
+    if (chosen.is_object() && !self.said.votes && missing.empty()) {
+        chosen["why"] = "the primary is not heard; start it, or if it is lost";
+    }
+    return chosen;
+}
+
+// No command weakens the rule that the settings ask for.
+Json way_of_primary(const Json& status, const Asked& self) {
+    const Json rule = status.value("commit_rule", Json());
+    const Result<AckRule> ack = parse_ack_rule(text(rule, "ack"));
+    if (!ack || !ack->waits() || text(rule, "on_timeout") == "degrade") return {};
+    const Json& replicas = status["replicas"];
+    const auto present = std::count_if(replicas.begin(), replicas.end(), [](const Json& replica) {
+        return replica["state"] == "streaming" || replica["state"] == "syncing";
+    });
+    if (present >= replicas_needed(*ack, static_cast<uint32_t>(replicas.size()))) return {};
+    return way("too few replicas follow for " + to_string(*ack) +
+                   "; start one, change `ack`, or add a new one",
+               self, "members add", " ADDRESS");
+}
+
+}  // namespace
+
+Json find_way_on(const Layout& layout, const Json& status) {
+    const Json engine = status.value("engine", Json());
+    if (!engine.is_object() || !engine.value("answers", false)) return {};  // see `problem`
+    const Result<Identity> identity = Identity::load(layout.identity());
+    const Result<MemberList> keys = read_member_list(layout.member_list());
+    if (!identity || !keys) return {};
+    Asked self{own_name(layout, identity->key()),
+               keys->version == 0 || keys->rights_of(identity->key()).has(Right::lead),
+               {}};
+    read_status(status.dump(), Epoch{}, self.said);
+    const Json failover = status.value("failover", Json());
+    for (const Json& voter : self.said.votes ? failover["voters"] : Json::array()) {
+        if (voter["self"] == true) self.name = text(voter, "name");
+    }
+    if (self.said.open) return way_of_primary(status, self);
+    if (self.said.role == "fenced") return way("the primary is fenced", self, "unfence", "");
+    const bool leaderless = self.said.votes ? failover.value("leaderless", false)
+                                            : text(status, "state") == "waiting for its primary" &&
+                                                  !path_exists(layout.voters());
+    return leaderless ? way_without_primary(layout, failover, *keys, self) : Json();
+}
+
+}  // namespace tanist

@@ -1,0 +1,159 @@
+// The rows of docs/operations.md, "When no node takes writes". Each test runs the command that the
+// status names.
+#include <doctest/doctest.h>
+
+#include "tests/support/electorate.h"
+#include "tests/support/trio.h"
+
+using namespace tanist;
+using namespace tanist::testing;
+
+namespace {
+
+// The arguments of the command that the status of `db` names, once they contain `part`.
+template <class Group>
+std::string advice(const Group& group, const std::string& db, const std::string& part) {
+    std::string command;
+    const bool named = eventually([&] {
+        const auto way = nlohmann::json::parse(group.run("status --json " + db).text)["way_on"];
+        command = way.is_object() ? way.value("command", "") : "";
+        return command.find(part) != std::string::npos;
+    });
+    REQUIRE_MESSAGE(named, group.run("status " + db).text);
+    return command.substr(std::string("tanist ").size());
+}
+
+struct Voters : Electorate {
+    explicit Voters(bool with_witness = false, std::string rule = "durable:1",
+                    std::vector<std::string> options = {})
+        : Electorate(with_witness, std::move(rule), std::move(options), {}, false) {
+        REQUIRE(writes_soon(a, "kept"));
+        REQUIRE(equal_soon(a, {&b, with_witness ? &b : &c}));
+    }
+    // By the rule of the node's own settings.
+    bool goes_on(const Voter& node) const {
+        OpenOptions options;
+        options.extension = kExtension;
+        options.parameters = "vfs=tanist";
+        return eventually([&] {
+                   return Application(node.db, options).run("INSERT INTO t VALUES(1)") == "ok";
+               }) &&
+               node.ask("SELECT count(*) FROM t WHERE x = 'kept'") == "1";
+    }
+    void move(const Voter& moved) const {
+        const std::string command = advice(*this, moved.db, "members move");
+        for (const Voter* node : {&a, &b, &c}) {
+            must(std::string(command).replace(command.find(moved.db), moved.db.size(), node->db));
+        }
+    }
+    void restart_elsewhere(const std::vector<Voter*>& nodes) {
+        for (Voter* node : nodes) node->daemon.kill();
+        for (Voter* node : nodes) {
+            node->endpoint += "2";
+            start(*node);
+        }
+    }
+    bool all_go_on() const {
+        return eventually([&] {
+            for (const Voter* node : {&a, &b, &c}) {
+                if (is_primary(*node) && status(*node)["problem"] == "") return goes_on(*node);
+            }
+            return false;
+        });
+    }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(Trio, "way on: manual, the replica with the longest log is promoted") {
+    b.daemon.kill();
+    REQUIRE(a.writes());
+    REQUIRE(equal_soon(a, {&c}));
+    CHECK(json("status c.db")["way_on"].is_null());
+    a.daemon.kill();
+    b.start(dir);
+    REQUIRE(advice(*this, b.db, "promote") == "promote " + c.db);
+    must("promote c.db --yes");
+    CHECK(c.writes());
+}
+
+TEST_CASE_FIXTURE(Trio, "way on: manual, the last replica is released and forced") {
+    must("hold b.db");
+    a.daemon.stop();
+    c.daemon.kill();
+    must(advice(*this, b.db, "hold --release"));
+    must(advice(*this, b.db, "--force") + " --yes");
+    CHECK(b.writes());
+}
+
+TEST_CASE_FIXTURE(Trio, "way on: a fenced primary is unfenced") {
+    must("fence a.db");
+    must(advice(*this, a.db, "unfence"));
+    CHECK(a.writes());
+}
+
+TEST_CASE_FIXTURE(Voters, "way on: a paused group that lost its primary promotes without force") {
+    must("pause a.db");
+    a.daemon.kill();
+    REQUIRE(advice(*this, c.db, "promote") == "promote " + b.db);
+    must("promote b.db --yes");
+    CHECK(goes_on(b));
+}
+
+TEST_CASE("way on: an asynchronous group that may lose nothing promotes without force") {
+    Voters group(false, "async", {"--max-lag-on-failover", "off"});
+    group.a.daemon.kill();
+    REQUIRE(advice(group, "b.db", "promote") == "promote " + group.b.db);
+    group.must("promote b.db --yes");
+    CHECK(group.goes_on(group.b));
+}
+
+TEST_CASE_FIXTURE(Voters, "way on: the last replica is forced, also if a policy was stored") {
+    must("pause a.db");
+    must("resume a.db");
+    a.daemon.kill();
+    c.daemon.kill();
+    must(advice(*this, b.db, "--force") + " --yes");
+    CHECK(goes_on(b));
+}
+
+TEST_CASE_FIXTURE(Voters, "way on: the last primary is forced, and gets a replica for its ack") {
+    b.daemon.kill();
+    c.daemon.kill();
+    must(advice(*this, a.db, "--force") + " --yes");
+    REQUIRE(advice(*this, a.db, "members add") == "members add " + a.db + " ADDRESS");
+    Voter d{"d", dir.path("d.db"), "ipc://" + dir.path("d.sock")};
+    start(d);
+    must("members add a.db " + d.endpoint);
+    CHECK_MESSAGE(goes_on(a), story());
+}
+
+TEST_CASE("way on: the last data node beside a witness is forced") {
+    Voters group(true);
+    group.a.daemon.kill();
+    group.must(advice(group, "b.db", "--force") + " --yes");
+    CHECK(group.goes_on(group.b));
+}
+
+TEST_CASE_FIXTURE(Voters, "way on: one voter has moved") {
+    restart_elsewhere({&c});
+    move(c);
+    CHECK_MESSAGE(all_go_on(), story());
+}
+
+TEST_CASE_FIXTURE(Voters, "way on: all voters have moved") {
+    restart_elsewhere({&a, &b, &c});
+    for (const Voter* node : {&a, &b, &c}) move(*node);
+    CHECK_MESSAGE(all_go_on(), story());
+}
+
+TEST_CASE_FIXTURE(Voters, "way on: a lost ballot is replaced if the third voter is gone") {
+    a.daemon.kill();
+    c.daemon.kill();
+    std::filesystem::remove(Layout(c.db).directory + "/ballot");
+    start(c);
+    must(advice(*this, b.db, "recover " + c.db) + " --yes");
+    const Voter* next = elected({&b, &c});
+    REQUIRE_MESSAGE(next != nullptr, story());
+    CHECK(goes_on(*next));
+}
