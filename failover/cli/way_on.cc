@@ -121,6 +121,7 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
         if (reached) answering.push_back({member.name, may_lead, answers[i]});
         if (!reached) missing.push_back(member.name);
     }
+    if (members.empty()) missing.push_back("the primary");
     for (const Asked& node : answering) {
         if (node.said.role == "fenced" && !node.said.votes)
             return way("the primary is fenced", node, "unfence", "");

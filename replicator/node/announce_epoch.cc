@@ -96,6 +96,8 @@ class Claimant {
             from->settled = true;
         } else if (const auto* refuse = std::get_if<Refuse>(&*body)) {
             from->answer.refusal = refuse->text;
+            from->answer.outranked =
+                refuse->code == RefuseCode::stale_epoch || refuse->code == RefuseCode::superseded;
             if (refuse->code == RefuseCode::shutting_down) {
                 from->again = boot_now() + kAskAgainEvery;
             } else {
@@ -115,8 +117,9 @@ class Claimant {
 
 size_t claims_needed(size_t data_members, const AckRule& rule) {
     const size_t majority = data_members / 2 + 1;
-    if (!rule.waits() || data_members < 2) return majority;
-    const size_t copies = replicas_needed(rule, static_cast<uint32_t>(data_members - 1));
+    if (data_members < 2) return majority;
+    const size_t copies =
+        rule.waits() ? replicas_needed(rule, static_cast<uint32_t>(data_members - 1)) : 1;
     return copies >= data_members ? majority : std::max(majority, data_members - copies);
 }
 

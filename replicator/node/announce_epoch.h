@@ -27,14 +27,15 @@ struct EpochClaim {
 
 struct ClaimAnswer {
     bool kept = false;
-    Position end;         // kept: end of the member's log
-    std::string refusal;  // one sentence; "": no answer
+    Position end;            // kept: end of the member's log
+    std::string refusal;     // one sentence; "": no answer
+    bool outranked = false;  // the member keeps another node's epoch, which is not lower
 };
 
-// Returns how many data members, the claimant included, must keep an epoch before it is used. If
-// commits wait for k replicas: N - k of N, and at least a majority; else a majority. Then the old
-// primary cannot find k replicas that still confirm, and each confirmed commit is on a member that
-// keeps the epoch.
+// Returns how many data members, the claimant included, must keep an epoch before it is used: N - k
+// of N, and at least a majority. Then no other primary finds k replicas that still confirm, and
+// each confirmed commit is on a member that keeps the epoch. If `rule` does not wait, k is 1:
+// another node's settings, or a connection, may ask for that.
 size_t claims_needed(size_t data_members, const AckRule& rule);
 
 // Uses the keys of this node. Returns the answers in the order of `members`, when all have answered

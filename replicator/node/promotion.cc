@@ -127,6 +127,10 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role,
         return plan;
     }
     const Epoch highest = ask_members(plan, *members, site, role, host != nullptr);
+    if (host == nullptr && role.replica() && !path_exists(site.layout.members())) {
+        plan.unsafe.push_back(
+            "this node does not know the other members, so one of them may be a primary");
+    }
     if (host != nullptr) count_replicas(plan, host->list().config);
     const uint64_t lost = heard > end.lsn ? heard.value - end.lsn.value : 0;
     plan.json["lost_commits_at_least"] = lost;
@@ -188,6 +192,10 @@ Status claim_next_epoch(const PromotionPlan& plan, bool forced, const Site& site
     std::string missing;
     for (size_t i = 0; i < answers.size(); ++i) {
         const std::string& member = plan.answering[i].endpoint;
+        if (answers[i].outranked) {
+            return Error{Errc::refused, "another node is being promoted, as " + member +
+                                            " says: " + answers[i].refusal};
+        }
         if (!answers[i].kept) {
             missing += ". " + member + ": " +
                        (answers[i].refusal.empty() ? "no answer" : answers[i].refusal);

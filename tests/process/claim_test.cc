@@ -61,8 +61,9 @@ class Played {
         if (thread_.joinable()) thread_.join();
     }
     std::function<void(Epoch)> before_answer = [](Epoch) {};
-    bool silent = false;  // says nothing to a claim
-    uint64_t more = 0;    // so many records more than its status said
+    bool silent = false;    // says nothing to a claim
+    bool outranks = false;  // has kept a higher epoch since its status
+    uint64_t more = 0;      // so many records more than its status said
     void play() {
         thread_ = std::thread([this] {
             while (!stopping_) {
@@ -92,6 +93,7 @@ class Played {
             welcome.end = parse_position(status["position"].get<std::string>()).value();
             welcome.end.lsn = Lsn(welcome.end.lsn.value + more);
             answer.body = welcome;
+            if (outranks) answer.body = Refuse{RefuseCode::stale_epoch, "another was here"};
         } else {
             return;
         }
@@ -232,4 +234,32 @@ TEST_CASE("claim: a forced promotion that nobody heard of says so, and fences wh
     trio.b.daemon.kill();
     trio.a.start(trio.dir);
     CHECK(eventually([&] { return trio.role(trio.a) == "replica"; }));
+}
+
+TEST_CASE("claim: no force opens an epoch below another operator's") {
+    Promotion promotion;
+    promotion.played->outranks = true;
+    promotion.played->play();
+    CHECK(promotion.trio.run("promote b.db --yes --force --accept-loss --assert-fenced a").code ==
+          3);
+    CHECK(promotion.is_a_replica_still());
+}
+
+TEST_CASE_FIXTURE(Trio, "claim: a replica that does not know the members is no majority") {
+    a.daemon.kill();
+    std::filesystem::remove(Layout(b.db).members());
+    CHECK(run("promote b.db --yes").code == 3);
+}
+
+TEST_CASE("claim: of two operators at once, at most one is told that the node is the primary") {
+    for (int round = 0; round < 5; ++round) {
+        Trio trio;
+        trio.a.daemon.kill();
+        Outcome at_c;
+        std::thread other([&] { at_c = trio.run("promote c.db --yes"); });
+        const Outcome at_b = trio.run("promote b.db --yes");
+        other.join();
+        CHECK_MESSAGE((at_b.code != 0 || at_c.code != 0), (at_b.text + at_c.text));
+        CHECK_FALSE((trio.b.writes() && trio.c.writes()));
+    }
 }

@@ -26,7 +26,7 @@ TEST_CASE("epoch_claim: fewer than K replicas are left to an old primary") {
 
 TEST_CASE("epoch_claim: no more keep it than that takes") {
     CHECK(needed(1, "async") == 1);
-    CHECK(needed(5, "async") == 3);
+    CHECK(needed(5, "async") == 4);
     CHECK(needed(2, "durable:1") == 2);
     CHECK(needed(3, "received:1") == 2);
     CHECK(needed(5, "durable:1") == 4);
