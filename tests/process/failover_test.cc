@@ -376,6 +376,15 @@ TEST_CASE("members: a node that was added by another form of its address knows i
     CHECK(Trio::equal_soon(d, {&trio.a}));
 }
 
+TEST_CASE("switchover: a replica without a record of its own makes no gap as the primary") {
+    Trio trio;
+    REQUIRE(eventually([&] { return trio.run("switchover a.db --to b").code == 0; }));
+    REQUIRE(eventually([&] { return !std::filesystem::exists(trio.b.db + "-wal"); }));
+    REQUIRE(trio.b.writes());
+    REQUIRE(Trio::equal_soon(trio.b, {&trio.a, &trio.c}));
+    CHECK(trio.json("status b.db")["rebases"] == 0);
+}
+
 TEST_CASE("tanist_primary: every node names where the primary listens, also after it changed") {
     Trio trio;
     const OpenOptions extension{.parameters = "vfs=tanist", .extension = kExtension};

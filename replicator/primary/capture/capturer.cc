@@ -289,8 +289,9 @@ Result<bool> Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) 
 
 Status Capturer::State::append_epoch_if_newer() {
     const std::optional<RecordHeader> last = log.last();
-    const bool newer = options.barrier || (last && options.epoch > last->epoch);
-    if (!newer) return ok_status();
+    // A replica's log is empty after a delta sync.
+    const bool newer = last ? options.epoch > last->epoch : gap_due.empty();
+    if (!newer && !options.barrier) return ok_status();
     const Instant give_up = boot_now() + kGrantedWriterPatience;
     for (;;) {
         Result<bool> ended = end_prepared();
