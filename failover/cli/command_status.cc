@@ -12,6 +12,7 @@
 #include "replicator/members/identity.h"
 #include "replicator/members/node_address.h"
 #include "replicator/os/file.h"
+#include "replicator/peer/membership.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -95,10 +96,21 @@ std::string say_node(const Json& node) {
     return text(node, "name") + " at " + text(node, "endpoint");
 }
 
-// The state of the elections; "" if an operator decides instead of voters.
+std::string render_members(const Json& status) {
+    const Json members = child(status, "members");
+    std::string out;
+    for (const Json& member : members.size() > 1 ? members : Json()) {
+        out += "  member     " +
+               (text(member, "endpoint").empty() ? text(member, "name") : say_node(member)) +
+               (text(member, "state") == "primary" ? " (primary)\n" : "\n");
+    }
+    return out;
+}
+
+// The state of the elections; only the members if an operator decides instead of voters.
 std::string render_failover(const Json& status) {
     const Json failover = child(status, "failover");
-    if (!failover.is_object()) return "";
+    if (!failover.is_object()) return render_members(status);
     const Json leader = child(failover, "holder");
     const Json policy = child(failover, "policy");
     std::string out = "  failover   automatic, this node is " + text(failover, "role") + ", gate " +
@@ -283,7 +295,12 @@ Result<Json> status_of(const std::string& target, const std::string& as) {
                      layout.db + " is not set up for replication; run: tanist init " + target};
     }
     Result<Json> status = parse_status(layout.db, status_json(layout));
-    if (status) (*status)["way_on"] = find_way_on(layout, *status);
+    if (!status) return status;
+    (*status)["way_on"] = find_way_on(layout, *status);
+    if (is_copy(layout, *node)) return status;
+    if (const Result<Membership> membership = read_membership(layout)) {
+        (*status)["members"] = Json::parse(membership_json(layout, *membership))["members"];
+    }
     return status;
 }
 

@@ -246,7 +246,8 @@ Result<Membership> change_membership(const Layout& layout, const OperatorCommand
 std::string membership_json(const Layout& layout, const Membership& membership) {
     Result<Control> control = Control::open(layout.control(), false, false);
     std::vector<Member> all = membership.members;
-    if (check_primary(layout)) {
+    const bool is_primary = check_primary(layout).ok();  // else the reports are of an earlier role
+    if (is_primary) {
         const Member self = own_entry(layout, membership.list);
         std::erase_if(all, [&](const Member& member) { return is_same(member, self); });
         all.insert(all.begin(), self);
@@ -255,7 +256,7 @@ std::string membership_json(const Layout& layout, const Membership& membership) 
     Json members = Json::array();
     for (const Member& member : all) {
         std::optional<PeerReport> report;
-        if (control) report = control->peer_at(member.endpoint);
+        if (control && is_primary) report = control->peer_at(member.endpoint);
         members.push_back({{"name", member.name},
                            {"endpoint", member.endpoint},
                            {"witness", member.witness},

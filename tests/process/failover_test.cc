@@ -385,6 +385,15 @@ TEST_CASE("switchover: a replica without a record of its own makes no gap as the
     CHECK(trio.json("status b.db")["rebases"] == 0);
 }
 
+TEST_CASE_FIXTURE(Trio, "members: the status of every node names the whole cluster") {
+    for (const TrioNode* node : {&a, &b, &c}) {
+        const Outcome status = run("status " + node->db);
+        CHECK(status.says(a.endpoint + " (primary)"));
+        CHECK(status.says("b at " + b.endpoint));
+        CHECK(status.says("c at " + c.endpoint));
+    }
+}
+
 TEST_CASE("tanist_primary: every node names where the primary listens, also after it changed") {
     Trio trio;
     const OpenOptions extension{.parameters = "vfs=tanist", .extension = kExtension};
