@@ -34,7 +34,7 @@ PlannedEnd run_planned(const PlannedCommand& command) {
         print_json(whole);
         return {result ? int{kExitDone} : int{exit_code_of(result.error())}, std::nullopt};
     }
-    if (command.yes && whole.is_object()) command.print_plan(plan_in(whole));
+    if (command.yes && whole.contains("plan")) command.print_plan(plan_in(whole));
     if (!result) return {print_error(result.error(), command.json), std::nullopt};
     return {kExitDone, std::move(*result)};
 }
