@@ -7,11 +7,13 @@
 #include "failover/cli/output.h"
 #include "failover/cli/status_ask.h"
 #include "failover/cli/status_screen.h"
+#include "failover/cli/way_on.h"
 #include "replicator/base/json_text.h"
 #include "replicator/config/node_file.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/node_address.h"
 #include "replicator/os/file.h"
+#include "replicator/peer/membership.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -95,10 +97,21 @@ std::string say_node(const Json& node) {
     return text(node, "name") + " at " + text(node, "endpoint");
 }
 
-// The state of the elections; "" if an operator decides instead of voters.
+std::string render_members(const Json& status) {
+    const Json members = child(status, "members");
+    std::string out;
+    for (const Json& member : members.size() > 1 ? members : Json()) {
+        out += "  member     " +
+               (text(member, "endpoint").empty() ? text(member, "name") : say_node(member)) +
+               (text(member, "state") == "primary" ? " (primary)\n" : "\n");
+    }
+    return out;
+}
+
+// The state of the elections; only the members if an operator decides instead of voters.
 std::string render_failover(const Json& status) {
     const Json failover = child(status, "failover");
-    if (!failover.is_object()) return "";
+    if (!failover.is_object()) return render_members(status);
     const Json leader = child(failover, "holder");
     const Json policy = child(failover, "policy");
     std::string out = "  failover   automatic, this node is " + text(failover, "role") + ", gate " +
@@ -124,7 +137,8 @@ std::string render_failover(const Json& status) {
     for (const Json& refusal : child(failover, "refusals")) {
         out += "\n  refused    by " + text(refusal, "name") + ": " + text(refusal, "reason");
     }
-    if (std::string note = text(failover, "note"); !note.empty()) out += "\n  note       " + note;
+    const std::string note = text(failover, "note");
+    if (!text(status, "problem").ends_with(note)) out += "\n  note       " + note;
     return out + "\n";
 }
 
@@ -195,6 +209,10 @@ std::string render(const Json& status) {
     }
     if (std::string problem = text(status, "problem"); !problem.empty()) {
         out += "  problem    " + problem + "\n";
+    }
+    if (const Json way = child(status, "way_on"); way.is_object()) {
+        out += "  way on     " + text(way, "why") + ":\n             on " + text(way, "on") + ": " +
+               text(way, "command") + "\n";
     }
     if (std::string alarm = text(status, "alarm"); !alarm.empty()) {
         out += "  alarm      " + alarm + "\n";
@@ -277,7 +295,14 @@ Result<Json> status_of(const std::string& target, const std::string& as) {
         return Error{Errc::not_found,
                      layout.db + " is not set up for replication; run: tanist init " + target};
     }
-    return parse_status(layout.db, status_json(layout));
+    Result<Json> status = parse_status(layout.db, status_json(layout));
+    if (!status) return status;
+    (*status)["way_on"] = find_way_on(layout, *status);
+    if (is_copy(layout, *node)) return status;
+    if (const Result<Membership> membership = read_membership(layout)) {
+        (*status)["members"] = Json::parse(membership_json(layout, *membership))["members"];
+    }
+    return status;
 }
 
 int print_status(const StatusOptions& options) {

@@ -14,6 +14,10 @@ using namespace std::chrono_literals;
 constexpr Nanos kElectionWait = 250ms;
 constexpr Nanos kLookAtRole = 2ms;  // while a role changes and events wait
 constexpr Nanos kPublishEvery = 200ms;
+// After a start, a voter that is silent for this time and kAskRounds counts as unreachable.
+constexpr Nanos kAskListsFor = 1s;
+constexpr int kAskRounds = 5;
+constexpr Nanos kListCountsFor = 10s;  // voters are asked every two seconds
 
 failover::NodeStart node_start(const FailoverStart& start, const failover::StoredState& found,
                                const NodeKey& self, const PromiseFile& promise) {
@@ -82,6 +86,7 @@ Status FailoverHost::open() {
     const failover::Timing& timing = start_.list.config.timing;
     const Instant now = boot_now();
     if (start_.was_primary) hopeful_until_ = now + timing.promise + timing.lease;
+    if (start_.was_away) asks_until_ = now + kAskListsFor + kAskRounds * timing.round;
     node_ = std::make_unique<failover::Node>(start, *signer_, now, first_);
     keeper_ = std::make_unique<HardStateKeeper>(
         std::move(store).value(), start_.layout.canary(), timing.lease / 3,
@@ -139,11 +144,20 @@ void FailoverHost::run() {
     while (!stopping_.load()) {
         link_.wait({inbox_.fd()}, until_deadline(boot_now()));
         link_.maintain(boot_now());
+        decide_whether_to_stand(boot_now());
         take_inbox();
         publish(boot_now());
     }
     if (for_good_.load()) step(failover::event::CleanStop{});
     control_.set_failover("");
+}
+
+// Voters that a forced promotion left out may return together, as a majority of their old list.
+// They must not elect a second primary while they can reach the first.
+void FailoverHost::decide_whether_to_stand(Instant now) {
+    const bool asks = now < asks_until_ && !link_.all_told_their_lists();
+    const bool stands = !asks && !link_.is_outranked(Instant{now.ns - kListCountsFor.count()});
+    if (std::exchange(stands_, stands) != stands) step(failover::event::MayStand{stands});
 }
 
 Nanos FailoverHost::until_deadline(Instant now) const {
@@ -255,6 +269,12 @@ void FailoverHost::act(failover::action::AppendBarrier&) {
     owner_.ordered(election::AppendBarrier{});
 }
 
+// Writers need no such order: they see acknowledgements in the control block.
+void FailoverHost::act(failover::action::Committed&) {
+    if (node_->leader().phase() != failover::LeaderPhase::starting) return;
+    owner_.ordered(election::Confirmed{node_->leader().epoch()});
+}
+
 void FailoverHost::act(failover::action::StepDown& action) {
     note(NoteLevel::warning, "this node gives its primacy up", {{"reason", action.reason}});
     owner_.ordered(election::StepDown{action.epoch, std::move(action.reason)});
@@ -305,10 +325,24 @@ void FailoverHost::publish_policy(const failover::NodeView& view) {
     control_->confirmations.store(decides ? view.policy.k + 1u : 0u, std::memory_order_release);
 }
 
+std::vector<NodeKey> FailoverHost::following(Instant now) const {
+    std::vector<NodeKey> voters = node_->leader().renewing(now);
+    std::erase_if(voters, [&](const NodeKey& voter) {
+        const VoterAddress* address = start_.list.find(voter);
+        if (address == nullptr) return true;
+        if (start_.list.config.find(voter)->witness) return false;
+        const std::optional<PeerReport> report = control_.peer_at(address->endpoint);
+        return !report || report->state != PeerState::streaming;
+    });
+    return voters;
+}
+
 void FailoverHost::publish(Instant now) {
     const failover::NodeView seen = node_->view();
     publish_policy(seen);
     const bool promises = seen.promise_until > now;
+    const bool leads = seen.role == failover::NodeRole::primary;
+    if (leads ? gate_.state == failover::GateState::open : promises) led_ = now;
     const auto shape = std::make_tuple(seen.role, seen.promised, seen.gate.state, seen.leader,
                                        seen.candidate, seen.policy, promises);
     if (shape == shape_ && now - published_ < kPublishEvery) return;
@@ -316,7 +350,8 @@ void FailoverHost::publish(Instant now) {
     published_ = now;
     if (gate_.state != failover::GateState::open) show_gate(now);
     control_.set_failover(failover_status(
-        {start_.list, seen, self(), gate_, log_.value_or(failover::LogState{}), now},
+        {start_.list, seen, self(), gate_, log_.value_or(failover::LogState{}), start_.endpoint,
+         now - led_ > start_.list.config.timing.lease, following(now)},
         [this](const NodeKey& voter) { return link_.heard_at(voter); }));
 }
 

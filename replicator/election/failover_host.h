@@ -30,6 +30,9 @@ namespace election {
 struct Begin {
     failover::Token token;
 };
+struct Confirmed {  // the barrier is committed, and the gate waits until it is applied
+    Epoch epoch;
+};
 struct StepDown {
     Epoch epoch;
     std::string reason;
@@ -45,9 +48,9 @@ struct Told {
 };
 struct Opened {};  // the gate is open
 }  // namespace election
-using ElectionOrder =
-    std::variant<election::Begin, election::StepDown, election::Follow, election::Drain,
-                 election::Resume, election::AppendBarrier, election::Told, election::Opened>;
+using ElectionOrder = std::variant<election::Begin, election::Confirmed, election::StepDown,
+                                   election::Follow, election::Drain, election::Resume,
+                                   election::AppendBarrier, election::Told, election::Opened>;
 
 class FailoverOwner {
   public:
@@ -64,6 +67,8 @@ struct FailoverStart {
     Settings settings;
     VoterList list;
     bool was_primary = false;  // writers wait for the first election instead of failing
+    bool was_away = false;     // the daemon has just started
+    std::string endpoint;      // where this node listens
 };
 
 class FailoverHost {
@@ -105,6 +110,7 @@ class FailoverHost {
         : start_(std::move(start)), owner_(owner), epoch_guard_(epoch_guard) {}
     Status open();
     void run();
+    void decide_whether_to_stand(Instant now);
     void take_inbox();
     // False: a role is changing, and the event must be repeated.
     bool step(const failover::Event& event);
@@ -117,7 +123,7 @@ class FailoverHost {
     void act(failover::action::SetGate& action);  // step() has already set the gate
     void act(failover::action::BeginEpoch& action);
     void act(failover::action::AppendBarrier&);
-    void act(failover::action::Committed&) {}  // writers see acknowledgements in the control block
+    void act(failover::action::Committed&);
     void act(failover::action::StepDown& action);
     void act(failover::action::Follow& action);
     void act(failover::action::Drain&) { owner_.ordered(election::Drain{}); }
@@ -126,6 +132,7 @@ class FailoverHost {
     void set_gate(const failover::Gate& gate);
     void show_gate(Instant now);
     void publish_policy(const failover::NodeView& view);
+    std::vector<NodeKey> following(Instant now) const;
     void publish(Instant now);
     void send_persisted();
     Nanos until_deadline(Instant now) const;
@@ -147,6 +154,9 @@ class FailoverHost {
     std::deque<Input> deferred_;  // events that wait while a role changes
     failover::Gate gate_;
     Instant hopeful_until_{0};  // until then, writers wait although the gate is closed
+    Instant asks_until_{0};     // until then, this node waits for the other voters' lists
+    bool stands_ = true;        // as the node knows it
+    Instant led_ = boot_now();  // when a primary was last known to take writes
     Instant published_{0};
     std::tuple<failover::NodeRole, Epoch, failover::GateState, failover::LeaderPhase,
                failover::CandidatePhase, failover::Policy, bool>

@@ -1,10 +1,14 @@
 #include "replicator/node/elections.h"
 
+#include <map>
+
 #include "failover/adapters/hard_state_store.h"
 #include "replicator/config/audit.h"
 #include "replicator/election/promise_file.h"
+#include "replicator/members/setup.h"
 #include "replicator/node/own_voters.h"
 #include "replicator/os/notes.h"
+#include "replicator/peer/status_poll.h"
 
 namespace tanist {
 namespace {
@@ -26,6 +30,7 @@ Status Elections::open(const NodeKey& self) {
     list_id_ = found->id;
     at_least_ = found->at_least;
     missing_ = found->missing;
+    was_away_ = found->votes;
     if (!found->votes) {
         site_.control->lease_deadline_ns.store(0);
         site_.control->writers_wait.store(0);
@@ -93,16 +98,21 @@ Status Elections::begin_voting(const VoterList& list, const NodeKey& founder) {
     return promise->write({founder, role_.file().epoch, until});
 }
 
-// Writes the voter's own files before the list that makes this node a voter. After a crash in
-// between, the node does not vote yet.
-Status Elections::adopt(const VoterList& list, const NodeKey& founder) {
-    if (list.config.id <= list_id_ || list.config.id < at_least_) return ok_status();
-    site_.host.epoch_guard().begin();
+// Writers wait until the next host is elected.
+void Elections::stop_for_new_list() {
     stop(false);
     if (role_.engine()) {
         site_.control->writers_wait.store(1);
         site_.control->lease_deadline_ns.store(kLeaseOver);
     }
+}
+
+// Writes the voter's own files before the list that makes this node a voter. After a crash in
+// between, the node does not vote yet.
+Status Elections::adopt(const VoterList& list, const NodeKey& founder) {
+    if (list.config.id <= list_id_ || list.config.id < at_least_) return ok_status();
+    site_.host.epoch_guard().begin();
+    stop_for_new_list();
     if (!path_exists(site_.layout.directory + "/ballot")) TANIST_TRY(begin_voting(list, founder));
     auto before = read_voter_list(site_.layout.voters());
     if (!before && before.error().code != Errc::corrupt) return std::move(before).error();
@@ -157,11 +167,14 @@ Status Elections::start() {
     auto list = read_voter_list(site_.layout.voters());
     if (!list) return std::move(list).error();
     if (!*list) return Error{Errc::not_found, site_.layout.voters() + " is gone"};
-    FailoverStart start{site_.layout, site_.settings, **list, role_.file().role == Role::primary};
+    FailoverStart start{site_.layout, site_.settings,
+                        **list,       role_.file().role == Role::primary,
+                        was_away_,    site_.host.own_endpoint()};
     auto started = FailoverHost::start(std::move(start), *this, site_.host.epoch_guard());
     if (!started) return std::move(started).error();
     std::lock_guard lock(mutex_);
     host_ = std::move(started).value();
+    was_away_ = false;
     return ok_status();
 }
 
@@ -241,6 +254,33 @@ Result<std::vector<Member>> Elections::other_members() const {
     return members;
 }
 
+Status Elections::move(const std::string& name, const std::string& endpoint) {
+    auto lock = lock_directory(site_.layout.directory);
+    if (!lock) return std::move(lock).error();
+    auto members =
+        host_ ? members_known(site_.layout, host_->list()) : read_members(site_.layout.members());
+    if (!members) return std::move(members).error();
+    const auto named = std::find_if(members->begin(), members->end(),
+                                    [&](const Member& member) { return member.name == name; });
+    if (named == members->end()) {
+        return Error{Errc::not_found, "no member is named " + name + "; see: tanist members list"};
+    }
+    Member moved = *named;
+    moved.endpoint = endpoint;
+    members->erase(named);
+    TANIST_TRY(add_member(*members, moved));
+    TANIST_TRY(write_members(site_.layout.members(), *members));
+    if (!host_) return ok_status();
+    VoterList list = host_->list();
+    for (VoterAddress& address : list.addresses) {
+        if (address.name == name) address.endpoint = endpoint;
+    }
+    if (list == host_->list()) return ok_status();
+    TANIST_TRY(write_voter_list(site_.layout.voters(), list));
+    stop_for_new_list();
+    return start();
+}
+
 // Without a members file this node must not count as a majority, so the voters are asked, too.
 Result<std::vector<Member>> Elections::whom_to_ask() const {
     auto members =
@@ -271,9 +311,10 @@ Result<Member> Elections::successor(const std::string& name) const {
     return Error{Errc::not_found, "no member is named " + name + "; see: tanist members list"};
 }
 
+// The engine's reports may be some seconds old, so the best members are asked, one after the other.
+// One that withholds its vote for a moment is taken only if no other can lead.
 std::optional<Member> Elections::best_successor(const std::vector<Member>& members) const {
-    std::optional<Member> best;
-    std::pair<uint16_t, Lsn> best_rank;  // priority, applied
+    std::multimap<std::pair<uint16_t, Lsn>, Member, std::greater<>> ranked;  // priority, applied
     for (const Member& member : members) {
         const std::optional<PeerReport> report = site_.control.peer_at(member.endpoint);
         if (!report || report->state != PeerState::streaming) continue;
@@ -281,12 +322,17 @@ std::optional<Member> Elections::best_successor(const std::vector<Member>& membe
         const VoterAddress* voter = host_ ? host_->list().at(member.endpoint) : nullptr;
         const auto* rules = voter == nullptr ? nullptr : host_->list().config.find(voter->node);
         if (host_ && (rules == nullptr || rules->nofailover)) continue;
-        const std::pair rank(rules == nullptr ? uint16_t{0} : rules->priority, report->applied);
-        if (best && rank <= best_rank) continue;
-        best = member;
-        best_rank = rank;
+        ranked.insert(
+            {{rules == nullptr ? uint16_t{0} : rules->priority, report->applied}, member});
     }
-    return best;
+    std::optional<Member> later;
+    for (const auto& [rank, member] : ranked) {
+        const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
+        if (!said.reached || said.late || said.suspect) continue;
+        if (said.withholds <= Nanos(0)) return member;
+        if (!later) later = member;
+    }
+    return later;
 }
 
 }  // namespace tanist

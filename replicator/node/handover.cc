@@ -16,8 +16,8 @@ void Handover::carry_out(node_order::Command& command) {
     PendingCommand begun;
     begun.asked = std::move(command.asked);
     const OperatorCommand& asked = begun.asked;
-    const bool at_once =
-        asked.kind == Kind::fence || asked.kind == Kind::unfence || asked.kind == Kind::ticket;
+    const bool at_once = asked.kind == Kind::fence || asked.kind == Kind::unfence ||
+                         asked.kind == Kind::ticket || asked.kind == Kind::members_move;
     const bool by_vote = site_.host.epoch_guard().votes() && !at_once;
     const Json answer = by_vote ? ask_voters(begun) : execute(asked);
     if (!answer.is_null()) {
@@ -32,18 +32,24 @@ void Handover::carry_out(node_order::Command& command) {
 void Handover::carry_out(node_order::Leave& order) {
     const FailoverHost* host = elections_.host();
     const bool leads = host != nullptr && host->view().leader == failover::LeaderPhase::open;
-    if (!leads || host->view().policy.paused) return order.done();
+    if (!leads || host->view().policy.paused) return order.done(false);
     node_order::Command command{
         .asked = {.kind = Kind::switchover, .who = "tanistd, which is asked to end"},
         .answer = [done = std::move(order.done)](const std::string& answer) {
-            const std::string why = Json::parse(answer).value("error", "");
+            const Json said = Json::parse(answer);
+            const std::string why = said.value("error", "");
             if (!why.empty()) note(NoteLevel::warning, "no replica took over", {{"reason", why}});
-            done();
+            done(said.contains("wait_seconds"));
         }};
     carry_out(command);
 }
 
 Json Handover::execute(const OperatorCommand& command) {
+    if (command.kind == Kind::members_move) {
+        if (pending_) return failure({Errc::busy, "another command is under way"});
+        const Status moved = elections_.move(command.name, command.node);
+        return moved ? success() : failure(moved.error());
+    }
     if (command.kind == Kind::recover) {
         return failure({Errc::refused,
                         "nobody votes here: failover is manual, so no log is suspect and no ballot "
@@ -107,10 +113,10 @@ Json Handover::begin_pause(PendingCommand& begun) {
     const failover::NodeView view = elections_.host()->view();
     if (view.leader != failover::LeaderPhase::open) {
         if (view.token && view.token->leader() == elections_.host()->self()) {
-            return failure({Errc::refused, site_.layout.db +
-                                               " is to be the primary and was not elected "
-                                               "since it started; first: tanist promote " +
-                                               site_.layout.db});
+            return failure(
+                {Errc::refused, site_.layout.db +
+                                    " was not elected since it started; see: tanist status " +
+                                    site_.layout.db});
         }
         const VoterAddress* leader =
             view.token ? elections_.host()->list().find(view.token->leader()) : nullptr;
@@ -188,9 +194,32 @@ void Handover::carry_out(ElectionOrder& order) {
     std::visit([this](auto& o) { on(o); }, order);
 }
 
+// A leader that handed over had committed its whole log. If commits wait for no replica, readers
+// always see commits that a failover may discard.
 void Handover::on(election::Begin& order) {
     const Epoch next = order.token.epoch();
     if (elections_.host()->view().promised > next) return;
+    change_.end_shipping_barrier();
+    const VoterList& voters = elections_.host()->list();
+    const bool unconfirmed = order.token.terms.kind != failover::VoteKind::handover &&
+                             voters.config.sync_k > 0 && role_.replica() &&
+                             role_.replica()->hides_records();
+    const Status done = unconfirmed ? change_.ship_barrier(next, voters) : lead(next);
+    if (!done) return cannot_lead(done.error());
+    elections_.host()->tell(failover::event::BarrierAppended{role_.log_state()->end});
+}
+
+void Handover::on(election::Confirmed& order) {
+    if (!role_.shipper() || role_.file().epoch != order.epoch) return;
+    change_.end_shipping_barrier();
+    if (elections_.host()->view().promised > order.epoch) return;
+    const Status done = lead(order.epoch);
+    if (done) return elections_.host()->tell(failover::event::Tick{});
+    cannot_lead(done.error());
+    elections_.stop(false);  // the lease must end; Elections::maintain() starts another host
+}
+
+Status Handover::lead(Epoch next) {
     Status done = role_.replica()
                       ? change_.become_primary(next, std::nullopt, &elections_.host()->list())
                   : role_.engine() ? change_.remain_primary(next)
@@ -199,13 +228,14 @@ void Handover::on(election::Begin& order) {
     audit_outcome_of(
         site_.layout,
         {"the voters", "promote, epoch " + std::to_string(next.value), site_.layout.db, ""}, done);
-    if (!done) {
-        note(NoteLevel::error, "elected, and cannot begin", {{"reason", done.error().message}});
-        site_.control.set_problem("it was elected, but " + done.error().message);
-        role_.end_daemon_without_role(done.error());
-        return finish(done);
-    }
-    elections_.host()->tell(failover::event::BarrierAppended{role_.engine()->log_end()});
+    return done;
+}
+
+void Handover::cannot_lead(const Error& why) {
+    note(NoteLevel::error, "elected, and cannot begin", {{"reason", why.message}});
+    site_.control.set_problem("it was elected, but " + why.message);
+    role_.end_daemon_without_role(why);
+    finish(why);
 }
 
 void Handover::on(election::StepDown& order) {
@@ -215,6 +245,7 @@ void Handover::on(election::StepDown& order) {
 
 void Handover::on(election::Follow& order) {
     const Epoch theirs = order.token.epoch();
+    change_.end_shipping_barrier();
     if (role_.engine()) {
         NodeFile next = role_.file();
         next.superseded_by = theirs;

@@ -8,6 +8,7 @@
 #include "replicator/members/setup.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/peer/diverged_tail.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -253,7 +254,8 @@ void ReplicaLoop::act(receiver_action::KeepSyncLog&) {
 }
 
 void ReplicaLoop::check_tail() {
-    if (tail_check_.begin(receiver_->view(), *shared_.log)) go_on_with_sync();
+    const Lsn base = begins_.base.position.lsn;
+    if (tail_check_.begin(receiver_->view(), base, *shared_.log)) go_on_with_sync();
 }
 
 // For clusters without keys: stores the list of members, in case this node is promoted.
@@ -268,7 +270,8 @@ void ReplicaLoop::keep_roster(const Envelope& envelope, const Roster& roster) {
     // A primary lists itself first. If it does not listen, it is missing from the list.
     const bool listens = !members->empty() && members->front().name == view.primary_name;
     keep_primary_endpoint(shared_.layout, listens ? members->front().endpoint : "");
-    keep_own_name(*members);
+    const uint64_t place = envelope.offset;
+    if (place != 0 && place <= members->size()) keep_own_name((*members)[place - 1].name);
     const auto replace_if_new = [&]() -> Status {
         // The node thread writes the same file when an operator forces a promotion.
         auto lock = lock_directory(shared_.layout.directory);
@@ -280,17 +283,12 @@ void ReplicaLoop::keep_roster(const Envelope& envelope, const Roster& roster) {
     if (auto kept = replace_if_new(); !kept) shared_.control.set_problem(kept.error().message);
 }
 
-// If this node is promoted, the others know it by this name. Its addresses may change.
-void ReplicaLoop::keep_own_name(const std::vector<Member>& members) {
-    const std::vector<std::string>& bound = shared_.host->endpoints();
-    const auto is_self = [&](const Member& member) {
-        return member.key == shared_.identity || member.endpoint == shared_.host->own_endpoint() ||
-               std::find(bound.begin(), bound.end(), member.endpoint) != bound.end();
-    };
-    const auto self = std::find_if(members.begin(), members.end(), is_self);
-    if (self == members.end() || self->name == shared_.node.name) return;
+// If this node is promoted, the others know it by this name. Only the primary can tell which entry
+// is this node's: one socket has many addresses.
+void ReplicaLoop::keep_own_name(const std::string& name) {
+    if (name == shared_.node.name) return;
     NodeFile node = shared_.node;
-    node.name = self->name;
+    node.name = name;
     if (auto written = write_node_file(shared_.layout.node(), node); !written) {
         return shared_.control.set_problem(written.error().message);
     }
@@ -307,8 +305,9 @@ void ReplicaLoop::go_on_with_sync() {
         send(view.link, question);
         return;
     }
-    if (std::optional<Divergence> found = tail_check_.divergence()) {
-        note(NoteLevel::warning, "our log has records that the primary does not have",
+    const std::optional<Divergence> found = tail_check_.divergence();
+    if (found && !is_database_saved(shared_.layout, shared_.log->end())) {
+        note(NoteLevel::warning, "this node has commits that the primary does not have",
              {{"common", to_string(found->common.position)},
               {"end", to_string(shared_.log->end().position)},
               {"primary", found->primary}});

@@ -186,6 +186,8 @@ TEST_CASE("promote: the old primary comes back as a replica, its lost commits sa
 TEST_CASE("promote: all lost commits are saved, though the log would keep only the last ones") {
     Trio trio;
     write_text(trio.a.db + "-tanist/tanist.toml", "log_segment_bytes = '64KiB'\n");
+    // A kill before the database is at rest leaves a gap, and the database is saved as well.
+    REQUIRE(eventually([&] { return !path_exists(trio.a.db + "-wal"); }));
     trio.b.daemon.kill();
     trio.c.daemon.kill();
     trio.a.daemon.kill();
@@ -360,6 +362,36 @@ TEST_CASE("members: every node lists the cluster by the same names, after a swit
     for (const TrioNode* node : {&trio.a, &trio.b, &trio.c})
         CHECK(eventually([&] { return names(*node) == founded; }));
     CHECK(trio.run("members remove b.db b").says("is this primary"));
+}
+
+TEST_CASE("members: a node that was added by another form of its address knows its name") {
+    Trio trio;
+    TrioNode d{trio.dir.path("d.db"), "ipc://" + trio.dir.path("d.sock"), {}, {}};
+    d.start(trio.dir);
+    trio.must("members add a.db ipc://" + trio.dir.path("./d.sock") + " --name d");
+    REQUIRE(eventually([&] { return trio.knows_all(d); }));
+    REQUIRE(eventually([&] { return trio.run("switchover a.db --to d").code == 0; }));
+    REQUIRE(trio.json("members list d.db")["members"][0]["name"] == "d");
+    CHECK(d.writes());
+    CHECK(Trio::equal_soon(d, {&trio.a}));
+}
+
+TEST_CASE("switchover: a replica without a record of its own makes no gap as the primary") {
+    Trio trio;
+    REQUIRE(eventually([&] { return trio.run("switchover a.db --to b").code == 0; }));
+    REQUIRE(eventually([&] { return !std::filesystem::exists(trio.b.db + "-wal"); }));
+    REQUIRE(trio.b.writes());
+    REQUIRE(Trio::equal_soon(trio.b, {&trio.a, &trio.c}));
+    CHECK(trio.json("status b.db")["rebases"] == 0);
+}
+
+TEST_CASE_FIXTURE(Trio, "members: the status of every node names the whole cluster") {
+    for (const TrioNode* node : {&a, &b, &c}) {
+        const Outcome status = run("status " + node->db);
+        CHECK(status.says(a.endpoint + " (primary)"));
+        CHECK(status.says("b at " + b.endpoint));
+        CHECK(status.says("c at " + c.endpoint));
+    }
 }
 
 TEST_CASE("tanist_primary: every node names where the primary listens, also after it changed") {

@@ -17,6 +17,8 @@ struct KeyedTrio : KeyedNodes {
         add("c", " --no-lead");
         start("a");
         REQUIRE(equal_soon("a", {"b", "c"}));
+        // A replica has the database before its sync is over.
+        REQUIRE(eventually([&] { return !tanist("status a.db").says("syncing"); }));
         for (const char* node : {"b", "c"}) {
             REQUIRE(eventually([&] {
                 const std::string members = file_text(db(node) + "-tanist/members");
@@ -68,6 +70,16 @@ TEST_CASE_FIXTURE(KeyedTrio,
     CHECK(eventually([&] { return tanist("switchover a.db --to c").code == 0; }));
     StockSqlite(db("c")).must("INSERT INTO t VALUES('c')");
     CHECK(equal_soon("c", {"a", "b"}));
+}
+
+TEST_CASE_FIXTURE(KeyedTrio, "keyed failover: the status names a node that may lead, or a backup") {
+    daemons["a"].kill();
+    CHECK(eventually([&] { return tanist("status c.db").says("on b: tanist promote"); }));
+    daemons["b"].kill();
+    CHECK(tanist("status c.db").says("on c: tanist backup " + db("c") + " new.db"));
+    must("backup c.db new.db");
+    must("init new.db");
+    StockSqlite(db("new")).must("INSERT INTO t VALUES('on')");
 }
 
 TEST_CASE_FIXTURE(KeyedTrio, "keyed failover: after its primary's death a refused one says why") {
