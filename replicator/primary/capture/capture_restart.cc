@@ -32,8 +32,11 @@ constexpr uint32_t kLongFrames = 4000;
 constexpr uint32_t kFewFrames = 256;
 constexpr int kPassesMax = 3;
 // A disk that takes longer gets only one pass, because nothing is captured meanwhile. Writers wait
-// for such a disk only if the WAL is far beyond its bound.
+// for such a disk only if the WAL has half of its bound.
 constexpr Nanos kQuickWriteBack = 20ms;
+// With a slower disk, a WAL far beyond its bound is restarted under the WRITE lock: readers must
+// not wait that long. A writer without a busy timeout is refused then.
+constexpr Nanos kSlowWriteBack = 200ms;
 // After a checkpoint the next transaction begins the new WAL. The pin stays released for this long.
 constexpr Nanos kNextWriterPatience = 50ms;
 constexpr Nanos kFileLookEvery = 1s;
@@ -55,6 +58,7 @@ constexpr Nanos kLockPatienceBeyondBound = 5ms;
 constexpr Nanos kRestartBackoffMin = 2ms;
 constexpr Nanos kRestartBackoffMax = 50ms;
 constexpr Nanos kRestartBackoffBeyondBound = 20ms;
+constexpr uint64_t kImpoliteFactor = 2;
 
 // Slots READ1 to READ4, except the pin's. The holder of all of them is alone: nobody reads from the
 // WAL, and a writer needs a READ slot before it asks for WRITE. Meanwhile SQLite retries by itself
@@ -199,14 +203,13 @@ Result<bool> Capturer::State::restart(Nanos patience) {
     Result<bool> cut = wal_file_is_too_long ? may_cut() : false;
     if (!cut) return cut;
     if (!*cut && known.wal.frame == 0) return false;
-    const bool is_far_beyond = wal_bytes() > options.wal_bytes_max + options.wal_bytes_max / 4;
-    return is_far_beyond && !reader_is_slow ? restart_under_write_lock(*cut, patience)
-                                            : restart_between_transactions(*cut, patience);
+    const bool spare = wal_bytes() <= kImpoliteFactor * options.wal_bytes_max;
+    if (write_back_took > kSlowWriteBack && !spare) return restart_under_write_lock(*cut, patience);
+    return restart_between_transactions(*cut, patience);
 }
 
-// For a WAL far beyond its bound: several writers leave no moment between their transactions.
 // Writers wait as long as the disk takes, within their busy timeout, as for any program's RESTART
-// checkpoint. A writer without a busy timeout is refused. Readers go on.
+// checkpoint. Readers go on.
 Result<bool> Capturer::State::restart_under_write_lock(bool cut, Nanos patience) {
     EngineWrites told(control);
     SlotLock write(handle);
@@ -243,9 +246,7 @@ Result<bool> Capturer::State::write_back(uint32_t target) {
     Result<SqliteHandle::Checkpointed> done = checkpoints.checkpoint_passive();
     write_back_took = boot_now() - begun;
     if (!done && done.error().code != Errc::busy) return std::move(done).error();
-    const uint32_t backfilled = read_checkpoint_info(index).backfilled;
-    reader_is_slow = backfilled + kFewFrames < target;
-    return backfilled >= target;
+    return read_checkpoint_info(index).backfilled >= target;
 }
 
 // Takes READ1 to READ4 first, then READ0, so that no transaction can begin, and only then WRITE. So
@@ -255,13 +256,19 @@ Result<bool> Capturer::State::restart_between_transactions(bool cut, Nanos patie
     Result<bool> locked = readers.take_before(boot_now() + patience);
     if (!locked || !*locked) return locked;
     // A reader on slot 0 loses nothing by a restart. But if it then wants to write, it gets
-    // SQLITE_BUSY_SNAPSHOT.
+    // SQLITE_BUSY_SNAPSHOT. Avoid that unless the WAL keeps growing.
+    const bool spare = wal_bytes() <= kImpoliteFactor * options.wal_bytes_max;
     SlotLock reader_0(handle);
     locked = reader_0.take_before(boot_now() + kLockPatience, lock_read(0), 1);
-    if (!locked || !*locked) return locked;
+    if (!locked) return locked;
+    if (!*locked && spare) return false;
     TANIST_TRY(look_until_caught_up());
     const bool is_written_back = read_checkpoint_info(index).backfilled >= known.wal.frame;
-    if (!is_written_back && write_back_took > kQuickWriteBack) return false;
+    // Writers that never pause keep the disk busy, and may add most of the bound until the next
+    // try.
+    const Nanos bearable =
+        wal_bytes() <= options.wal_bytes_max / 2 ? kQuickWriteBack : kSlowWriteBack;
+    if (!is_written_back && write_back_took > bearable && spare) return false;
     locked = write_back(known.wal.frame);  // what writers added during the write-back
     if (!locked || !*locked) return locked;
     EngineWrites told(control);

@@ -221,7 +221,6 @@ struct Capturer::State {
     Instant restartable_since;
     // By the last write-back. Before the first one the disk counts as neither quick nor slow.
     Nanos write_back_took = std::chrono::milliseconds(50);
-    bool reader_is_slow = false;  // the last write-back stopped long before the end of the WAL
     Instant restart_not_before;
     Nanos restart_backoff{0};
     Instant mark_not_before;
