@@ -6,6 +6,7 @@
 
 #include <filesystem>
 
+#include "replicator/config/host_name.h"
 #include "tests/support/application.h"
 #include "tests/support/daemons.h"
 
@@ -138,7 +139,7 @@ TEST_CASE("bad input: a replica of another cluster is refused, and both sides sa
     }));
     CHECK(pair.replica_daemon.says("another cluster"));
     CHECK(shell(pair.dir, kTanist + " status replica.db")
-              .says(stranger.db + " was refused: this replica belongs to another cluster"));
+              .says(host_name() + " was refused: this replica belongs to another cluster"));
     Application(pair.primary).run("INSERT INTO t VALUES(2)");
     CHECK(pair.equal_soon());
 }

@@ -392,8 +392,10 @@ TEST_CASE_FIXTURE(Machine, "trust: a setting's name cannot command the terminal 
 TEST_CASE_FIXTURE(Machine, "trust: doctor does not wait for another user's FIFO") {
     StockSqlite(dir.path("app.db")).must("CREATE TABLE t(x)");
     REQUIRE(shell(dir, "sh -c 'cp /bin/sleep own && mkfifo \"own (deleted)\"'").code == 0);
-    const Outcome looked = shell(dir, "sh -c 'exec 3<app.db; ./own 60 & exec 3<&-; rm own; " +
-                                          kTanist + " doctor app.db; kill $!'");
+    const Outcome looked = shell(dir,
+                                 "sh -c 'exec 3<app.db; ./own 60 & exec 3<&-; "
+                                 "until [ /proc/$!/exe -ef own ]; do :; done; rm own; " +
+                                     kTanist + " doctor app.db; kill $!'");
     CHECK_MESSAGE(looked.says("reads the database"), looked.text);
 }
 
