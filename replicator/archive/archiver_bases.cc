@@ -17,8 +17,8 @@ constexpr Nanos kBaseRetryFirst = 1s;
 // Less than the time after which parts count as abandoned (retention.cc).
 constexpr Nanos kLogReachesBaseWithin = 10min;
 // While commits arrive, a base leaves disk and processors to them for most of the time.
-constexpr int kRestPerWork = 2;
-constexpr Nanos kRestMax = 200ms;
+constexpr int kRestPerWork = 19;
+constexpr Nanos kRestMax = 600ms;
 constexpr int kSurveysPerRetention = 12;
 // A replica sees within one survey that a base is due. Its first part takes some time more.
 constexpr int kSurveysForReplica = 2;

@@ -1,6 +1,7 @@
 #include "replicator/archive/base_file.h"
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 #include "replicator/archive/log_file.h"
@@ -13,6 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr uint64_t kReadTogetherBytes = 4u << 20;
+constexpr size_t kReadStepBytes = 256u << 10;
 // Costs of a restore, in bytes of a base that take as long. A log file costs a request. Its pages
 // are mostly in the cache, and are decompressed faster.
 constexpr uint64_t kLogFileCost = 64u << 10;
@@ -29,6 +31,15 @@ bool is_due(const RestorePlan& latest, std::chrono::milliseconds every, UtcTime 
         cost += kLogFileCost + file.bytes / kLogBytesPerBaseByte;
     }
     return today - latest.base.time >= every || cost > std::max(latest.base.bytes, kNegligibleCost);
+}
+
+Status read_in_steps(PageReader& pages, uint64_t offset, MutableBytes images) {
+    for (size_t at = 0; at < images.size(); at += kReadStepBytes) {
+        std::this_thread::yield();  // see FileWriter::add_block()
+        const MutableBytes step = images.subspan(at, std::min(kReadStepBytes, images.size() - at));
+        TANIST_TRY(pages.read(static_cast<uint32_t>((offset + at) / pages.page_bytes() + 1), step));
+    }
+    return ok_status();
 }
 
 // The number of parts without a file.
@@ -96,7 +107,7 @@ Status read_pages(LiveDatabase& database, const std::function<Status(ByteView im
                 return Error{Errc::busy, "the database was replaced while it was read"};
             }
             images.resize(std::min(kReadTogetherBytes, bytes - done));
-            return pages.read(static_cast<uint32_t>(done / page_bytes + 1), images);
+            return read_in_steps(pages, done, images);
         }));
         for (size_t at = 0; at < images.size(); at += page_bytes)
             TANIST_TRY(visit(ByteView(images).subspan(at, page_bytes)));

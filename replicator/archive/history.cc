@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <thread>
 
 #include "replicator/os/clock.h"
 #include "replicator/os/random.h"
@@ -15,7 +16,7 @@ constexpr size_t kRecentBases = 2;
 // A log repeats its pages with small changes, and zstd finds them only within one block. A base
 // repeats nothing, and a block that fits into the processor's cache is restored faster.
 constexpr int kLogLevel = 3;
-constexpr int kBaseLevel = 1;
+constexpr int kBaseLevel = -8;
 constexpr size_t kBaseBlockBytes = 512u << 10;
 constexpr int kRandomIdBits = 22;
 
@@ -207,7 +208,9 @@ Status FileWriter::write(ByteView content) {
 
 Status FileWriter::add_block() {
     if (part_.is_full()) TANIST_TRY(history_.write_part(file_.part_name(parts_written_++), part_));
-    TANIST_TRY(part_.add(block_));
+    // A writer that wakes on this processor would wait for the scheduler's next tick.
+    const bool yields = file_.kind == ArchivedFile::Kind::base;
+    TANIST_TRY(part_.add(block_, yields ? +[] { std::this_thread::yield(); } : nullptr));
     block_.clear();
     return ok_status();
 }

@@ -1,5 +1,6 @@
 #include "replicator/archive/part.h"
 
+#define ZSTD_STATIC_LINKING_ONLY  // for the name of one parameter; a library may refuse it
 #include <zstd.h>
 
 #include <algorithm>
@@ -17,6 +18,7 @@ constexpr uint32_t kPartVersion = 1;
 constexpr size_t kPartChecksumAt = 48;
 constexpr size_t kFullAtBytes = 8u << 20;
 constexpr size_t kFullAtContentBytes = 64u << 20;
+constexpr size_t kStepBytes = 64u << 10;
 static_assert(kFullAtBytes + ZSTD_COMPRESSBOUND(kBlockBytesMax) + kSealTagBytes <= kPartBytesMax);
 
 // What checksum and seal cover beside the frames.
@@ -40,15 +42,25 @@ Error damaged_part(const std::string& how) { return {Errc::corrupt, "is damaged:
 PartBuilder::PartBuilder(int zstd_level)
     : zstd_(ZSTD_createCCtx(), ZSTD_freeCCtx), level_(zstd_level), part_(kPartHeaderBytes) {}
 
-Status PartBuilder::add(ByteView block) {
+Status PartBuilder::add(ByteView block, void (*between)()) {
     if (!zstd_) return Error{Errc::io, "no memory is left to compress"};
     const size_t at = part_.size();
     const size_t room = ZSTD_compressBound(block.size());
     part_.resize(at + room);
-    const size_t bytes =
-        ZSTD_compressCCtx(zstd_.get(), &part_[at], room, block.data(), block.size(), level_);
-    if (ZSTD_isError(bytes)) return Error{Errc::io, ZSTD_getErrorName(bytes)}.in("zstd");
-    part_.resize(at + bytes);
+    ZSTD_CCtx_setParameter(zstd_.get(), ZSTD_c_compressionLevel, level_);
+    // Without this, negative levels leave a quarter more bytes.
+    ZSTD_CCtx_setParameter(zstd_.get(), ZSTD_c_literalCompressionMode, ZSTD_ps_enable);
+    ZSTD_CCtx_setPledgedSrcSize(zstd_.get(), block.size());
+    ZSTD_outBuffer out{&part_[at], room, 0};
+    ZSTD_inBuffer in{block.data(), 0, 0};
+    do {
+        if (between != nullptr) between();
+        in.size = between != nullptr ? std::min(in.size + kStepBytes, block.size()) : block.size();
+        const size_t left = ZSTD_compressStream2(
+            zstd_.get(), &out, &in, in.size < block.size() ? ZSTD_e_flush : ZSTD_e_end);
+        if (left != 0) return Error{Errc::io, ZSTD_getErrorName(left)}.in("zstd");
+    } while (in.size < block.size());
+    part_.resize(at + out.pos);
     content_bytes_ += block.size();
     return ok_status();
 }

@@ -24,8 +24,9 @@ using ArchiveKeys = std::vector<std::shared_ptr<const LogCipher>>;
 class PartBuilder {
   public:
     explicit PartBuilder(int zstd_level);
-    // Compresses at most kBlockBytesMax bytes. Requires: !is_full().
-    Status add(ByteView block);
+    // Compresses at most kBlockBytesMax bytes. If `between` is given, it is called after each few
+    // kilobytes. Requires: !is_full().
+    Status add(ByteView block, void (*between)() = nullptr);
     bool is_full() const;
     // Returns the object, and begins the part that follows it. Null `cipher`: not encrypted.
     Bytes finish(const std::string& name, const LogCipher* cipher, const SealNonce& nonce);

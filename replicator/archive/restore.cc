@@ -94,6 +94,7 @@ class Replay {
             if (const Status read = part->next(block); !read) {
                 return Error{Errc::corrupt, history_.where(name) + " " + read.error().message};
             }
+            const std::lock_guard lock(writing_);
             TANIST_TRY(out_.write_at(at, block));
         }
         begin_writeback(out_.fd(), first, part->offset() - first);
@@ -109,6 +110,7 @@ class Replay {
     const HistoryFolder& history_;
     const RestorePlan& plan_;
     File& out_;
+    std::mutex writing_;  // the kernel lets one thread write to a file, and the others would spin
     Progress& progress_;
     uint64_t total_;
     uint64_t done_ = 0;
