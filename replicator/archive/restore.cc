@@ -7,7 +7,6 @@
 #include "replicator/archive/log_file.h"
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
-#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
 #include "replicator/process/progress.h"
@@ -97,7 +96,6 @@ class Replay {
             const std::lock_guard lock(writing_);
             TANIST_TRY(out_.write_at(at, block));
         }
-        begin_writeback(out_.fd(), first, part->offset() - first);
         return part->offset() - first;
     }
 
