@@ -7,8 +7,10 @@
 #include "replicator/archive/log_file.h"
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
+#include "replicator/os/priority.h"
 #include "replicator/process/progress.h"
 #include "replicator/process/unfinished_file.h"
 #include "replicator/sqlite/database_header.h"
@@ -84,6 +86,7 @@ class Replay {
   private:
     // Any thread. Returns the number of bytes.
     Result<uint64_t> copy_part(size_t index) {
+        take_processor(static_cast<unsigned>(index));
         const std::string name = plan_.base.part_name(index);
         Result<PartReader> part = history_.read_part(name);
         if (!part) return std::move(part).error();
@@ -96,6 +99,7 @@ class Replay {
             const std::lock_guard lock(writing_);
             TANIST_TRY(out_.write_at(at, block));
         }
+        begin_writeback(out_.fd(), first, part->offset() - first);
         return part->offset() - first;
     }
 

@@ -47,4 +47,14 @@ void run_soon_after_waking() {
     if (errno == 0) ::syscall(SYS_sched_setattr, 0, &wish, 0);
 }
 
+void take_processor(unsigned turn) {
+    cpu_set_t allowed;
+    if (::sched_getaffinity(0, sizeof allowed, &allowed) != 0) return;
+    turn %= CPU_COUNT(&allowed);
+    for (unsigned processor = 0, seen = 0; processor < CPU_SETSIZE; ++processor) {
+        if (CPU_ISSET(processor, &allowed) && seen++ != turn) CPU_CLR(processor, &allowed);
+    }
+    ::sched_setaffinity(0, sizeof allowed, &allowed);
+}
+
 }  // namespace tanist

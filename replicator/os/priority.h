@@ -17,4 +17,8 @@ void give_way(int steps);
 // changes.
 void run_soon_after_waking();
 
+// Binds the calling thread to one of the processors that it may use; `turn` counts round them. For
+// short-lived workers, which the scheduler may leave on one processor beside an idle one.
+void take_processor(unsigned turn);
+
 }  // namespace tanist
