@@ -53,7 +53,7 @@ struct ArchivedFile {
 std::optional<ArchivedFile> parse_archived_name(const std::string& name);
 // The id in a name within the folder "part".
 std::optional<uint64_t> id_of_part(const std::string& name);
-// What the names begin with, within their folders. Names sort as these values do.
+// The beginnings of names, within their folders. Names sort as these values do.
 std::string name_prefix(Position last);
 std::string part_prefix(uint64_t id);
 

@@ -1,7 +1,7 @@
 // The threads that write a node's history to its archive. No commit waits for them.
 //
 // On a primary one thread archives the log. A second one makes bases and removes expired files. On
-// a replica only the second one runs, and it only makes bases. What fails is tried again for ever
+// a replica only the second one runs, and it only makes bases. Failed work is tried again for ever
 // and shown in the status.
 //
 // The position of the archive is not stored here. After a start and after each failure, the archive
@@ -20,7 +20,7 @@
 
 namespace tanist {
 
-// What the archiver needs of a primary's engine. The functions are called on its threads.
+// The archiver uses these parts of a primary. The functions are called on its threads.
 struct ArchivedLog {
     Log& log;
     uint64_t file_bytes;                       // so many new bytes of records are archived at once

@@ -26,7 +26,7 @@ bool is_due(const RestorePlan& latest, std::chrono::milliseconds every, UtcTime 
     if (latest.target == latest.base.last.position) return false;
     uint64_t cost = 0;
     for (const ArchivedFile& file : latest.logs) {
-        // What was committed while the base was made would be as much for the next one.
+        // The next base would overlap as many commits, so these do not count.
         if (file.last.lsn() <= latest.base.last.lsn()) continue;
         cost += kLogFileCost + file.bytes / kLogBytesPerBaseByte;
     }

@@ -30,7 +30,7 @@ struct Catalog {
     std::vector<ArchivedFile> hashes;
     // By ArchivedFile::id. Unfinished files have parts, too.
     std::map<uint64_t, std::vector<StoredObject>> parts;
-    // What a killed writer left in a directory. The names include the folder.
+    // Temporary files of killed writers. The names include the folder.
     std::vector<StoredObject> temporary;
     uint64_t stored_bytes = 0;
 

@@ -26,7 +26,7 @@ struct LogVisitor {
     // Each record, after its pages.
     std::function<void(const RecordHeader& record)> record = {};
 };
-// Visits the whole file. What was visited counts only if this succeeds. `first` is the result of
+// Visits the whole file. The visits count only if this succeeds. `first` is the result of
 // reading the file's first part, so that a caller can read ahead.
 Status read_log_file(const HistoryFolder& history, const ArchivedFile& file,
                      Result<PartReader> first, const LogVisitor& visitor);

@@ -21,7 +21,7 @@ constexpr size_t kFullAtContentBytes = 64u << 20;
 constexpr size_t kStepBytes = 64u << 10;
 static_assert(kFullAtBytes + ZSTD_COMPRESSBOUND(kBlockBytesMax) + kSealTagBytes <= kPartBytesMax);
 
-// What checksum and seal cover beside the frames.
+// Checksum and seal cover these bytes, and the frames.
 Bytes bound_bytes(ByteView part, const std::string& name) {
     Bytes bound(part.begin(), part.begin() + kPartChecksumAt);
     ByteWriter(bound).raw(view_of(name));

@@ -32,7 +32,7 @@ struct RestoreAsk {
 // error nothing is left.
 Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask);
 
-// Who asks for restore_if_missing. some_file: the extension, by the environment, which concerns
+// The user of restore_if_missing. some_file: the extension, by the environment, which concerns
 // every file that a program opens. Then only a history of this very path counts.
 enum class RestoreFor { replica, primary, some_file };
 enum class Missing { not_missing, restored, archive_is_empty, of_another_path };

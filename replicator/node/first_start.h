@@ -1,4 +1,4 @@
-// What tanistd makes of a path that holds no node yet, or no database.
+// Sets up a path that holds no node yet, or no database.
 #pragma once
 
 #include "replicator/config/node_file.h"
