@@ -1,6 +1,15 @@
 #include "replicator/base/result.h"
 
+#include <stdexcept>
+
 namespace tanist {
+
+Error Error::in(const std::string& where) && {
+    message = where + ": " + message;
+    return std::move(*this);
+}
+
+void throw_bad_result_access() { throw std::logic_error("a Result was read in the wrong state"); }
 
 const char* to_string(Errc code) {
     switch (code) {

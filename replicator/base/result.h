@@ -6,9 +6,9 @@
 // Error::in().
 #pragma once
 
+#include <new>
 #include <string>
 #include <utility>
-#include <variant>
 
 namespace tanist {
 
@@ -31,36 +31,64 @@ struct Error {
     Errc code = Errc::invalid;
     std::string message;
     // "<where>: <message>"
-    Error in(const std::string& where) && {
-        message = where + ": " + message;
-        return std::move(*this);
-    }
+    Error in(const std::string& where) &&;
 };
 
 inline Error invalid(std::string sentence) { return {Errc::invalid, std::move(sentence)}; }
 
+// Throws std::logic_error.
+[[noreturn]] void throw_bad_result_access();
+
+// The state is a plain union: a std::variant for each T is slow to compile.
 template <class T>
 class [[nodiscard]] Result {
   public:
-    Result(T value) : state_(std::in_place_index<0>, std::move(value)) {}      // NOLINT: implicit
-    Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}  // NOLINT: implicit
-    bool ok() const { return state_.index() == 0; }
-    explicit operator bool() const { return ok(); }
+    Result(T value) : value_(std::move(value)), ok_(true) {}       // NOLINT: implicit
+    Result(Error error) : error_(std::move(error)), ok_(false) {}  // NOLINT: implicit
+    Result(const Result& other) { construct(other); }
+    Result(Result&& other) noexcept { construct(std::move(other)); }
+    Result& operator=(Result other) noexcept {
+        destroy();
+        construct(std::move(other));
+        return *this;
+    }
+    ~Result() { destroy(); }
+
+    bool ok() const { return ok_; }
+    explicit operator bool() const { return ok_; }
     // Requires: ok().
-    T& value() & { return std::get<0>(state_); }
-    const T& value() const& { return std::get<0>(state_); }
-    T&& value() && { return std::get<0>(std::move(state_)); }
-    T* operator->() { return &std::get<0>(state_); }
-    const T* operator->() const { return &std::get<0>(state_); }
-    T& operator*() & { return std::get<0>(state_); }
-    const T& operator*() const& { return std::get<0>(state_); }
-    T&& operator*() && { return std::get<0>(std::move(state_)); }
+    T& value() & { return require(ok_), value_; }
+    const T& value() const& { return require(ok_), value_; }
+    T&& value() && { return std::move(value()); }
+    T* operator->() { return &value(); }
+    const T* operator->() const { return &value(); }
+    T& operator*() & { return value(); }
+    const T& operator*() const& { return value(); }
+    T&& operator*() && { return std::move(value()); }
     // Requires: !ok().
-    const Error& error() const& { return std::get<1>(state_); }
-    Error&& error() && { return std::get<1>(std::move(state_)); }
+    const Error& error() const& { return require(!ok_), error_; }
+    Error&& error() && { return require(!ok_), std::move(error_); }
 
   private:
-    std::variant<T, Error> state_;
+    static void require(bool held) {
+        if (!held) throw_bad_result_access();
+    }
+    template <class Other>
+    void construct(Other&& other) {
+        ok_ = other.ok_;
+        if (ok_) {
+            new (&value_) T(std::forward<Other>(other).value_);
+        } else {
+            new (&error_) Error(std::forward<Other>(other).error_);
+        }
+    }
+    void destroy() { ok_ ? value_.~T() : error_.~Error(); }
+
+    union {
+        T value_;
+        Error error_;
+    };
+    bool ok_;
 };
 
 struct Unit {};

@@ -15,6 +15,7 @@
 #include <memory>
 #include <thread>
 #include <tuple>
+#include <variant>
 
 #include "replicator/election/hard_state_keeper.h"
 #include "replicator/election/promise_file.h"
