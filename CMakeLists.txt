@@ -1,15 +1,15 @@
 # Tanist: an heir for every SQLite database.
 #
-# One static library per folder, in dependency order (docs/architecture.md); then the loadable
-# extension, the daemon, the command line and the tests. Sources are found by folder, so adding a
-# file needs no change here; adding a folder does.
+# The folders (docs/architecture.md) make six static libraries; then come the loadable extension,
+# the daemon, the command line and the tests. Sources are found by folder, so adding a file needs no
+# change here; adding a folder does.
 cmake_minimum_required(VERSION 3.25)
 project(tanist VERSION 0.1.0 LANGUAGES CXX)
 
 option(TANIST_WERROR "warnings are errors" OFF)
 option(TANIST_FUZZ "build the fuzz targets (clang)" OFF)
 option(TANIST_TESTS "build the tests" ON)
-option(TANIST_UNITY "compile the programs' sources in groups: a third of the time" ON)
+option(TANIST_UNITY "compile each library as one file; OFF is faster after a small change" ON)
 set(TANIST_SANITIZE "" CACHE STRING "sanitizers, as for -fsanitize=")
 
 set(CMAKE_CXX_STANDARD 20)
@@ -65,112 +65,97 @@ endif()
 
 # clang-tidy wants one command a file: configure with -DTANIST_UNITY=OFF for it.
 set(CMAKE_UNITY_BUILD ${TANIST_UNITY})
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 8)
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
+# The linker drops the functions of a library that a program does not call.
+add_compile_options(-ffunction-sections -fdata-sections)
+add_link_options(-Wl,--gc-sections -Wl,--as-needed)
+include_directories(${CMAKE_SOURCE_DIR})
+include_directories(SYSTEM ${JSON_INCLUDE} ${CLI11_INCLUDE} ${CURL_INCLUDE_DIRS})
 
-# tanist_folder(<folder> [libraries...]) makes the library tanist_<last folder name>.
-function(tanist_folder folder)
-  get_filename_component(name ${folder} NAME)
-  file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
-  add_library(tanist_${name} STATIC ${sources})
-  target_include_directories(tanist_${name} PUBLIC ${CMAKE_SOURCE_DIR})
-  target_include_directories(tanist_${name} SYSTEM PRIVATE ${JSON_INCLUDE})
-  target_link_libraries(tanist_${name} PUBLIC ${ARGN} Threads::Threads)
+# tanist_layer(<name> FOLDERS ... USES ...) makes one library of several folders, so that their
+# templates are compiled once. Each folder has the alias tanist_<last name of the folder>.
+# tests/tidy/rules.cc says which folder may include which.
+function(tanist_layer layer)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "FOLDERS;USES")
+  add_library(${layer} STATIC)
+  target_link_libraries(${layer} PUBLIC ${arg_USES})
+  foreach(folder ${arg_FOLDERS})
+    file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
+    target_sources(${layer} PRIVATE ${sources})
+    get_filename_component(name ${folder} NAME)
+    add_library(tanist_${name} ALIAS ${layer})
+  endforeach()
 endfunction()
 
-# Who may use whom: tests/tidy/rules.cc says it of the includes, docs/architecture.md why.
-tanist_folder(replicator/base PkgConfig::XXHASH)
-tanist_folder(replicator/os tanist_base PkgConfig::SODIUM)
-# Only sqlite/sqlite_linked.cc calls SQLite by name; everything else goes through the SqliteApi
-# table, so that the same code runs in the daemon (libsqlite3) and in the application (its own).
-# It stays an object of its own: the linker leaves it out of tanist.so, and libsqlite3 with it.
+# The layers stand from top to bottom, so that the build ends with small files.
+tanist_layer(layer_node
+  FOLDERS replicator/election replicator/node replicator/http
+  USES layer_roles)
+tanist_layer(layer_roles
+  FOLDERS replicator/primary/capture replicator/primary/ship replicator/primary/archive_command
+          replicator/primary replicator/replica/receive replicator/replica
+  USES layer_services)
+tanist_layer(layer_services
+  FOLDERS replicator/process replicator/store replicator/archive failover/core failover/adapters
+          replicator/peer
+  USES layer_data layer_settings PkgConfig::PUGIXML PkgConfig::ZSTD ${CMAKE_DL_LIBS})
+tanist_layer(layer_data
+  FOLDERS replicator/log replicator/wire replicator/apply replicator/sync
+  USES layer_system PkgConfig::ZMQ PkgConfig::CPPZMQ)
+tanist_layer(layer_settings
+  FOLDERS replicator/config replicator/members replicator/status
+  USES layer_system)
+tanist_layer(layer_system
+  FOLDERS replicator/base replicator/os replicator/sqlite replicator/shm
+  USES PkgConfig::XXHASH PkgConfig::SODIUM PkgConfig::SQLITE Threads::Threads)
+add_library(tanist_failover ALIAS layer_services)
+file(GLOB failover_core_sources CONFIGURE_DEPENDS failover/core/*.cc)
+
+# Only this file calls SQLite by name. Other code goes through the SqliteApi table, and so runs with
+# the application's SQLite, too. The linker leaves this object out of tanist.so, and libsqlite3 with it.
 set_source_files_properties(replicator/sqlite/sqlite_linked.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-tanist_folder(replicator/sqlite tanist_os PkgConfig::SQLITE)
-tanist_folder(replicator/log tanist_os)
-tanist_folder(replicator/wire tanist_os PkgConfig::ZMQ PkgConfig::CPPZMQ)
-tanist_folder(replicator/shm tanist_os)
-tanist_folder(replicator/config tanist_os)
-tanist_folder(replicator/members tanist_config)
-tanist_folder(replicator/process tanist_config)
-# An object of its own, so that the linker leaves it out of tanist.so.
-set_source_files_properties(replicator/status/status_history.cc
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-tanist_folder(replicator/status tanist_config tanist_shm)
-tanist_folder(replicator/http tanist_status)
+
 file(READ replicator/http/page.html page)
 file(CONFIGURE OUTPUT generated/replicator/http/page.inc CONTENT "R\"page(@page@)page\"" @ONLY)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS replicator/http/page.html)
-target_include_directories(tanist_http PRIVATE ${CMAKE_BINARY_DIR}/generated)
-tanist_folder(replicator/apply tanist_log tanist_sqlite)
-tanist_folder(replicator/sync tanist_wire tanist_apply)
-tanist_folder(replicator/store tanist_config PkgConfig::PUGIXML ${CMAKE_DL_LIBS})
-target_include_directories(tanist_store SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
-tanist_folder(replicator/archive tanist_store tanist_sync tanist_shm tanist_members tanist_process
-              PkgConfig::ZSTD)
+target_include_directories(layer_node PRIVATE ${CMAKE_BINARY_DIR}/generated)
 
-# The failover protocol, pure; and what gives it a disk and a key.
-tanist_folder(failover/core tanist_base)
-file(GLOB failover_core_sources CONFIGURE_DEPENDS failover/core/*.cc)
-add_library(tanist_failover ALIAS tanist_core)
-tanist_folder(failover/adapters tanist_core tanist_os)
+file(GLOB_RECURSE tanist_sources CONFIGURE_DEPENDS failover/cli/*.cc)
+add_executable(tanist failover/tanist_main.cc ${tanist_sources})
+target_link_libraries(tanist PRIVATE layer_services)
 
-tanist_folder(replicator/peer tanist_core tanist_members tanist_process tanist_shm tanist_sync)
-tanist_folder(replicator/primary/capture tanist_log tanist_sqlite tanist_shm)
-tanist_folder(replicator/primary/ship tanist_wire tanist_log)
-tanist_folder(replicator/primary/archive_command tanist_peer)
-tanist_folder(replicator/primary tanist_capture tanist_ship tanist_archive_command tanist_archive
-              tanist_peer tanist_status)
-tanist_folder(replicator/replica/receive tanist_wire tanist_log)
-tanist_folder(replicator/replica tanist_receive tanist_archive tanist_peer tanist_status)
-tanist_folder(replicator/election tanist_adapters tanist_peer tanist_status)
-tanist_folder(replicator/node tanist_primary tanist_replica tanist_election)
+file(GLOB extension_sources CONFIGURE_DEPENDS extension/*.cc)
+add_library(tanist_so MODULE ${extension_sources})
+set_target_properties(tanist_so PROPERTIES PREFIX "" OUTPUT_NAME tanist
+                      LINK_DEPENDS ${CMAKE_SOURCE_DIR}/extension/tanist.map)
+target_link_libraries(tanist_so PRIVATE layer_settings ${CMAKE_DL_LIBS})
+target_link_options(tanist_so PRIVATE -Wl,-z,nodelete -Wl,--exclude-libs,ALL
+                    -Wl,--version-script=${CMAKE_SOURCE_DIR}/extension/tanist.map)
+# A program in C would otherwise load all of libstdc++, which takes more memory than the extension.
+if(NOT TANIST_SANITIZE)
+  target_link_options(tanist_so PRIVATE -static-libstdc++)
+endif()
+# The extension finds the installed daemon by this path.
+include(GNUInstallDirs)
+file(RELATIVE_PATH daemon_from_library ${CMAKE_INSTALL_FULL_LIBDIR} ${CMAKE_INSTALL_FULL_BINDIR}/tanistd)
+target_compile_definitions(tanist_so PRIVATE TANIST_DAEMON_FROM_LIBRARY="${daemon_from_library}")
 
-# Programs. Each is made when its sources are there.
-if(EXISTS ${CMAKE_SOURCE_DIR}/extension/entry.cc)
-  file(GLOB extension_sources CONFIGURE_DEPENDS extension/*.cc)
-  add_library(tanist_so MODULE ${extension_sources})
-  set_target_properties(tanist_so PROPERTIES PREFIX "" OUTPUT_NAME tanist)
-  target_include_directories(tanist_so PRIVATE ${JSON_INCLUDE})
-  target_link_libraries(tanist_so PRIVATE tanist_status tanist_members tanist_sqlite ${CMAKE_DL_LIBS})
-  # The host's SQLite is used through sqlite3_api; linking one would bring a second copy.
-  target_link_options(tanist_so PRIVATE -Wl,-z,nodelete -Wl,--exclude-libs,ALL -Wl,--as-needed
-                      -Wl,--version-script=${CMAKE_SOURCE_DIR}/extension/tanist.map)
-  set_target_properties(tanist_so PROPERTIES LINK_DEPENDS ${CMAKE_SOURCE_DIR}/extension/tanist.map)
-  # Where the extension finds the daemon once both are installed.
-  include(GNUInstallDirs)
-  file(RELATIVE_PATH daemon_from_library ${CMAKE_INSTALL_FULL_LIBDIR} ${CMAKE_INSTALL_FULL_BINDIR}/tanistd)
-  set_source_files_properties(extension/posix_engine_starter.cc PROPERTIES
-    COMPILE_DEFINITIONS TANIST_DAEMON_FROM_LIBRARY="${daemon_from_library}")
-endif()
-if(EXISTS ${CMAKE_SOURCE_DIR}/replicator/tanistd_main.cc)
-  add_executable(tanistd replicator/tanistd_main.cc)
-  target_include_directories(tanistd PRIVATE ${CLI11_INCLUDE} ${JSON_INCLUDE})
-  target_link_libraries(tanistd PRIVATE tanist_node tanist_http)
-endif()
-if(EXISTS ${CMAKE_SOURCE_DIR}/replicator/ship_thread_main.cc)
-  # ship=thread: the engine as a module of its own, so that an application that does not ask for
-  # it never loads libzmq.
-  add_library(tanist_ship_so MODULE replicator/ship_thread_main.cc)
-  set_target_properties(tanist_ship_so PROPERTIES PREFIX "" OUTPUT_NAME tanist-ship)
-  target_link_libraries(tanist_ship_so PRIVATE tanist_node)
-  target_link_options(tanist_ship_so PRIVATE -Wl,-z,nodelete -Wl,--exclude-libs,ALL -Wl,--as-needed)
-endif()
-if(EXISTS ${CMAKE_SOURCE_DIR}/failover/tanist_main.cc)
-  file(GLOB_RECURSE tanist_sources CONFIGURE_DEPENDS failover/cli/*.cc)
-  add_executable(tanist failover/tanist_main.cc ${tanist_sources})
-  target_include_directories(tanist PRIVATE ${CLI11_INCLUDE} ${JSON_INCLUDE})
-  target_link_libraries(tanist PRIVATE tanist_archive tanist_peer tanist_status tanist_adapters)
-endif()
+add_executable(tanistd replicator/tanistd_main.cc)
+target_link_libraries(tanistd PRIVATE layer_node)
 
-# No commit passes through this code. It is half of the build, and -Og saves a third of that.
-foreach(target tanist tanistd tanist_config tanist_members tanist_process tanist_status tanist_http
-               tanist_store tanist_archive_command tanist_node)
+# The engine for ship=thread is a module of its own, so that other applications never load libzmq.
+add_library(tanist_ship_so MODULE replicator/ship_thread_main.cc)
+set_target_properties(tanist_ship_so PROPERTIES PREFIX "" OUTPUT_NAME tanist-ship)
+target_link_libraries(tanist_ship_so PRIVATE layer_node)
+target_link_options(tanist_ship_so PRIVATE -Wl,-z,nodelete -Wl,--exclude-libs,ALL)
+
+# A commit spends next to no time in this code, and -Og saves a third of its compile time.
+foreach(target tanist tanistd layer_node layer_services layer_settings)
   target_compile_options(${target} PRIVATE -Og)
 endforeach()
 
-if(TARGET tanist AND TARGET tanistd AND TARGET tanist_so AND TARGET tanist_ship_so)
-  include(examples/packaging/install.cmake)
-endif()
+include(examples/packaging/install.cmake)
 
 if(TANIST_TESTS)
   enable_testing()
@@ -205,13 +190,6 @@ if(TANIST_TESTS)
       set_tests_properties(unit_${name} PROPERTIES LABELS unit TIMEOUT 300)
     endif()
   endforeach()
-  if(TARGET unit_failover)
-    target_link_libraries(unit_failover PRIVATE tanist_adapters)
-  endif()
-  if(TARGET unit_receive)
-    # Only the test couples the two sides.
-    target_link_libraries(unit_receive PRIVATE tanist_ship)
-  endif()
   # Other kinds of test bring their own list.
   foreach(kind process crash failover script sim tidy bench fuzz)
     if(EXISTS ${CMAKE_SOURCE_DIR}/tests/${kind}/CMakeLists.txt)

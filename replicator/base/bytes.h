@@ -78,4 +78,7 @@ uint32_t load_be32(const uint8_t* at);
 void store_be32(uint8_t* at, uint32_t v);
 uint16_t load_be16(const uint8_t* at);
 
+// Rounds up to a multiple of 8.
+constexpr uint64_t padded(uint64_t bytes) { return (bytes + 7) & ~uint64_t{7}; }
+
 }  // namespace tanist

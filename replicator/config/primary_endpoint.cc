@@ -7,12 +7,12 @@
 namespace tanist {
 namespace {
 
-constexpr uint64_t kBytesMax = 512;
+constexpr uint64_t kPrimaryFileBytesMax = 512;
 
 }  // namespace
 
 std::string read_primary_endpoint(const Layout& layout) {
-    const Result<Bytes> bytes = read_file(layout.primary(), kBytesMax);
+    const Result<Bytes> bytes = read_file(layout.primary(), kPrimaryFileBytesMax);
     if (!bytes) return "";
     const std::string text(bytes->begin(), bytes->end());
     return text.substr(0, text.find('\n'));

@@ -7,8 +7,6 @@
 namespace tanist {
 namespace {
 
-constexpr uint64_t padded(uint64_t bytes) { return (bytes + 7) & ~uint64_t{7}; }
-
 constexpr uint64_t chunks_of(uint64_t payload_bytes) {
     return (payload_bytes + kSealChunkBytes - 1) / kSealChunkBytes;
 }

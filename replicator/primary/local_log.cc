@@ -16,7 +16,7 @@ constexpr int kWalsMax = 3;
 // How many restarts of the WAL may have left nothing durable in the log. A WAL that was removed and
 // created anew has a random salt.
 constexpr uint32_t kRestartsMax = 4096;
-constexpr auto kLockPatience = std::chrono::seconds(10);
+constexpr auto kReplayLockPatience = std::chrono::seconds(10);
 
 bool same_wal(const RecordHeader& record, const WalEnd& wal) {
     return record.wal.salt1 == wal.salt1 && record.wal.salt2 == wal.salt2;
@@ -184,7 +184,7 @@ Result<uint64_t> replay_local_log(const SqliteApi& api, const std::string& db_pa
     pages.finish();
     WalWriter writer(**handle, **checkpoints);
     writer.as_primary(now);
-    TANIST_TRY(writer.commit(pages, true, kLockPatience));
+    TANIST_TRY(writer.commit(pages, true, kReplayLockPatience));
     note(NoteLevel::warning, "the database lacked commits of its own log and has them again",
          {{"database", db_path},
           {"after", to_string(place->from.position)},

@@ -18,7 +18,7 @@ constexpr size_t kBytesTogether = 2u << 20;
 constexpr int kLooksMax = 10;
 constexpr Nanos kReplicaPatience = 30s;  // for one range
 constexpr Nanos kConnectPatience = 5s;
-constexpr Nanos kSyncPatience = 12h;  // no replica is compared meanwhile
+constexpr Nanos kDeltaSyncPatience = 12h;  // no replica is compared meanwhile
 constexpr Nanos kCapturePatience = 10s;
 constexpr Nanos kLookAgain = 2ms;
 constexpr Nanos kStateWait = 500ms;
@@ -132,7 +132,7 @@ Status Verifier::resync(const std::string& endpoint) {
     bool begun = false;
     for (const Instant ordered = boot_now();
          !after && !orders_.closed() &&
-         boot_now() - ordered < (begun ? kSyncPatience : kConnectPatience);) {
+         boot_now() - ordered < (begun ? kDeltaSyncPatience : kConnectPatience);) {
         for (const PeerState state : states_.wait(kStateWait)) {
             if (begun && !after && state != PeerState::syncing) after = state;
             begun = begun || state == PeerState::syncing;

@@ -6,7 +6,7 @@
 
 namespace tanist {
 
-using Json = nlohmann::json;
+using Json = nlohmann::ordered_json;
 
 inline const Json& at(const Json& json, const char* name) {
     static const Json kNothing;

@@ -7,6 +7,7 @@
 #include "replicator/base/hash.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/file.h"
+#include "replicator/sqlite/database_header.h"
 #include "replicator/sync/install_plan.h"
 #include "replicator/sync/page_reader.h"
 #include "replicator/sync/staging.h"
@@ -17,8 +18,7 @@ namespace {
 constexpr size_t kAskBytes = 4u << 20;
 constexpr uint32_t kAskPages = 1024;
 constexpr size_t kInstallReadBytes = 1u << 20;
-constexpr auto kLockPatience = std::chrono::seconds(10);
-constexpr size_t kReadVersionAt = 19;
+constexpr auto kInstallLockPatience = std::chrono::seconds(10);
 constexpr uint8_t kReadVersionWal = 2;
 
 // One local commit of a sync: the staged pages that no record replaces, then the records' pages.
@@ -376,7 +376,7 @@ Status SyncSink::State::update_database(PageSource& pages, const LogPoint& end, 
     if (!checkpoints) return std::move(checkpoints).error();
     WalWriter writer(*old_copy, **checkpoints);
     TANIST_TRY(intent.write({.target = end, .syncing = true}, true));
-    TANIST_TRY(writer.commit(pages, true, kLockPatience));
+    TANIST_TRY(writer.commit(pages, true, kInstallLockPatience));
     // Pages that the sync found in place may never have been synced to the disk.
     TANIST_TRY(old_copy->sync_db());
     // The last close writes the WAL back. The intent must be younger than that change of the file.

@@ -52,8 +52,6 @@ Position take_position(ByteReader& in) {
 
 std::string cut(const std::string& text, size_t bytes_max) { return text.substr(0, bytes_max); }
 
-size_t padded(size_t bytes) { return (bytes + 7) & ~size_t{7}; }
-
 // One writer and one reader per body. Layouts: docs/wire-protocol.md.
 
 void put(ByteWriter& out, const Hello& hello) {

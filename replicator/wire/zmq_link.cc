@@ -211,7 +211,7 @@ class ZmqLink final : public Link {
         zmq::message_t id(peer->routing_id);
         zmq::socket_t& socket = binders_[peer->binder].socket;
         binders_[peer->binder].news.taken = true;
-        if (put(socket, id, true) && send_now(socket, message)) return true;
+        if (put_frame(socket, id, true) && send_now(socket, message)) return true;
         peers_.forget(to);
         return false;
     }
@@ -379,8 +379,8 @@ class ZmqLink final : public Link {
 
     static bool send_now(zmq::socket_t& socket, Outgoing& message) {
         bool has_body = message.body.size() != 0;
-        if (!put(socket, message.envelope, has_body)) return false;
-        return !has_body || put(socket, message.body, false);
+        if (!put_frame(socket, message.envelope, has_body)) return false;
+        return !has_body || put_frame(socket, message.body, false);
     }
 
     static bool send_or_hold(Connector& connector, Outgoing message) {

@@ -36,7 +36,7 @@ zmq::socket_t make_connector(zmq::context_t& context) {
     return socket;
 }
 
-bool put(zmq::socket_t& socket, zmq::message_t& part, bool more) {
+bool put_frame(zmq::socket_t& socket, zmq::message_t& part, bool more) {
     try {
         auto flags =
             more ? zmq::send_flags::dontwait | zmq::send_flags::sndmore : zmq::send_flags::dontwait;

@@ -23,7 +23,7 @@ Error bind_error(const std::string& endpoint, int number, const char* text);
 Error connect_error(const std::string& endpoint, const zmq::error_t& error);
 
 // False: the socket did not take the part, which is unchanged.
-bool put(zmq::socket_t& socket, zmq::message_t& part, bool more);
+bool put_frame(zmq::socket_t& socket, zmq::message_t& part, bool more);
 bool take(zmq::socket_t& socket, zmq::message_t& part);  // false: no message
 
 }  // namespace tanist

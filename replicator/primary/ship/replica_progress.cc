@@ -6,8 +6,8 @@
 namespace tanist {
 namespace {
 
-namespace ev = replica_progress_event;
-namespace act = replica_progress_action;
+namespace input = replica_progress_event;
+namespace output = replica_progress_action;
 
 // One full chunk. Less credit than this is not worth a round.
 constexpr uint64_t kBudgetMin = limits::kBodyBytesMax + kDataPrefixBytes;
@@ -82,7 +82,7 @@ struct ReplicaProgress::State {
     void send(Body body, bool on_sync_socket) {
         Message message{envelope(), std::move(body)};
         message.envelope.lsn = log.end.position.lsn;
-        emit(act::Send{std::move(message), on_sync_socket});
+        emit(output::Send{std::move(message), on_sync_socket});
     }
     PeerState state() const {
         if (phase == Phase::streaming) return PeerState::streaming;
@@ -108,29 +108,29 @@ struct ReplicaProgress::State {
     void message(const Envelope& envelope, const Body& body, bool on_sync_socket);
     void check_invariants() const;
 
-    void on(const ev::Tick&) {}
-    void on(const ev::Received& event) { message(event.envelope, event.body, false); }
-    void on(const ev::SyncReceived& event) { message(event.envelope, event.body, true); }
-    void on(const ev::LinkFailed& event) {
+    void on(const input::Tick&) {}
+    void on(const input::Received& event) { message(event.envelope, event.body, false); }
+    void on(const input::SyncReceived& event) { message(event.envelope, event.body, true); }
+    void on(const input::LinkFailed& event) {
         if (phase != Phase::idle) fail(event.reason, false);
     }
-    void on(const ev::SyncOrdered& event) {
+    void on(const input::SyncOrdered& event) {
         if (phase == Phase::streaming) start_sync(event.reason);
     }
-    void on(const ev::HistoryLookedUp& event);
-    void on(const ev::SyncSourceReady& event);
-    void on(const ev::SyncSourceFailed& event) {
+    void on(const input::HistoryLookedUp& event);
+    void on(const input::SyncSourceReady& event);
+    void on(const input::SyncSourceFailed& event) {
         if (phase == Phase::syncing) fail("cannot read the database: " + event.reason, false);
     }
-    void on(const ev::SyncSourceEnded& event);
-    void on(const ev::Sent& event);
+    void on(const input::SyncSourceEnded& event);
+    void on(const input::Sent& event);
 };
 
 void ReplicaProgress::State::report() {
     if (state() == told && reason == told_reason) return;
     told = state();
     told_reason = reason;
-    emit(act::Report{told, told_reason});
+    emit(output::Report{told, told_reason});
 }
 
 void ReplicaProgress::State::connect() {
@@ -141,7 +141,7 @@ void ReplicaProgress::State::connect() {
     started = now;
     sent = credit = syncs = 0;
     sending = false;
-    emit(act::Connect{});
+    emit(output::Connect{});
     Hello hello;
     hello.cluster = self.cluster;
     hello.group = self.group;
@@ -159,7 +159,7 @@ void ReplicaProgress::State::connect() {
 // primaries from coming back in step.
 void ReplicaProgress::State::fail(std::string why, bool by_refusal) {
     stop_sync();
-    if (phase != Phase::idle) emit(act::Disconnect{});
+    if (phase != Phase::idle) emit(output::Disconnect{});
     phase = Phase::idle;
     sending = false;
     refused = by_refusal;
@@ -172,7 +172,7 @@ void ReplicaProgress::State::fail(std::string why, bool by_refusal) {
 void ReplicaProgress::State::stop_sync() {
     if (sync == SyncStep::none) return;
     sync = SyncStep::none;
-    emit(act::StopSync{});
+    emit(output::StopSync{});
 }
 
 void ReplicaProgress::State::start_sync(std::string why) {
@@ -181,7 +181,7 @@ void ReplicaProgress::State::start_sync(std::string why) {
     sync = SyncStep::opening;
     following = false;
     reason = std::move(why);
-    emit(act::StartSync{});
+    emit(output::StartSync{});
 }
 
 void ReplicaProgress::State::start_streaming(Lsn first) {
@@ -219,8 +219,8 @@ void ReplicaProgress::State::pump() {
         sending = true;
         log_grew = false;
         committed_told = log.committed;
-        emit(act::SendRecords{next, next_offset, credit - sent, log.end.position.lsn, log.committed,
-                              envelope()});
+        emit(output::SendRecords{next, next_offset, credit - sent, log.end.position.lsn,
+                                 log.committed, envelope()});
         return;
     }
     // No record carries the news that more may be applied. Send it now: readers are waiting.
@@ -282,7 +282,7 @@ void ReplicaProgress::State::welcome(const Welcome& welcome) {
     if (lsn == log.end.position.lsn) return check_history(log.end);
     if (lsn == log.base.position.lsn) return check_history(log.base);
     phase = Phase::checking;
-    emit(act::LookUp{lsn});
+    emit(output::LookUp{lsn});
 }
 
 void ReplicaProgress::State::check_history(const LogPoint& ours) {
@@ -290,10 +290,10 @@ void ReplicaProgress::State::check_history(const LogPoint& ours) {
         return start_sync("its history has diverged at " + to_string(welcome_end.position));
     }
     start_streaming(welcome_end.position.lsn.next());
-    emit(act::Acknowledged{received, durable, applied});
+    emit(output::Acknowledged{received, durable, applied});
 }
 
-void ReplicaProgress::State::on(const ev::HistoryLookedUp& event) {
+void ReplicaProgress::State::on(const input::HistoryLookedUp& event) {
     if (phase != Phase::checking || event.lsn != welcome_end.position.lsn) return;
     if (!event.point) {
         return start_sync("the log no longer has record " + std::to_string(event.lsn.value));
@@ -336,7 +336,7 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
         changed = true;
     }
     if (changed && phase == Phase::streaming) {
-        emit(act::Acknowledged{received, durable, applied});
+        emit(output::Acknowledged{received, durable, applied});
     }
 }
 
@@ -364,11 +364,11 @@ void ReplicaProgress::State::sync_ask(const SyncAsk& ask) {
     }
     if (sync != SyncStep::copying) return;
     if (ask.count != 0) {
-        emit(act::AnswerSyncAsk{ask, envelope()});
+        emit(output::AnswerSyncAsk{ask, envelope()});
         return;
     }
     sync = SyncStep::settling;
-    emit(act::SettleSync{});
+    emit(output::SettleSync{});
 }
 
 void ReplicaProgress::State::message(const Envelope& envelope, const Body& body,
@@ -391,7 +391,7 @@ void ReplicaProgress::State::message(const Envelope& envelope, const Body& body,
     }
 }
 
-void ReplicaProgress::State::on(const ev::SyncSourceReady& event) {
+void ReplicaProgress::State::on(const input::SyncSourceReady& event) {
     if (sync != SyncStep::opening) return;
     sync = SyncStep::begun;
     sync_begun = now;
@@ -402,18 +402,18 @@ void ReplicaProgress::State::on(const ev::SyncSourceReady& event) {
     Message begin{envelope(), event.begin};
     begin.envelope.lsn = log.end.position.lsn;
     begin.envelope.offset = ++syncs;
-    emit(act::Send{std::move(begin), true});
+    emit(output::Send{std::move(begin), true});
     beat();
 }
 
-void ReplicaProgress::State::on(const ev::SyncSourceEnded& event) {
+void ReplicaProgress::State::on(const input::SyncSourceEnded& event) {
     if (sync != SyncStep::settling) return;
     sync = SyncStep::ending;
     sync_end = event.end.lsn;
     send(SyncEnd{event.end, self.db_pages}, true);
 }
 
-void ReplicaProgress::State::on(const ev::Sent& event) {
+void ReplicaProgress::State::on(const input::Sent& event) {
     if (!sending) return;  // of a session that ended meanwhile
     sending = false;
     sent += event.body_bytes;
