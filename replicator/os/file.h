@@ -34,6 +34,7 @@ class File {
         create,
         create_new
     };  // create: opens the file or creates it; new files have mode 0600
+    // Only `read` follows a symbolic link at the end of the path.
     static Result<File> open(const std::string& path, Mode mode);
     File() = default;
     File(File&& other) noexcept;

@@ -13,7 +13,7 @@
 namespace tanist {
 
 // The owner of the database, or of its directory if the database does not exist yet. refused: the
-// path leads through a symbolic link that a third user made, or to a file of root in a user's
+// path leads through a symbolic link that a third user made, or to a file of root below a user's
 // directory.
 Result<uint32_t> owner_of(const std::string& db);
 // If this process runs as root, changes it permanently to the owner of the database. If its real

@@ -19,6 +19,7 @@
 
 #include "replicator/os/disk.h"
 #include "replicator/os/file.h"
+#include "replicator/os/owner.h"
 
 namespace tanist {
 namespace {
@@ -36,9 +37,9 @@ int open_flags(File::Mode mode) {
         case File::Mode::read:
             return O_RDONLY;
         case File::Mode::write:
-            return O_RDWR;
+            return O_RDWR | O_NOFOLLOW;
         case File::Mode::create:
-            return O_RDWR | O_CREAT;
+            return O_RDWR | O_CREAT | O_NOFOLLOW;
         case File::Mode::create_new:
             return O_RDWR | O_CREAT | O_EXCL;
     }
@@ -321,6 +322,11 @@ Status remove_path(const std::string& path) {
 }
 
 Status make_private(const std::string& path) {
+    struct stat found {};
+    if (::lstat(path.c_str(), &found) == 0 &&
+        (S_ISLNK(found.st_mode) || !is_trusted_user(found.st_uid))) {
+        return Error{Errc::refused, path + " is a link, or a file of another user; remove it"};
+    }
     if (::chmod(path.c_str(), 0600) == 0) return ok_status();
     return os_error("restrict", path, errno);
 }

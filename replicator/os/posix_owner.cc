@@ -87,16 +87,30 @@ std::string strange_link(const std::string& path, uid_t owner, int links_left) {
 // The owner of a directory can replace each name in it by a link, at any time after a check. In a
 // user namespace, the machine's root appears as another user: the owner of "/".
 Status refuse_users_directory(const std::string& db) {
-    const Result<FileStat> directory = stat_path(directory_of(db));
     const Result<FileStat> top = stat_path("/");
-    if (!directory || directory->owner == 0 || (top && directory->owner == top->owner)) {
-        return ok_status();
+    for (std::string path = db; path != directory_of(path); path = directory_of(path)) {
+        const Result<FileStat> above = stat_path(directory_of(path));
+        if (!above || above->owner == 0 || (top && above->owner == top->owner)) continue;
+        const std::string user = std::to_string(above->owner);
+        return Error{Errc::refused,
+                     path + " belongs to root and its directory to user " + user +
+                         ", who could make root write anywhere; move it to a directory "
+                         "of root, or run: chown -hR " +
+                         user + " " + path + (path == db ? "*" : "")};
     }
-    const std::string user = std::to_string(directory->owner);
-    return Error{Errc::refused, db + " belongs to root and its directory to user " + user +
-                                    ", who could make root write anywhere; move it to a directory "
-                                    "of root, or run: chown -hR " +
-                                    user + " " + db + "*"};
+    return ok_status();
+}
+
+// A set-user-ID program may have started this process. Its caller must keep no right to signal or
+// trace it.
+Status leave_real_user() {
+    const uid_t user = ::geteuid();
+    const gid_t group = ::getegid();
+    // Usually there is nothing to change. A sandbox may forbid a service even the calls.
+    if (::getuid() == user && ::getgid() == group) return ok_status();
+    if (::setresgid(group, group, group) == 0 && ::setresuid(user, user, user) == 0)
+        return ok_status();
+    return Error{Errc::io, std::string("cannot leave the caller's user: ") + std::strerror(errno)};
 }
 
 // Groups of the calling thread alone: glibc's functions change the whole process.
@@ -137,20 +151,8 @@ Result<uint32_t> owner_of(const std::string& db) {
 
 Status become_owner_of(const std::string& db) {
     real_user_at_start();
-    const uid_t effective = ::geteuid();
-    const gid_t group = ::getegid();
-    if (effective != 0) {
-        // Usually there is nothing to change. A sandbox may forbid a service even the calls.
-        if (::getuid() == effective && ::getgid() == group) return ok_status();
-        // A set-user-ID program started this process. Its caller must keep no right to signal or
-        // trace it.
-        if (::setresgid(group, group, group) == 0 &&
-            ::setresuid(effective, effective, effective) == 0) {
-            return ok_status();
-        }
-        return Error{Errc::io,
-                     std::string("cannot leave the caller's user: ") + std::strerror(errno)};
-    }
+    TANIST_TRY(leave_real_user());
+    if (::geteuid() != 0) return ok_status();
     Result<uint32_t> owner = owner_of(db);
     if (!owner && owner.error().code == Errc::not_found) return ok_status();
     if (!owner) return std::move(owner).error();

@@ -43,6 +43,12 @@ struct Machine {
             as_nobody("sqlite3 home/app.db 'PRAGMA journal_mode=WAL; CREATE TABLE t(x)'").code ==
             0);
     }
+    // Waits for the engine, and returns its process id.
+    std::string engine_of(const std::string& db) const {
+        const std::string lock = Layout(dir.path(db)).ship_lock();
+        REQUIRE(eventually([&] { return !file_text(lock).empty(); }));
+        return std::to_string(std::stoi(file_text(lock)));
+    }
     void all_belong_to_nobody() const {
         for (const auto& entry : fs::recursive_directory_iterator(dir.path("home"))) {
             CAPTURE(entry.path().string());
@@ -440,4 +446,32 @@ TEST_CASE_FIXTURE(Machine, "trust: a database without replicas opens through ano
     const std::string read = "env LD_PRELOAD=" + kExtension + " sqlite3 link.db .schema";
     CHECK(as_nobody(read).says("CREATE TABLE t"));
     CHECK(shell(dir, read).says("CREATE TABLE t"));
+}
+
+TEST_CASE_FIXTURE(Machine, "trust: root's directory below a user's directory is not served") {
+    if (!is_root()) return;
+    make_primary_of_nobody();
+    fs::create_directories(dir.path("home/a/b"));
+    const Outcome refused = shell(dir, kTanist + " init --create home/a/b/app.db");
+    CHECK_MESSAGE(refused.says("chown -hR 65534 " + dir.path("home/a\n")), refused.text);
+}
+
+TEST_CASE_FIXTURE(Machine, "trust: a link among our own files is never written through") {
+    make_primary("app.db");
+    write_text(dir.path("precious"), "years of work");
+    fs::permissions(dir.path("precious"), fs::perms(0644));
+    for (const char* link : {"app.db-tanist/ship.lock", "r.db-journal"})
+        fs::create_symlink(dir.path("precious"), dir.path(link));
+    CHECK_FALSE(Daemon(dir, {"--db", dir.path("app.db")}).ready());
+    CHECK_FALSE(Daemon(dir, {"--db", dir.path("r.db"), "--listen", "tcp://127.0.0.1:*"}).ready());
+    CHECK(file_text(dir.path("precious")) == "years of work");
+    CHECK(fs::status(dir.path("precious")).permissions() == fs::perms(0644));
+}
+
+TEST_CASE_FIXTURE(Machine,
+                  "trust: the caller of root's set-user-ID program cannot signal its engine") {
+    if (!is_root()) return;
+    make_primary("app.db");
+    REQUIRE(shell(dir, "setpriv --ruid 65534 " + kTanistd + " --engine --db app.db").code == 0);
+    CHECK(as_nobody("sh -c 'kill -0 " + engine_of("app.db") + "'").says("not permitted"));
 }
