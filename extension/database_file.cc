@@ -77,7 +77,8 @@ Status restore_if_missing(DatabaseFile& file) {
     if (!file.settings.archive.restore_if_missing || !file.role_allows_write()) return ok_status();
     const Result<FileStat> found = stat_path(file.layout.db);
     if (found && found->bytes > 0) return ok_status();
-    const Result<bool> fits = run_restore(file.layout, file.settings, file.only_if_main);
+    const Result<bool> fits =
+        run_restore(file.layout, file.settings, file.own_archive, file.only_if_main);
     if (!fits) return fits.error();
     file.not_restored = !*fits;
     return ok_status();
@@ -164,7 +165,7 @@ bool DatabaseFile::ensure_engine() {
     if (engine_is_in_line(layout.ship_lock())) return true;
     started_ns = now_ns;
     ++engine_starts;
-    if (auto started = start_engine(layout, settings.ship); !started.ok()) {
+    if (auto started = start_engine(layout, settings.ship, own_archive); !started.ok()) {
         engine_started_ns.fill(now_ns);
         // Logged once, not once a second.
         if (last_error != started.error().message) log_line(*this, started.error().message);
@@ -294,6 +295,8 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
         TANIST_TRY(apply_uri(name));
         file->sets_archive |= uri(name) || from_environment(environment_name(name));
     }
+    if (file->settings.archive.location && (uri("archive") || from_environment("TANIST_ARCHIVE")))
+        file->own_archive = to_string(file->settings.archive.location_for(file->layout.db));
     for (const char* name : kCommitSettings) {
         if (const auto said = from_environment(environment_name(name))) file->chosen[name] = *said;
         if (const auto value = uri(name)) file->chosen[name] = *value;

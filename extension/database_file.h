@@ -41,6 +41,7 @@ struct DatabaseFile {
     bool only_if_main = false;  // only the environment asks for its replication
     bool is_main = false;       // a connection was opened on it; it was not attached
     bool sets_archive = false;  // the URI or the environment has one of kArchiveSettings
+    std::string own_archive;    // the archive, if the URI or the environment names it
     bool not_restored = false;  // it is missing, and the archive has a database of another path
     bool writable = false;
     bool active = false;  // set up, control block mapped

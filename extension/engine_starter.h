@@ -13,12 +13,14 @@ namespace tanist {
 // `ship` selects daemon or thread. The daemon is no child of this process: its end sends no SIGCHLD
 // here and leaves nothing to wait for. Returns within about a second. Requires: the caller found no
 // living engine. unreachable: none could be started; the message says why.
-Status start_engine(const Layout& layout, ShipHost ship);
+// `own_archive`: see DatabaseFile.
+Status start_engine(const Layout& layout, ShipHost ship, const std::string& own_archive);
 
 // Lets tanistd restore a missing database (archive/restore.h), and waits for that however long it
 // takes. So this process loads neither libcurl nor zstd.
 // False: `by_path`, and the archive has only databases of other paths.
-Result<bool> run_restore(const Layout& layout, const Settings& settings, bool by_path);
+Result<bool> run_restore(const Layout& layout, const Settings& settings,
+                         const std::string& own_archive, bool by_path);
 
 // Appends a line for the operator to the engine's log, because the application has no place for it.
 // Errors are ignored.

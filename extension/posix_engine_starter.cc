@@ -14,6 +14,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include <sys/fsuid.h>
 #include "extension/engine_starter.h"
 #include "extension/host.h"
 #include "replicator/config/commit_settings.h"
@@ -80,15 +81,16 @@ class SpawnPlan {
             &attributes, static_cast<short>(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
                                             POSIX_SPAWN_SETSID));
     }
-    // Without a `log`, errors go to `output`, too.
-    void redirect(int output, const std::string& log) {
+    // If `log` is -1, errors go to `output`, too. Either may be a standard descriptor itself,
+    // because
+    // the application may have closed its own.
+    void redirect(int output, int log) {
+        const int spare = std::max({output, log, 2}) + 1;
+        ::posix_spawn_file_actions_adddup2(&actions, log < 0 ? output : log, spare);
         ::posix_spawn_file_actions_adddup2(&actions, output, 1);
+        ::posix_spawn_file_actions_adddup2(&actions, spare, 2);
+        ::posix_spawn_file_actions_addclose(&actions, spare);
         ::posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDWR, 0);
-        if (log.empty()) {
-            ::posix_spawn_file_actions_adddup2(&actions, 1, 2);
-        } else {
-            ::posix_spawn_file_actions_addopen(&actions, 2, log.c_str(), kLogFlags, 0600);
-        }
     }
 
     posix_spawn_file_actions_t actions;
@@ -126,6 +128,11 @@ struct SpawnTask {
 
 int spawn_daemon(void* argument) {
     auto& task = *static_cast<SpawnTask*>(argument);
+    // If root acts as a user at exec, Linux treats the daemon as set-user-ID.
+    if (acting_user() != ::geteuid()) {
+        ::setfsuid(0);
+        ::setfsgid(::getegid());
+    }
     pid_t daemon = 0;
     task.failed = ::posix_spawn(&daemon, task.program, &task.plan->actions, &task.plan->attributes,
                                 task.arguments, task.environment);
@@ -163,7 +170,7 @@ Error cannot_start(const Layout& layout, const std::string& why) {
 }
 
 // Returns the reading end of the daemon's output; the caller closes it.
-Result<int> spawn_tanistd(const std::vector<std::string>& options, const std::string& log) {
+Result<int> spawn_tanistd(const std::vector<std::string>& options, int log) {
     std::string daemon = daemon_path();
     int news[2];
     if (::pipe2(news, O_CLOEXEC) != 0) return Error{Errc::io, std::strerror(errno)};
@@ -181,9 +188,15 @@ Result<int> spawn_tanistd(const std::vector<std::string>& options, const std::st
     return Error{Errc::io, daemon + ": " + std::strerror(failed)};
 }
 
-Status start_daemon(const Layout& layout) {
-    const auto output =
-        spawn_tanistd({"--engine", "--detached", "--db", layout.db}, layout.engine_log());
+Status start_daemon(const Layout& layout, const std::string& own_archive) {
+    std::vector<std::string> options = {"--engine", "--detached", "--db", layout.db};
+    // The engine gives root's keys to no bucket that only the user's files name.
+    if (has_left_root() && own_archive.starts_with("s3://"))
+        options.push_back("--archive=" + own_archive);
+    const int log = ::open(layout.engine_log().c_str(), kLogFlags | O_CLOEXEC, 0600);
+    if (log < 0) return cannot_start(layout, layout.engine_log() + ": " + std::strerror(errno));
+    const auto output = spawn_tanistd(options, log);
+    ::close(log);
     if (!output) return cannot_start(layout, output.error().message);
     // The daemon closes its output when others can see it in line for the database, or when it
     // ends.
@@ -222,26 +235,25 @@ Status start_thread(const Layout& layout) {
 
 }  // namespace
 
-Status start_engine(const Layout& layout, ShipHost ship) {
+Status start_engine(const Layout& layout, ShipHost ship, const std::string& own_archive) {
     if (ship == ShipHost::thread) return start_thread(layout);
-    auto started = start_daemon(layout);
+    auto started = start_daemon(layout, own_archive);
     if (started.ok() || ship == ShipHost::daemon) return started;
     return start_thread(layout).ok() ? ok_status() : started;
 }
 
-Result<bool> run_restore(const Layout& layout, const Settings& settings, bool by_path) {
+Result<bool> run_restore(const Layout& layout, const Settings& settings,
+                         const std::string& own_archive, bool by_path) {
     constexpr std::string_view kLastLine = "tanistd: ";
     const std::string failed = layout.db + " is missing and was not restored";
     std::vector<std::string> options = {"--restore-only", by_path ? "path" : "any", "--db",
                                         layout.db};
-    if (settings.archive.location) {
-        options.push_back("--archive=" + to_string(settings.archive.location_for(layout.db)));
-    }
+    if (!own_archive.empty()) options.push_back("--archive=" + own_archive);
     for (const std::string& replica : settings.replicas) options.push_back("--replicas=" + replica);
     if (!settings.encrypt_at_rest_key.empty()) {
         options.push_back("--encrypt-at-rest-key=" + settings.encrypt_at_rest_key);
     }
-    Result<int> output = spawn_tanistd(options, "");
+    Result<int> output = spawn_tanistd(options, -1);
     if (!output) return std::move(output).error().in(failed);
     std::string line;
     for (char c = 0;;) {

@@ -31,6 +31,7 @@
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_api.h"
 #include "replicator/status/status.h"
+#include "replicator/store/aws_account.h"
 
 namespace tanist {
 namespace {
@@ -233,6 +234,9 @@ Result<Settings> apply_given(Result<Settings> settings, Arguments& arguments) {
 
 // Archiving ends by `archive = "off"`, not by a service that was started without a word about it.
 Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arguments) {
+    const Result<Settings> given = apply_given(Settings(), arguments);
+    if (given && given->archive.location)
+        allow_environment_keys(given->archive.location_for(layout.db));
     Result<Settings> kept = apply_given(read_settings_with_rule(layout, role), arguments);
     if (arguments.engine) return kept;
     Result<Settings> own = apply_given(read_settings(layout.settings(), role), arguments);

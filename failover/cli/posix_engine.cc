@@ -8,8 +8,7 @@
 #include <cstring>
 
 #include "failover/cli/node_command.h"
-
-extern char** environ;
+#include "replicator/os/owner.h"
 
 namespace tanist {
 namespace {
@@ -32,7 +31,8 @@ Status start_engine(const std::string& db) {
                     const_cast<char*>(words[2].c_str()), const_cast<char*>(words[3].c_str()),
                     nullptr};
     pid_t child = 0;
-    const int failed = ::posix_spawnp(&child, daemon.c_str(), nullptr, nullptr, argv, environ);
+    const int failed = ::posix_spawnp(&child, daemon.c_str(), nullptr, nullptr, argv,
+                                      environment_for_daemon().data());
     if (failed != 0) {
         return Error{Errc::unreachable, "cannot start " + daemon + ": " + std::strerror(failed)};
     }

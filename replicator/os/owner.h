@@ -23,6 +23,12 @@ Result<uint32_t> owner_of(const std::string& db);
 Status become_owner_of(const std::string& db);
 // The real user that started this process.
 uint32_t started_by();
+// True if root started this process, and this thread works as another user. The environment is
+// then root's secret, and the settings beside the database are that user's choice.
+bool has_left_root();
+// The environment for a tanistd that this process starts; it ends with null. If has_left_root(),
+// the user can read it, so it has only Tanist's settings and PATH.
+std::vector<char*> environment_for_daemon();
 
 // Makes the calling thread open and create files as the owner of the database while this object
 // lives. For code inside an application, whose process must keep its user. Does nothing unless the

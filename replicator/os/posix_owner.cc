@@ -165,6 +165,19 @@ Status become_owner_of(const std::string& db) {
 
 uint32_t started_by() { return real_user_at_start(); }
 
+bool has_left_root() { return started_by() == 0 && acting_user() != 0; }
+
+std::vector<char*> environment_for_daemon() {
+    std::vector<char*> kept;
+    for (char** entry = environ; *entry != nullptr; ++entry) {
+        const std::string_view text = *entry;
+        if (!has_left_root() || text.starts_with("TANIST_") || text.starts_with("PATH="))
+            kept.push_back(*entry);
+    }
+    kept.push_back(nullptr);
+    return kept;
+}
+
 // If the owner is unknown, the thread acts as the user nobody, not as root.
 ActingAsOwner::ActingAsOwner(const std::string& db) {
     if (::geteuid() != 0) return;

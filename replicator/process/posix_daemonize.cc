@@ -11,6 +11,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "replicator/os/owner.h"
 #include "replicator/process/background.h"
 #include "replicator/process/daemonize.h"
 
@@ -104,7 +105,7 @@ void run_instead(const std::vector<std::string>& arguments) {
     std::vector<char*> words;
     for (const std::string& word : arguments) words.push_back(const_cast<char*>(word.c_str()));
     words.push_back(nullptr);
-    ::execv("/proc/self/exe", words.data());
+    ::execve("/proc/self/exe", words.data(), environment_for_daemon().data());
 }
 
 }  // namespace tanist

@@ -3,6 +3,8 @@
 #include <map>
 #include <sstream>
 
+#include <mutex>
+#include <set>
 #include "replicator/config/trust.h"
 #include "replicator/os/owner.h"
 
@@ -45,7 +47,28 @@ std::string first_given(std::initializer_list<std::string> values) {
     return "";
 }
 
+struct AllowedBuckets {
+    std::mutex mutex;
+    std::set<std::string> locations;
+};
+
+// Never destroyed: the threads of an engine in an application outlive exit().
+AllowedBuckets& allowed_buckets() {
+    static auto* buckets = new AllowedBuckets;
+    return *buckets;
+}
+
+bool may_use_environment_keys(const Location& location) {
+    const std::lock_guard lock(allowed_buckets().mutex);
+    return !has_left_root() || allowed_buckets().locations.contains(to_string(location));
+}
+
 }  // namespace
+
+void allow_environment_keys(const Location& location) {
+    const std::lock_guard lock(allowed_buckets().mutex);
+    allowed_buckets().locations.insert(to_string(location));
+}
 
 Result<AwsAccount> find_aws_account(const Location& location) {
     const std::string home = variable("HOME") + "/.aws/";
@@ -58,6 +81,12 @@ Result<AwsAccount> find_aws_account(const Location& location) {
         read_profile(first_given({variable("AWS_CONFIG_FILE"), home + "config"}), name, profile);
     if (read) read = config;
     const bool in_file = variable("AWS_ACCESS_KEY_ID").empty();
+    if (!in_file && !may_use_environment_keys(location)) {
+        return Error{Errc::invalid,
+                     "a user's file names " + to_string(location) +
+                         ", so root's keys are not sent there; name it in root's --config or "
+                         "environment, or run this as the database's owner"};
+    }
     const AwsAccount account{
         .key_id = in_file ? profile["aws_access_key_id"] : variable("AWS_ACCESS_KEY_ID"),
         .secret = in_file ? profile["aws_secret_access_key"] : variable("AWS_SECRET_ACCESS_KEY"),

@@ -22,4 +22,8 @@ struct AwsAccount {
 // daemon runs. invalid: there are no credentials.
 Result<AwsAccount> find_aws_account(const Location& location);
 
+// If root works as a user (has_left_root()), the keys in its environment serve only the buckets
+// that root itself has named. This adds one. Any thread.
+void allow_environment_keys(const Location& location);
+
 }  // namespace tanist

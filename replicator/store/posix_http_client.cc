@@ -3,6 +3,7 @@
 
 #include <memory>
 
+#include "replicator/os/owner.h"
 #include "replicator/store/http_client.h"
 
 namespace tanist {
@@ -71,6 +72,7 @@ class Transfer {
         set(CURLOPT_USERNAME, account.key_id.c_str());
         set(CURLOPT_PASSWORD, account.secret.c_str());
         if (!account.ca_file.empty()) set(CURLOPT_CAINFO, account.ca_file.c_str());
+        if (exceeds_caller()) set(CURLOPT_PROXY, "");  // libcurl would ask the environment
         set(CURLOPT_NOSIGNAL, 1L);
         set(CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
         set(CURLOPT_LOW_SPEED_LIMIT, kStalledBytes);

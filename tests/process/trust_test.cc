@@ -26,9 +26,10 @@ struct Machine {
         return shell(dir, "setpriv --reuid 65534 --regid 65534 --clear-groups " + command);
     }
     // Through the extension, in the sqlite3 shell.
-    Outcome sql(const std::string& db, const std::string& statements) const {
-        return shell(dir,
-                     "env LD_PRELOAD=" + kExtension + " sqlite3 " + db + " \"" + statements + "\"");
+    Outcome sql(const std::string& db, const std::string& statements,
+                const std::string& environment = "") const {
+        return shell(dir, "env " + environment + " LD_PRELOAD=" + kExtension + " sqlite3 " + db +
+                              " \"" + statements + "\"");
     }
     bool ran() const { return fs::exists(dir.path("ran")); }
     void make_primary(const std::string& db) const {
@@ -474,4 +475,29 @@ TEST_CASE_FIXTURE(Machine,
     make_primary("app.db");
     REQUIRE(shell(dir, "setpriv --ruid 65534 " + kTanistd + " --engine --db app.db").code == 0);
     CHECK(as_nobody("sh -c 'kill -0 " + engine_of("app.db") + "'").says("not permitted"));
+}
+
+// The engine follows a renamed directory by exec, after which its user can read its environment.
+TEST_CASE_FIXTURE(Machine, "trust: the owner of a database cannot read the environment of root") {
+    if (!is_root()) return;
+    make_primary_of_nobody();
+    REQUIRE(as_nobody(kTanist + " init home/app.db").code == 0);
+    REQUIRE(sql("home/app.db", "SELECT * FROM t", "SECRET=1 TANIST_LOG_LEVEL=info").code == 0);
+    const std::string read = "cat /proc/" + engine_of("home/app.db") + "/environ";
+    fs::rename(dir.path("home"), dir.path("moved"));
+    REQUIRE(eventually([&] { return as_nobody(read).says("TANIST_LOG_LEVEL"); }));
+    CHECK_FALSE(as_nobody(read).says("SECRET"));
+}
+
+TEST_CASE_FIXTURE(Machine, "trust: root's keys go only to a bucket that root has named") {
+    if (!is_root()) return;
+    make_primary_of_nobody();
+    REQUIRE(as_nobody(kTanist + " init home/app.db").code == 0);
+    const std::string bucket = "'s3://bucket/x?endpoint=http://127.0.0.1:9'";
+    write_text(dir.path("home/app.db-tanist/tanist.toml"), "archive = " + bucket);
+    std::string environment = "AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b", said = "connect";
+    SUBCASE("named by the user") { said = "root's keys are not sent there"; }
+    SUBCASE("named by root") { environment += " TANIST_ARCHIVE=" + bucket; }
+    REQUIRE(sql("home/app.db", "INSERT INTO t VALUES(1)", environment).code == 0);
+    CHECK(eventually([&] { return shell(dir, "cat home/app.db-tanist/engine.log").says(said); }));
 }
