@@ -7,6 +7,7 @@
 #include "replicator/members/log_key.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
+#include "replicator/os/owner.h"
 #include "replicator/process/unfinished_file.h"
 #include "replicator/sqlite/integrity.h"
 
@@ -33,7 +34,11 @@ Result<RestoreTarget> target_of(const RestoreOptions& options) {
 Result<OpenArchive> open_source(const RestoreOptions& options) {
     Result<Location> source = parse_location(options.source);
     if (!source) return std::move(source).error();
-    if (source->bucket.empty()) source->path = real_path(source->path);
+    if (source->bucket.empty()) {
+        if (acting_user() == 0) TANIST_TRY(owner_of(source->path));
+        source->path = real_path(source->path);
+        source->read_as_owner = true;
+    }
     ArchiveKeys keys;
     for (const std::string& path : options.key_files) {
         const auto key = load_log_key(path);

@@ -154,6 +154,19 @@ Status refuse_unmounted(const Location& archive) {
                                     "begin with an empty database"};
 }
 
+// Every reader of the database's directory could hold a lock on that, so the lock is a private
+// file.
+Result<File> wait_for_other_restores(const Layout& layout) {
+    TANIST_TRY(check_place(layout));
+    Result<File> file = File::open(layout.restore_lock(), File::Mode::create);
+    for (; file; std::this_thread::sleep_for(std::chrono::milliseconds(10))) {
+        const Result<bool> locked = file->try_lock(true);
+        if (!locked) return locked.error();
+        if (*locked) break;
+    }
+    return file;
+}
+
 // The archive may be some seconds behind.
 Status refuse_newer_copies(const Layout& layout, const Settings& settings, const ArchiveKeys& keys,
                            const HistorySpan& span) {
@@ -215,6 +228,7 @@ Result<const HistorySpan*> history_for(const std::vector<HistorySpan>& histories
 }
 
 Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask) {
+    if (acting_user() == 0) TANIST_TRY(owner_of(ask.out));
     std::optional<ActingAsOwner> owner(std::in_place, ask.out);
     Result<std::unique_ptr<UnfinishedFile>> copy = UnfinishedFile::create(ask.out);
     if (!copy) return std::move(copy).error();
@@ -237,9 +251,6 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     if (!settings.archive.location) return invalid("restore_if_missing needs the setting archive");
     const Location location = settings.archive.location_for(layout.db);
     TANIST_TRY(refuse_unmounted(location));
-    Result<File> lock = Error{Errc::busy, ""};
-    while (!lock && lock.error().code == Errc::busy) lock = lock_directory(directory_of(layout.db));
-    if (!lock) return std::move(lock).error();
     const auto key = find_log_cipher(layout, settings);
     if (!key) return key.error();
     const ArchiveKeys keys = *key ? ArchiveKeys{*key} : ArchiveKeys{};
@@ -256,6 +267,9 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     const auto chosen = history_for(own.empty() ? archive->histories : own, Latest{});
     if (!chosen) return chosen.error();
     const HistoryFolder& history = (*chosen)->history;
+    const Result<File> lock = wait_for_other_restores(layout);
+    if (!lock) return lock.error();
+    if (has_content(layout.db)) return Missing::not_missing;
     TANIST_TRY(refuse_newer_copies(layout, settings, keys, **chosen));
     TANIST_TRY(remove_path(layout.db));
     const auto set_up = [&](const std::string&) -> Status {

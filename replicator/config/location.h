@@ -13,6 +13,9 @@ struct Location {
     std::string endpoint;  // "https://HOST:PORT"; "": from the environment, else Amazon's
     std::string region;    // "": from the environment
 
+    // An operator has chosen this directory to restore from, so root reads it as its owner.
+    bool read_as_owner = false;
+
     Location child(const std::string& name) const;
 };
 

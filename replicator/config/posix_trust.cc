@@ -54,6 +54,10 @@ Result<Bytes> read_if_trusted(const std::string& path, uint64_t bytes_max, bool 
     return read_all(*file, bytes_max);
 }
 
+bool is_pods_volume(const FileStat& directory) {
+    return (directory.mode & (S_ISGID | S_IWGRP | S_IWOTH)) == (S_ISGID | S_IWGRP);
+}
+
 // Takes the rights of others to a directory of our user where that is safe.
 // - Others have put nothing there yet: a file system that was just mounted.
 // - Others could only read. With that right they could lock the directory.
@@ -61,7 +65,7 @@ Result<Bytes> read_if_trusted(const std::string& path, uint64_t bytes_max, bool 
 void keep_private(const std::string& directory) {
     const Result<FileStat> found = stat_path(directory);
     if (!found || found->owner != acting_user() || (found->mode & kOthersAny) == 0) return;
-    const bool is_volume = (found->mode & (S_ISGID | S_IWGRP | S_IWOTH)) == (S_ISGID | S_IWGRP);
+    const bool is_volume = is_pods_volume(*found);
     const bool is_safe = (found->mode & kOthersWrite) == 0 || is_new_directory(directory);
     if (!is_safe && !is_volume) return;
     std::error_code failed;
@@ -82,6 +86,19 @@ Result<Bytes> read_trusted_file(const std::string& path, uint64_t bytes_max) {
 
 Result<Bytes> read_secret_file(const std::string& path, uint64_t bytes_max) {
     return read_if_trusted(path, bytes_max, true);
+}
+
+Status check_trusted_directory(const std::string& path) {
+    if (!is_trusted_user(maker_of(path, 0)))
+        return Error{Errc::refused, path + " is a link that another user made; remove it"};
+    Result<FileStat> found = stat_path(path);
+    if (found && is_pods_volume(*found)) {
+        keep_private(path);
+        found = stat_path(path);
+    }
+    if (!found) return found.error().code == Errc::not_found ? ok_status() : found.error();
+    const std::string why = why_untrusted(path, *found);
+    return why.empty() ? ok_status() : Error{Errc::refused, why};
 }
 
 DirectoryJudgement judge_directory(const std::string& db, const std::string& directory) {

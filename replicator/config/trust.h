@@ -17,6 +17,10 @@ Result<Bytes> read_trusted_file(const std::string& path, uint64_t bytes_max);
 // The same for a key. refused: also if another user can read the file.
 Result<Bytes> read_secret_file(const std::string& path, uint64_t bytes_max);
 
+// The same rule for a directory, which may be absent. refused: another user can put files there, or
+// has made the link that leads to it.
+Status check_trusted_directory(const std::string& path);
+
 // How far the directory beside a database is trusted, before any file in it is read.
 enum class DirectoryTrust {
     absent,

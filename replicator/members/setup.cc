@@ -70,8 +70,8 @@ bool is_of_set_up(const Layout& layout, const std::string& name) {
         const Result<Bytes> found = read_file(layout.settings(), made.size());
         return found && std::equal(found->begin(), found->end(), made.begin(), made.end());
     }
-    return name == "identity" || name == "engine.log" || name == "lost+found" ||
-           name.find(".new-") != std::string::npos;
+    return name == "identity" || name == "engine.log" || name == "restore.lock" ||
+           name == "lost+found" || name.find(".new-") != std::string::npos;
 }
 
 // For a directory without a node file. Other files than those of a set-up come from somebody else:

@@ -22,6 +22,7 @@
 //   admin.sock    socket for commands to the node's daemon  node/admin_server.h
 //   diverged/     commits that a failover discarded         peer/diverged_tail.h
 //   archived      how far archive_command has the log       primary/archive_command/
+//   restore.lock  held by restore_if_missing                archive/restore.h
 //   restored      the history that the database came from   archive/lineage.h
 //   verified      the last comparison of the replicas       primary/verifier.h
 //   hold          replica: an operator stopped applying     config/hold.h
@@ -67,6 +68,7 @@ struct Layout {
     std::string base() const { return directory + "/base"; }
     std::string clean_stop() const { return directory + "/clean-stop"; }
     std::string archived() const { return directory + "/archived"; }
+    std::string restore_lock() const { return directory + "/restore.lock"; }
     std::string restored() const { return directory + "/restored"; }
     std::string verified() const { return directory + "/verified"; }
     std::string hold() const { return directory + "/hold"; }

@@ -15,6 +15,8 @@ constexpr int kTries = 6;
 constexpr Nanos kFirstPause = std::chrono::milliseconds(50);  // doubles with each try
 constexpr size_t kXmlBytesMax = 4u << 20;
 constexpr size_t kListedMax = 20'000'000;
+constexpr size_t kListPagesMax = 100'000;
+constexpr size_t kKeyBytesMax = 1024;  // S3's own limit
 constexpr size_t kReasonBytesMax = 200;
 
 // Percent-encodes all but the unreserved characters of RFC 3986 and those of `also`.
@@ -76,6 +78,7 @@ class S3Store final : public Store {
         const std::string prefix = location_.child(folder.empty() ? "" : folder + "/").path;
         std::vector<StoredObject> objects;
         std::string token;
+        size_t pages = 0;
         do {
             std::string query = "/?";
             if (!token.empty()) query += "continuation-token=" + encoded(token, "") + "&";
@@ -85,7 +88,8 @@ class S3Store final : public Store {
             }
             const Result<Bytes> page = send("GET", query, {}, 0);
             if (!page) return page.error();
-            if (!add_page(*page, prefix, objects, token) || objects.size() > kListedMax) {
+            if (!add_page(*page, prefix, objects, token) || objects.size() > kListedMax ||
+                ++pages > kListPagesMax) {
                 return Error{Errc::io, to_string(location_) +
                                            ": the reply is no listing of S3; check the endpoint"};
             }
@@ -108,6 +112,8 @@ class S3Store final : public Store {
             std::string name = std::string(entry.child_value("Key")) + entry.child_value("Prefix");
             if (name.ends_with('/')) name.pop_back();
             if (name.size() <= prefix.size()) continue;
+            if (name.size() > kKeyBytesMax || name.find('/', prefix.size()) != name.npos)
+                return false;
             const auto written = parse_utc_time(entry.child_value("LastModified"));
             objects.push_back({name.substr(prefix.size()), entry.child("Size").text().as_ullong(),
                                written.value_or(UtcTime::max())});

@@ -4,8 +4,8 @@
 // to the store's location; slashes separate folders. Any number of threads may use one Store.
 //
 // Errors: unreachable (the server does not answer), invalid (it does not accept the credentials),
-// busy (the caller stopped the work), and those of os/file.h. After an error of put() or remove(),
-// the change may have happened.
+// busy (the caller stopped the work), refused (other users can write to the directory), and those
+// of os/file.h. After an error of put() or remove(), the change may have happened.
 #pragma once
 
 #include <memory>

@@ -280,6 +280,7 @@ TEST_CASE_FIXTURE(Archived, "archive: a log that begins again at LSN 1 gets a ba
 
 TEST_CASE_FIXTURE(Archived, "archive: a full disk costs no file, in the archive or in a restore") {
     const SmallDisk disk(dir.path("disk"), 5 << 20);
+    WARN_MESSAGE(disk.is_mounted(), "not tested: needs the right to mount");
     if (!disk.is_mounted()) return;
     start({"--base-every", "100ms"});
     write_text(dir.path("disk/filler"), std::string(4 << 20, 'x'));
@@ -451,4 +452,36 @@ TEST_CASE("restore: a restored file rejoins its cluster as a replica, unless it 
     CHECK(Trio::equal_soon(trio.a, {&trio.b}));
     StockSqlite(trio.dir.path("changed.db")).must("INSERT INTO t VALUES(1)");
     CHECK(shell(trio.dir, kTanistd + " --db changed.db --listen 'tcp://127.0.0.1:*'").code == 3);
+}
+
+TEST_CASE_FIXTURE(Archived,
+                  "archive: a directory that others can write is neither used nor believed") {
+    start();
+    fs::permissions(archive, fs::perms(0777));
+    commit();
+    CHECK(has_problem("chmod go-w " + archive));
+    CHECK(restore().code == 3);
+    fs::permissions(archive, fs::perms(0755));
+    CHECK(eventually([&] { return rows() == "1"; }));
+}
+
+TEST_CASE_FIXTURE(Archived,
+                  "restore: root takes a user's archive only by hand, and never by his link" *
+                      doctest::skip(::geteuid() != 0)) {
+    start();
+    lose_machine();
+    REQUIRE(shell(dir, "sh -c 'chmod 755 .; ln -s disk/archive his; chown -h 65534 his'").code ==
+            0);
+    CHECK(tanist("restore his out.db").says("a link that another user made"));
+    REQUIRE(shell(dir, "chown -R 65534 disk/archive").code == 0);
+    CHECK(serve(db, {"--restore-if-missing", "true"}).says("user 65534 can change"));
+    CHECK(rows() == "0");
+}
+
+TEST_CASE_FIXTURE(Archived, "restore: a lock on the database's directory does not hold it up") {
+    start();
+    lose_machine();
+    Result<File> neighbour = File::open(dir.root(), File::Mode::read);
+    REQUIRE(*neighbour->try_lock(true));
+    CHECK(serve(db, {"--restore-if-missing", "true"}).ready());
 }
