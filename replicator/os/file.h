@@ -85,10 +85,6 @@ Status rename_path(const std::string& from, const std::string& to);
 Status rename_to_new(const std::string& from, const std::string& to);
 Status remove_path(const std::string& path);   // may be absent
 Status make_private(const std::string& path);  // mode 0600
-// Gives `copy` the group and permissions of `original`, less the umask. If the group cannot be
-// given, only the owner gets rights. For programs with one thread, because reading the umask
-// changes it for a moment.
-Status share_like(File& copy, const FileStat& original);
 Result<uint64_t> free_bytes(const std::string& path);
 Result<Bytes> read_file(const std::string& path, uint64_t bytes_max);
 Result<Bytes> read_all(const File& file, uint64_t bytes_max);

@@ -331,14 +331,6 @@ Status make_private(const std::string& path) {
     return os_error("restrict", path, errno);
 }
 
-Status share_like(File& copy, const FileStat& original) {
-    const mode_t mask = ::umask(077);
-    ::umask(mask);
-    if (::fchown(copy.fd(), static_cast<uid_t>(-1), original.group) != 0) return ok_status();
-    if (::fchmod(copy.fd(), (original.mode | 0600) & 0666 & ~mask) == 0) return ok_status();
-    return os_error("give permissions to", copy.path(), errno);
-}
-
 Result<uint64_t> free_bytes(const std::string& path) {
     struct statvfs got {};
     if (::statvfs(path.c_str(), &got) != 0) return os_error("measure", path, errno);

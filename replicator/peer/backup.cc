@@ -142,8 +142,6 @@ Result<Backup> back_up(const SqliteApi& api, const Layout& layout, const BackupA
     }
     TANIST_TRY(copy.write_at(kWriteVersionAt, ByteView(&kWal, 1)));
     if (ask.check) TANIST_TRY(check_copy(api, copy));
-    const Result<FileStat> original = stat_path(layout.db);
-    if (original) TANIST_TRY(share_like(copy, *original));
     TANIST_TRY((*unfinished)->finish());
     return done;
 }

@@ -121,12 +121,12 @@ TEST_CASE("backup: a killed one leaves nothing under the name, and the next one 
     CHECK(image_of(dir.path("copy.db")) == image_of(dir.path("app.db")));
 }
 
-TEST_CASE("backup: the copy has the database's permissions, less the umask") {
+TEST_CASE("backup: the copy is private, because a private directory may hide the original") {
     TempDir dir;
     StockSqlite(dir.path("app.db")).must("PRAGMA journal_mode=WAL; CREATE TABLE t(x)");
     fs::permissions(dir.path("app.db"), fs::perms(0664));
     REQUIRE(shell(dir, "bash -c 'umask 027; " + kTanist + " backup app.db copy.db'").code == 0);
-    CHECK(fs::status(dir.path("copy.db")).permissions() == fs::perms(0640));
+    CHECK(fs::status(dir.path("copy.db")).permissions() == fs::perms(0600));
 }
 
 TEST_CASE("backup: a replica's copy is writable without the check, too") {
