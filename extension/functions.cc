@@ -16,6 +16,10 @@ namespace {
 constexpr char kNotReplicated[] =
     "this database is not replicated; run `tanist init` on it and open it again";
 
+constexpr char kNotDirect[] =
+    "a function of Tanist that sets or waits was called during another statement; call it by a "
+    "SELECT of its own";
+
 using Answer = Result<std::string> (*)(DatabaseFile&);
 
 Result<std::string> position_answer(DatabaseFile& file) { return position_text(file); }
@@ -39,12 +43,30 @@ void scalar(sqlite3_context* context, int, sqlite3_value**) noexcept {
     }
 }
 
+// SQLite 3.40 lets a CHECK constraint call a function that is SQLITE_DIRECTONLY. So a running
+// statement must name the function itself, and so must each running statement that writes.
+bool is_called_by_application(sqlite3* db, const std::string& name) {
+    const std::string pattern = "%tanist_" + name + "%";
+    bool named = false;
+    for (sqlite3_stmt* at = nullptr; (at = sqlite3_next_stmt(db, at)) != nullptr;) {
+        if (sqlite3_stmt_busy(at) == 0) continue;
+        const char* sql = sqlite3_sql(at);
+        const bool names = sql != nullptr && sqlite3_strlike(pattern.c_str(), sql, 0) == 0;
+        if (!names && sqlite3_stmt_readonly(at) == 0) return false;
+        named = named || names;
+    }
+    return named;
+}
+
 // Acts on the connection's main database. With one argument it sets the value.
 template <const char* kName>
 void setting(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
     try {
         DatabaseFile* file = database_of(sqlite3_context_db_handle(context), "main");
         if (file == nullptr) return sqlite3_result_error(context, kNotReplicated, -1);
+        if (count > 0 && !is_called_by_application(sqlite3_context_db_handle(context), kName)) {
+            return sqlite3_result_error(context, kNotDirect, -1);
+        }
         const auto text_of = [](sqlite3_value* value) {
             const auto* text = reinterpret_cast<const char*>(sqlite3_value_text(value));
             return std::string(text != nullptr ? text : "");

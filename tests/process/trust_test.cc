@@ -501,3 +501,15 @@ TEST_CASE_FIXTURE(Machine, "trust: root's keys go only to a bucket that root has
     REQUIRE(sql("home/app.db", "INSERT INTO t VALUES(1)", environment).code == 0);
     CHECK(eventually([&] { return shell(dir, "cat home/app.db-tanist/engine.log").says(said); }));
 }
+
+TEST_CASE_FIXTURE(Machine, "trust: a constraint of the schema changes no setting") {
+    make_primary("app.db");
+    StockSqlite(dir.path("app.db"))
+        .must(
+            "INSERT INTO t VALUES(1); PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = "
+            "'CREATE TABLE t(x CHECK(tanist_on_timeout(''degrade'') NOT NULL))'");
+    CHECK(sql("app.db", "INSERT INTO t VALUES(2)").says("a SELECT of its own"));
+    CHECK(sql("app.db", "PRAGMA integrity_check").says("a SELECT of its own"));
+    CHECK(
+        sql("app.db", "BEGIN; DELETE FROM t; SELECT TANIST_ON_TIMEOUT('degrade')").says("degrade"));
+}
