@@ -1,6 +1,8 @@
 #include "replicator/base/printable.h"
 
+#include <algorithm>
 #include <array>
+#include <bit>
 #include <cstdio>
 
 namespace tanist {
@@ -17,13 +19,18 @@ std::string spelled(unsigned char byte) {
 // In UTF-8 a C1 control character is the byte 0xc2 and its own value. Terminals obey these, too.
 std::string printable(const std::string& text) {
     std::string shown;
+    int continuing = 0;  // bytes that the present character of UTF-8 still has
     for (size_t i = 0; i < text.size(); ++i) {
         const auto byte = static_cast<unsigned char>(text[i]);
         const auto next = static_cast<unsigned char>(i + 1 < text.size() ? text[i + 1] : 0);
+        const bool is_lone_c1 = continuing == 0 && byte >= 0x80 && byte < 0xa0;
+        const int ones = std::countl_one(byte);
+        continuing = std::max((ones == 1 ? continuing : ones) - 1, 0);
         if (byte == 0xc2 && next >= 0x80 && next < 0xa0) {
             shown += spelled(next);
             ++i;
-        } else if ((byte < 0x20 && byte != '\n') || byte == 0x7f) {
+            continuing = 0;
+        } else if ((byte < 0x20 && byte != '\n') || byte == 0x7f || is_lone_c1) {
             shown += spelled(byte);
         } else {
             shown += text[i];

@@ -244,11 +244,11 @@ TEST_CASE_FIXTURE(Machine, "trust: an endpoint's path that is a file stays what 
 }
 
 TEST_CASE_FIXTURE(Machine, "trust: a name cannot command the operator's terminal") {
-    const std::string name = "a\033[2J\302\233.db";
+    const std::string name = "a\033[2J\302\233\233\303\237.db";
     StockSqlite(dir.path(name)).must("PRAGMA journal_mode=WAL; CREATE TABLE t(x)");
     const Outcome shown = shell(dir, kTanist + " init '" + name + "'");
     CHECK(shown.code == 0);
-    CHECK_MESSAGE(shown.says("a\\u001b[2J\\u009b.db"), shown.text);
+    CHECK_MESSAGE(shown.says("a\\u001b[2J\\u009b\\u009b\303\237.db"), shown.text);
     CHECK(shown.text.find('\033') == std::string::npos);
 }
 
