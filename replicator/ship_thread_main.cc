@@ -21,6 +21,7 @@
 #include "replicator/process/signals.h"
 #include "replicator/sqlite/sqlite_host.h"
 #include "replicator/store/aws_account.h"
+#include "replicator/wire/heap_guard.h"
 
 namespace tanist {
 namespace {
@@ -81,6 +82,7 @@ Status start(const SqliteApi& api, const std::string& path) {
         TANIST_TRY(apply_setting(*settings, name, setting_text(of_files, name)));
     set_note_level(settings->log_level);  // applies to all engines in this process
     settings->listen.clear();             // an application never listens
+    limit_heap_growth(kHeapGrowthBytesMax);
     SignalsBlocked quiet;
     auto engine = Engine::start(
         api, {.db_path = path, .settings = std::move(*settings), .leave_when_idle = true});

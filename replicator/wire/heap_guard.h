@@ -3,7 +3,7 @@
 // place.
 //
 // Correct peers stay far below the limit, because credit bounds what they send. If the heap grows
-// for another reason, that costs some reconnections. One thread uses an object.
+// for another reason, that costs one reconnection. One thread uses an object.
 #pragma once
 
 #include <cstdint>
@@ -12,21 +12,20 @@
 
 namespace tanist {
 
-constexpr uint64_t kHeapGrowthBytesMax = 512u << 20;  // of tanistd
+constexpr uint64_t kHeapGrowthBytesMax = 512u << 20;
 
-// Applies to all links of the process. Without a call there is no limit, as inside an application,
-// whose heap says nothing about its peers.
+// Applies to all links of the process. Without a call there is no limit.
 void limit_heap_growth(uint64_t bytes);
 
 class HeapGuard {
   public:
-    // True if the heap exceeds its least size by more than the limit, and still grows. The caller
-    // must then close its sockets. Cheap enough for every turn of a loop.
+    // True if the heap exceeds by more than the limit its least size since the last true answer.
+    // The
+    // caller must then close its sockets. Cheap enough for every turn of a loop.
     bool is_exceeded(Instant now);
 
   private:
     uint64_t least_ = UINT64_MAX;
-    uint64_t least_since_ = 0;  // since the last true answer
     Instant next_;
 };
 

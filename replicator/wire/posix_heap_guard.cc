@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 
+#include <time.h>
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/wire/heap_guard.h"
@@ -12,6 +13,14 @@ namespace {
 
 constexpr Nanos kMeasureEvery = std::chrono::milliseconds(100);
 std::atomic<uint64_t> growth_max{0};
+// A measurement walks the free lists under their locks, which takes long in some applications.
+constexpr int kRestPerMeasurement = 200;
+
+Nanos processor_time_of_thread() {
+    timespec used{};
+    ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return std::chrono::seconds(used.tv_sec) + Nanos(used.tv_nsec);
+}
 
 }  // namespace
 
@@ -20,16 +29,17 @@ void limit_heap_growth(uint64_t bytes) { growth_max.store(bytes); }
 bool HeapGuard::is_exceeded(Instant now) {
     const uint64_t limit = growth_max.load(std::memory_order_relaxed);
     if (limit == 0 || now < next_) return false;
-    next_ = now + kMeasureEvery;
+    const Nanos began = processor_time_of_thread();
     const struct mallinfo2 heap = ::mallinfo2();
+    next_ =
+        now + std::max(kMeasureEvery, (processor_time_of_thread() - began) * kRestPerMeasurement);
     const uint64_t used = heap.uordblks + heap.hblkhd;
     least_ = std::min(least_, used);
-    least_since_ = std::min(least_since_, used);
-    if (used - least_ <= limit || used - least_since_ <= limit / 8) return false;
+    if (used - least_ <= limit) return false;
     note(NoteLevel::error,
          "memory has grown as if a peer sent too much; all peers must connect again",
          {{"grown", size_text(used - least_)}});
-    least_since_ = used;
+    least_ = used;
     return true;
 }
 
