@@ -6,6 +6,8 @@
 // SQLITE_OK_LOAD_PERMANENTLY.
 #include <mutex>
 
+#include <atomic>
+#include <memory>
 #include "extension/database_file.h"
 #include "extension/entry.h"
 #include "extension/functions.h"
@@ -74,11 +76,31 @@ int connection_opened(sqlite3* db, char** sentence, const sqlite3_api_routines*)
     }
 }
 
+// A ring without a lock, because fork() may come at any moment. A new note replaces the oldest.
+using QueuedNote = std::pair<NoteLevel, std::string>;
+constexpr uint32_t kQueuedNotesMax = 64;
+std::atomic<QueuedNote*> queued_notes[kQueuedNotesMax];
+std::atomic<uint32_t> notes_queued{0};
+
 }  // namespace
 
 void note_to_sqlite(NoteLevel level, const std::string& line) {
     const int code = level == NoteLevel::info ? SQLITE_NOTICE : SQLITE_WARNING;
     sqlite3_log(code, "tanist: %s", line.c_str());
+}
+
+void queue_note(NoteLevel level, const std::string& line) {
+    delete queued_notes[notes_queued++ % kQueuedNotesMax].exchange(new QueuedNote(level, line));
+}
+
+void deliver_notes() {
+    const uint32_t oldest = notes_queued.load();
+    for (uint32_t i = 0; oldest != 0 && i < kQueuedNotesMax; ++i) {
+        std::atomic<QueuedNote*>& slot = queued_notes[(oldest + i) % kQueuedNotesMax];
+        if (slot.load() == nullptr) continue;
+        if (const std::unique_ptr<QueuedNote> next{slot.exchange(nullptr)})
+            note_to_sqlite(next->first, next->second);
+    }
 }
 
 int start_in_process(const sqlite3_api_routines* api) {

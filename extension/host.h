@@ -28,4 +28,10 @@ constexpr int kRuleImpossible = SQLITE_READONLY | (86 << 8);
 // The sink for notes: sqlite3_log, because the application's stderr is not ours.
 void note_to_sqlite(NoteLevel level, const std::string& line);
 
+// The sink for the notes of an engine in this process. A program with one thread may have a log
+// callback that no other thread may call, so the notes wait for deliver_notes(). Any thread.
+void queue_note(NoteLevel level, const std::string& line);
+// Call on a thread of the application.
+void deliver_notes();
+
 }  // namespace tanist

@@ -228,7 +228,8 @@ Status start_thread(const Layout& layout) {
     if (handle == nullptr) return cannot_start(layout, ::dlerror());
     auto start = reinterpret_cast<Start>(::dlsym(handle, "tanist_ship_start"));
     if (start == nullptr) return cannot_start(layout, module + " is not of this version");
-    const int rc = start(sqlite3_api, layout.db.c_str(), note_to_sqlite);
+    const int rc = start(sqlite3_api, layout.db.c_str(), queue_note);
+    deliver_notes();
     if (rc != SQLITE_OK) return cannot_start(layout, "its thread did not start");
     return ok_status();
 }

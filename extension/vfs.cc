@@ -69,6 +69,7 @@ int file_close(sqlite3_file* file) noexcept {
     const int rc = real_of(file)->pMethods->xClose(real_of(file));
     guarded(rc, [&] {
         database(file).has_closed();
+        deliver_notes();
         return rc;
     });
     delete wrapped(file)->database;

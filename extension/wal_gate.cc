@@ -136,6 +136,7 @@ int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
     const bool writer = (shared_ & kReadSlots) != 0 && (exclusive_ & kCheckpointSlot) == 0;
     if (writer) {
         file.commits.asked();
+        deliver_notes();
         if (!file.active) {
             // An attached database is set up at its first write.
             if (auto done = activate_files(file); !done.ok()) {

@@ -136,3 +136,17 @@ TEST_CASE("ship=thread: a primary that was replaced learns it before it serves a
     CHECK(Trio::equal_soon(trio.b, {&trio.a, &trio.c}));
     CHECK(trio.b.ask("SELECT count(*) FROM t WHERE x='never'") == "0");
 }
+
+TEST_CASE("ship=thread: the engine's notes reach SQLite's log on the application's thread") {
+    Cluster cluster;
+    static std::atomic<int> own, foreign;
+    const auto log = +[](void*, int, const char*) { ++(::gettid() == ::getpid() ? own : foreign); };
+    CHECK(in_child([&]() -> std::string {
+              sqlite3_shutdown();
+              sqlite3_config(SQLITE_CONFIG_LOG, log, nullptr);
+              App app(cluster.uri("&ship=thread&ack=applied:1"));
+              if (app.run("CREATE TABLE t(x); DROP TABLE t") != SQLITE_OK || own == 0)
+                  return "no note";
+              return std::to_string(foreign);
+          }) == "0");
+}
