@@ -120,6 +120,22 @@ bool DatabaseFile::may_commit() const {
     return deadline_ns == 0 ? !elects : boot_now().ns < deadline_ns;
 }
 
+void DatabaseFile::follow_control() {
+    const int64_t now_ns = coarse_now_ns();
+    if (!control || now_ns - control_checked_ns < kEngineCheckEveryNs) return;
+    control_checked_ns = now_ns;
+    if (!control.was_removed()) return;
+    const ActingAsOwner owner(layout.db);
+    // A new block has neither role nor lease until an engine has started on it.
+    const Result<NodeFile> node = read_node_file(layout.node());
+    if (!node || tanist::is_copy(layout, *node)) return;
+    Result<Control> present = Control::open(layout.control(), true, node->role == Role::primary);
+    if (!present) return;
+    node_role = node->role;
+    elects = elects || control->lease_deadline_ns.load() != 0;
+    control = std::move(*present);
+}
+
 void DatabaseFile::obey_engine() {
     if (!control) return;
     const uint64_t commit = control->commit_policy.load(std::memory_order_acquire);

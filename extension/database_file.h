@@ -75,6 +75,8 @@ struct DatabaseFile {
     // Checked at the moment a commit completes. A writer that began before a hand-over may still
     // finish.
     bool may_commit() const;
+    // Call between transactions. If the control block's file was removed, maps the present one.
+    void follow_control();
     // Takes over the engine's settings for commits, except those that this connection chose itself.
     void obey_engine();
     // invalid: the rule can never be met; the message says why.
@@ -107,7 +109,8 @@ struct DatabaseFile {
 
     uint64_t inode = 0;  // of the open file
     int opened_by = own_process();
-    int64_t engine_checked_ns = 0;  // last check of the engine, coarse clock
+    int64_t control_checked_ns = 0;  // coarse clock
+    int64_t engine_checked_ns = 0;   // last check of the engine, coarse clock
     // Start times of the last engines; the oldest is at `engine_starts` modulo the array's size.
     std::array<int64_t, 3> engine_started_ns = {};
     size_t engine_starts = 0;

@@ -145,6 +145,7 @@ int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
                 return kUnreplicated;
             }
         }
+        file.follow_control();
         if (!file.role_allows_write()) return kReadOnlyHere;
         if (file.is_replaced(real)) {
             log_line(file, file.layout.db + " was moved, replaced or deleted; open it again");

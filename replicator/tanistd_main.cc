@@ -270,7 +270,8 @@ int run_until_stopped(std::unique_ptr<Node> node, NodeOptions options, int stop_
     node->wait_finished(stop_fd);
     while (node->lost_sync() && !node->lost_its_directory()) {
         note(NoteLevel::error,
-             "the log was removed, or a sync of it failed: starts again from what is on the disk",
+             "the log or control file was removed, or a sync of the log failed: starts again from "
+             "what is on the disk",
              {{"database", options.db_path}});
         node.reset();
         auto next = start_when_disk_allows(linked_sqlite(), options, true, stop_fd);

@@ -187,7 +187,7 @@ bool RunningRole::finished(std::string* reason) const {
         return true;
     }
     if (replica_ && replica_->lost_sync()) {
-        *reason = "its log was removed, or a sync of it failed";
+        *reason = "its log or control file was removed, or a sync of the log failed";
         return true;
     }
     return engine_ && engine_->finished(reason);

@@ -54,6 +54,8 @@ class File {
     Status allocate(uint64_t bytes);  // reserves blocks; the range reads as zeros
     Status sync_data();               // fdatasync
     Result<FileStat> stat() const;
+    // False if the path of an open file is known to lead to no file, or to another one.
+    bool is_in_place() const;
     Result<File> duplicate() const;  // another descriptor of the same open file
     // flock(2). False: another open file description holds the lock.
     Result<bool> try_lock(bool exclusive);

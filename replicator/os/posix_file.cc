@@ -199,6 +199,14 @@ Result<FileStat> File::stat() const {
     return from_system(got);
 }
 
+bool File::is_in_place() const {
+    if (!is_open()) return true;
+    auto held = stat();
+    auto found = stat_path(path());
+    const bool is_gone = !found && found.error().code == Errc::not_found;
+    return !is_gone && (!held || !found || held->inode == found->inode);
+}
+
 Result<bool> File::try_lock(bool exclusive) {
     int result;
     do {

@@ -40,13 +40,7 @@ Result<ShipLock> ShipLock::take(const std::string& path) {
     return lock;
 }
 
-bool ShipLock::is_in_place() const {
-    if (!file_.is_open()) return true;
-    auto held = file_.stat();
-    auto found = stat_path(file_.path());
-    const bool is_gone = !found && found.error().code == Errc::not_found;
-    return !is_gone && (!held || !found || held->inode == found->inode);
-}
+bool ShipLock::is_in_place() const { return file_.is_in_place(); }
 
 std::string ShipLock::present_path() const {
     struct stat found {};

@@ -410,7 +410,7 @@ void CaptureLoop::maintain() {
     control_->engine_beat_ns.store(now.ns, std::memory_order_relaxed);
     if (now - maintained_ < kMaintainEvery) return;
     maintained_ = now;
-    if (log_.was_removed()) view_.lost_sync.store(true);
+    if (log_.was_removed() || control_.was_removed()) view_.lost_sync.store(true);
     leave_moved_file();
     notify_archive();
     wal_floor_.saw(control_.captured());

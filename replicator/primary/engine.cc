@@ -385,7 +385,7 @@ bool Engine::finished(std::string* reason) const {
         return true;
     }
     if (lost_sync()) {
-        *reason = "its log was removed, or a sync of it failed";
+        *reason = "its log or control file was removed, or a sync of the log failed";
         return true;
     }
     if (!state_->idle_long_enough()) return false;

@@ -246,7 +246,8 @@ void LogWriter::retain() {
     Instant now = boot_now();
     if (!shared_.log || now - retained_ < kRetainEvery) return;
     retained_ = now;
-    if (!shared_.installing.load() && shared_.log->was_removed()) shared_.lost_sync.store(true);
+    if (!shared_.installing.load() && (shared_.log->was_removed() || shared_.control.was_removed()))
+        shared_.lost_sync.store(true);
     Lsn needed{shared_.keep_from_lsn.load()};
     // Keeps the whole log: if the primary is lost, this node archives what the primary had not
     // archived.

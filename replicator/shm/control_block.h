@@ -453,6 +453,8 @@ class Control {
     static std::string text(const std::atomic<uint8_t>* field, size_t bytes);
     // Engine: true when no client holds its presence flock.
     bool nobody_present();
+    // True if the file was deleted or replaced. Other processes may then have mapped another block.
+    bool was_removed() const { return !file_.is_in_place(); }
 
   private:
     void unmap();

@@ -135,3 +135,14 @@ TEST_CASE("set up: TANIST_REPLICAS means the main database, not one that is atta
     CHECK(!path_exists(Layout(dir.path("copy.db")).directory));
     CHECK(!path_exists(Layout(dir.path("other.db")).directory));
 }
+
+TEST_CASE("set up: commits are confirmed again after the control file was removed") {
+    const Cluster cluster;
+    App before(cluster.uri("&ack=applied:1&ack_timeout=1s"));
+    REQUIRE(eventually([&] { return before.run("CREATE TABLE IF NOT EXISTS t(x)") == SQLITE_OK; }));
+    REQUIRE(remove_path(Layout(cluster.primary()).control()).ok());
+    App after(cluster.uri("&ack=applied:1&ack_timeout=1s"));
+    for (App* app : {&after, &before})
+        CHECK(eventually([&] { return app->run("INSERT INTO t VALUES(1)") == SQLITE_OK; }));
+    CHECK(cluster.replica_answers("SELECT count(*) FROM t", after.ask("SELECT count(*) FROM t")));
+}
