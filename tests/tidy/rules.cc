@@ -68,7 +68,7 @@ const std::map<std::string, std::set<std::string>>& allowed() {
         {"replicator",
          {"replicator/sqlite", "replicator/shm", "replicator/config", "replicator/members",
           "replicator/process", "replicator/status", "replicator/http", "replicator/peer",
-          "replicator/primary", "replicator/node", "replicator/archive"}},
+          "replicator/primary", "replicator/node", "replicator/archive", "replicator/store", "replicator/wire"}},
         {"extension",
          {"replicator/sqlite", "replicator/shm", "replicator/config", "replicator/members",
           "replicator/status"}},
