@@ -135,17 +135,23 @@ Result<PartReader> PartReader::open(Bytes object, const std::string& name,
 }
 
 Status PartReader::next(Bytes& block) {
+    const uint64_t bytes = ZSTD_getFrameContentSize(&part_[at_], part_.size() - at_);
+    block.resize(std::min<uint64_t>(bytes, kBlockBytesMax));
+    TANIST_TRY(next_into(block.data()));
+    return ok_status();
+}
+
+Result<ByteView> PartReader::next_into(uint8_t* room) {
     const ByteView rest = ByteView(part_).subspan(at_);
     const size_t stored = ZSTD_findFrameCompressedSize(rest.data(), rest.size());
     const auto bytes = ZSTD_getFrameContentSize(rest.data(), rest.size());
     if (ZSTD_isError(stored) || bytes > kBlockBytesMax) return damaged_part("a frame is not valid");
-    block.resize(bytes);
-    if (ZSTD_decompressDCtx(zstd_.get(), block.data(), bytes, rest.data(), stored) != bytes) {
+    if (ZSTD_decompressDCtx(zstd_.get(), room, bytes, rest.data(), stored) != bytes) {
         return damaged_part("a frame cannot be decompressed");
     }
     at_ += stored;
     offset_ += bytes;
-    return ok_status();
+    return ByteView(room, bytes);
 }
 
 }  // namespace tanist

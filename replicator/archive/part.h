@@ -49,6 +49,8 @@ class PartReader {
     bool at_end() const { return at_ == part_.size(); }
     // Replaces `block` by the next one. Requires: !at_end().
     Status next(Bytes& block);
+    // The same into the caller's memory, which has room for kBlockBytesMax bytes.
+    Result<ByteView> next_into(uint8_t* room);
 
   private:
     PartReader();

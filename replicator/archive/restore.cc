@@ -91,15 +91,14 @@ class Replay {
         Result<PartReader> part = history_.read_part(name);
         if (!part) return std::move(part).error();
         const uint64_t first = part->offset();
-        for (Bytes block; !part->at_end() && part->offset() < plan_.base.bytes;) {
+        DirectWriter writer(out_, kBlockBytesMax);
+        while (!part->at_end() && part->offset() < plan_.base.bytes) {
             const uint64_t at = part->offset();
-            if (const Status read = part->next(block); !read) {
-                return Error{Errc::corrupt, history_.where(name) + " " + read.error().message};
-            }
-            const std::lock_guard lock(writing_);
-            TANIST_TRY(out_.write_at(at, block));
+            const Result<ByteView> block = part->next_into(writer.buffer());
+            if (!block)
+                return Error{Errc::corrupt, history_.where(name) + " " + block.error().message};
+            TANIST_TRY(writer.write_at(at, block->size()));
         }
-        begin_writeback(out_.fd(), first, part->offset() - first);
         return part->offset() - first;
     }
 
@@ -112,7 +111,6 @@ class Replay {
     const HistoryFolder& history_;
     const RestorePlan& plan_;
     File& out_;
-    std::mutex writing_;  // the kernel lets one thread write to a file, and the others would spin
     Progress& progress_;
     uint64_t total_;
     uint64_t done_ = 0;

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "replicator/base/result.h"
+#include "replicator/os/file.h"
 
 namespace tanist {
 
@@ -12,10 +13,28 @@ namespace tanist {
 // systems or mounts, and not across some quotas. Tries with an empty file.
 Result<bool> can_rename_between(const std::string& from, const std::string& to);
 std::string size_text(uint64_t bytes);  // for people: "16.8 MB"
-// Lets the disk begin to write a range of an open file, so that a later sync has less to do.
-void begin_writeback(int fd, uint64_t offset, uint64_t bytes);
 // Extended attributes, xattr(7). If the file system keeps none, nothing is set and "" is read.
 void set_attribute(int fd, const char* name, const std::string& value);
 std::string read_attribute(const std::string& path, const char* name);
+
+// Writes large ranges of a new file past the page cache, which saves a copy and evicts nothing.
+// If the file system refuses that, or a range is not aligned, the write goes through the cache.
+// One thread uses an object; several objects may write different ranges of one file.
+class DirectWriter {
+  public:
+    DirectWriter(File& file, size_t buffer_bytes);
+    ~DirectWriter();
+    DirectWriter(const DirectWriter&) = delete;
+    DirectWriter& operator=(const DirectWriter&) = delete;
+
+    uint8_t* buffer() const { return buffer_; }
+    // Writes the first `bytes` of the buffer. The file still needs a sync. Errors: as File.
+    Status write_at(uint64_t offset, size_t bytes);
+
+  private:
+    File& file_;
+    uint8_t* const buffer_;
+    const int direct_fd_;  // -1: not supported
+};
 
 }  // namespace tanist
