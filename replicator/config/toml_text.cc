@@ -12,6 +12,9 @@
 #undef TOML_EXCEPTIONS
 #define TOML_HEADER_ONLY 1
 #define TOML_EXCEPTIONS 0
+// Streams would bring the locales of libstdc++ into every application.
+#define TOML_FLOAT_CHARCONV 1
+#define TOML_ENABLE_FORMATTERS 0
 #include <toml++/toml.h>
 
 namespace tanist {

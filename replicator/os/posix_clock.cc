@@ -2,7 +2,7 @@
 #include <unistd.h>
 
 #include <array>
-#include <sstream>
+#include <cstdlib>
 #include <string>
 
 #include "replicator/os/clock.h"
@@ -31,14 +31,13 @@ int64_t boot_clock_offset_ns() {
     if (link_text("/proc/self/ns/time") != link_text("/proc/self/ns/time_for_children")) return 0;
     const Result<Bytes> text = read_file("/proc/self/timens_offsets", 4096);
     if (!text.ok()) return 0;  // a kernel without time namespaces
-    std::istringstream lines(std::string(text->begin(), text->end()));
-    std::string clock;
-    int64_t seconds = 0;
-    int64_t nanoseconds = 0;
-    while (lines >> clock >> seconds >> nanoseconds) {
-        if (clock == "boottime") return seconds * kSecondNs + nanoseconds;
-    }
-    return 0;
+    const std::string lines(text->begin(), text->end());
+    constexpr std::string_view kClock = "boottime";
+    const size_t at = lines.find(kClock);
+    if (at == std::string::npos) return 0;
+    char* nanoseconds = nullptr;
+    const int64_t seconds = std::strtoll(&lines[at + kClock.size()], &nanoseconds, 10);
+    return seconds * kSecondNs + std::strtoll(nanoseconds, nullptr, 10);
 }
 
 }  // namespace
