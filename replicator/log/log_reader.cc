@@ -6,7 +6,8 @@
 namespace tanist {
 namespace {
 
-constexpr uint64_t kIndexEvery = 64;  // one offset is kept per this many records
+// One offset is kept per this many records. A step back reads half as many headers.
+constexpr uint64_t kIndexEvery = 4;
 
 Error gone(Lsn lsn) {
     return {Errc::not_found, "LSN " + std::to_string(lsn.value) + " is not in the log"};

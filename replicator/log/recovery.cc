@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include <cstring>
 #include "replicator/base/hash.h"
 
 namespace tanist {
@@ -25,6 +26,15 @@ class Window {
         }
         const size_t from = static_cast<size_t>(offset - start_);
         return ByteView(bytes_).subspan(from, std::min(count, bytes_.size() - from));
+    }
+
+    // The number of bytes from `offset` on that are known to differ from `byte`. Requires: the last
+    // call of at() was for `offset`.
+    size_t bytes_before(uint8_t byte, uint64_t offset) const {
+        const ByteView rest = ByteView(bytes_).subspan(offset - start_);
+        const auto* found =
+            static_cast<const uint8_t*>(std::memchr(rest.data(), byte, rest.size()));
+        return found != nullptr ? found - rest.data() : rest.size();
     }
 
   private:
@@ -211,7 +221,8 @@ class Scanner {
                     return std::optional(std::pair(offset, head->header.lsn));
                 }
             }
-            offset += 8;
+            const auto first_byte = static_cast<uint8_t>(ask_.form.magic());
+            offset += std::max<uint64_t>(8, padded(window_.bytes_before(first_byte, offset)));
         }
         return none;
     }

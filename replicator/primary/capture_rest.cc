@@ -30,7 +30,7 @@ bool same_file_state(const FileStat& a, const FileStat& b) {
 // with the note of its clean stop, and begins anew if it is another one.
 Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const std::string& db = options_.layout.db;
-    if (!has_company()) TANIST_TRY(refuse_foreign_writers(db));
+    if (!options_.database_is_at_log_end && !has_company()) TANIST_TRY(refuse_foreign_writers(db));
     auto handle = SqliteHandle::open(api_, db, open);
     if (!handle) return std::move(handle).error();
     handle_ = std::move(handle).value();

@@ -237,7 +237,8 @@ void Engine::State::publish_rule() {
 
 Status Engine::State::run(const SqliteApi& api) {
     publish_rule();
-    TANIST_TRY(refuse_foreign_writers(layout.db));
+    // A promoted database was read-only until now, and writers would wait for this search.
+    if (!options.database_is_at_log_end) TANIST_TRY(refuse_foreign_writers(layout.db));
     auto caught_up = catch_up_with_own_log(api);
     if (!caught_up) return std::move(caught_up).error();
     if (!options.database_is_at_log_end) control->role.store(static_cast<uint32_t>(node.role));
