@@ -161,7 +161,7 @@ TEST_CASE(
     StockSqlite(dir.path("home/app.db")).must("PRAGMA journal_mode=WAL; CREATE TABLE t(x)");
     REQUIRE(shell(dir, "sh -c 'chmod 755 .; chmod 640 home/*; chown -R 65534:7 home'").code == 0);
     REQUIRE(back_up(dir, "home/app.db copy.db").code == 0);
-    CHECK(shell(dir, "stat -c %u:%g copy.db").text == "0:7\n");
+    CHECK(shell(dir, "stat -c %u:%a copy.db").text == "0:600\n");
     REQUIRE(back_up(dir, "home/app.db home/copy.db").code == 0);
     CHECK(shell(dir, "stat -c %u:%a home/copy.db").text == "65534:600\n");
 }

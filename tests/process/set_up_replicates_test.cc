@@ -98,6 +98,17 @@ TEST_CASE("set up: a program that loads the extension and names no VFS replicate
     CHECK(cluster.replica_answers("SELECT count(*) FROM t", "1"));
 }
 
+TEST_CASE("set up: commits are confirmed again after the control file was removed") {
+    const Cluster cluster;
+    App before(cluster.uri("&ack=applied:1&ack_timeout=1s"));
+    REQUIRE(eventually([&] { return before.run("CREATE TABLE IF NOT EXISTS t(x)") == SQLITE_OK; }));
+    REQUIRE(remove_path(Layout(cluster.primary()).control()).ok());
+    App after(cluster.uri("&ack=applied:1&ack_timeout=1s"));
+    for (App* app : {&after, &before})
+        CHECK(eventually([&] { return app->run("INSERT INTO t VALUES(1)") == SQLITE_OK; }));
+    CHECK(cluster.replica_answers("SELECT count(*) FROM t", after.ask("SELECT count(*) FROM t")));
+}
+
 TEST_CASE("set up: vfs=tanist on a database that is not set up is told at the open") {
     const TempDir dir;
     const std::string said = open_says("file:" + dir.path("app.db") + "?vfs=tanist");
@@ -134,15 +145,4 @@ TEST_CASE("set up: TANIST_REPLICAS means the main database, not one that is atta
     CHECK(path_exists(Layout(dir.path("app.db")).node()));
     CHECK(!path_exists(Layout(dir.path("copy.db")).directory));
     CHECK(!path_exists(Layout(dir.path("other.db")).directory));
-}
-
-TEST_CASE("set up: commits are confirmed again after the control file was removed") {
-    const Cluster cluster;
-    App before(cluster.uri("&ack=applied:1&ack_timeout=1s"));
-    REQUIRE(eventually([&] { return before.run("CREATE TABLE IF NOT EXISTS t(x)") == SQLITE_OK; }));
-    REQUIRE(remove_path(Layout(cluster.primary()).control()).ok());
-    App after(cluster.uri("&ack=applied:1&ack_timeout=1s"));
-    for (App* app : {&after, &before})
-        CHECK(eventually([&] { return app->run("INSERT INTO t VALUES(1)") == SQLITE_OK; }));
-    CHECK(cluster.replica_answers("SELECT count(*) FROM t", after.ask("SELECT count(*) FROM t")));
 }

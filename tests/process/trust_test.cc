@@ -46,9 +46,10 @@ struct Machine {
     }
     // Waits for the engine, and returns its process id.
     std::string engine_of(const std::string& db) const {
-        const std::string lock = Layout(dir.path(db)).ship_lock();
-        REQUIRE(eventually([&] { return !file_text(lock).empty(); }));
-        return std::to_string(std::stoi(file_text(lock)));
+        const Layout layout(dir.path(db));
+        REQUIRE(eventually(
+            [&] { return shell(dir, "cat " + layout.engine_log()).says("engine runs"); }));
+        return std::to_string(std::stoi(file_text(layout.ship_lock())));
     }
     void all_belong_to_nobody() const {
         for (const auto& entry : fs::recursive_directory_iterator(dir.path("home"))) {
