@@ -132,9 +132,11 @@ set_target_properties(tanist_so PROPERTIES PREFIX "" OUTPUT_NAME tanist
 target_link_libraries(tanist_so PRIVATE layer_settings ${CMAKE_DL_LIBS})
 target_link_options(tanist_so PRIVATE -Wl,-z,nodelete -Wl,--exclude-libs,ALL
                     -Wl,--version-script=${CMAKE_SOURCE_DIR}/extension/tanist.map)
-# A program in C would otherwise load all of libstdc++, which takes more memory than the extension.
+# Whole shared libraries would take more memory in a program in C than the extension itself.
 if(NOT TANIST_SANITIZE)
-  target_link_options(tanist_so PRIVATE -static-libstdc++)
+  target_link_options(tanist_so PRIVATE -static-libstdc++ -static-libgcc)
+  find_library(XXHASH_STATIC libxxhash.a)
+  target_link_libraries(tanist_so PRIVATE layer_system $<$<BOOL:${XXHASH_STATIC}>:${XXHASH_STATIC}>)
 endif()
 # The extension finds the installed daemon by this path.
 include(GNUInstallDirs)

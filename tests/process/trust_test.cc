@@ -484,7 +484,8 @@ TEST_CASE_FIXTURE(Machine, "trust: the owner of a database cannot read the envir
     make_primary_of_nobody();
     REQUIRE(as_nobody(kTanist + " init home/app.db").code == 0);
     REQUIRE(sql("home/app.db", "SELECT * FROM t", "SECRET=1 TANIST_LOG_LEVEL=info").code == 0);
-    const std::string read = "cat /proc/" + engine_of("home/app.db") + "/environ";
+    engine_of("home/app.db");
+    const std::string read = "cat /proc/$(cat moved/app.db-tanist/ship.lock)/environ";
     fs::rename(dir.path("home"), dir.path("moved"));
     REQUIRE(eventually([&] { return as_nobody(read).says("TANIST_LOG_LEVEL"); }));
     CHECK_FALSE(as_nobody(read).says("SECRET"));
