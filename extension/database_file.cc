@@ -84,6 +84,14 @@ Status restore_if_missing(DatabaseFile& file) {
     return ok_status();
 }
 
+// The open does not wait for a new daemon. If that fails, the next ensure_engine() finds out why.
+bool start_daemon_at_open(DatabaseFile& file) {
+    const std::string lock = file.layout.ship_lock();
+    return file.settings.ship != ShipHost::thread && !engine_lives(lock) &&
+           !engine_is_in_line(lock) &&
+           file.daemon_of_open.start(file.layout, file.own_archive).ok();
+}
+
 }  // namespace
 
 void log_line(DatabaseFile& file, const std::string& sentence) {
@@ -171,6 +179,7 @@ bool DatabaseFile::engine_answers() const {
 }
 
 bool DatabaseFile::ensure_engine() {
+    if (!daemon_of_open.wait()) return true;
     const ActingAsOwner owner(layout.db);
     const int64_t now_ns = coarse_now_ns();
     engine_checked_ns = now_ns;
@@ -347,8 +356,8 @@ Status activate_files(DatabaseFile& file) {
     }
     file.elects = path_exists(file.layout.voters());
     file.active = true;
-    const bool served = file.node_role == Role::primary && file.ensure_engine();
-    if (served && file.control) file.wait_for_engine_to_watch();
+    if (file.node_role != Role::primary || start_daemon_at_open(file)) return ok_status();
+    if (file.ensure_engine() && file.control) file.wait_for_engine_to_watch();
     return ok_status();
 }
 

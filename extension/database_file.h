@@ -58,6 +58,7 @@ struct DatabaseFile {
     CommitWait commits;
     WriteVersion write_version;
     sqlite3_file* wal = nullptr;  // the real -wal file while SQLite has it open through our VFS
+    StartingDaemon daemon_of_open;
     WakePipe wake_pipe;
     // The connection's busy handler, in the form of SQLITE_FCNTL_BUSYHANDLER: a function and its
     // argument. Null: not known.

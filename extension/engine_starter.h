@@ -10,6 +10,25 @@
 
 namespace tanist {
 
+// A daemon that was started, and that others may not see yet.
+class StartingDaemon {
+  public:
+    StartingDaemon() = default;
+    StartingDaemon(const StartingDaemon&) = delete;
+    StartingDaemon& operator=(const StartingDaemon&) = delete;
+    ~StartingDaemon();
+
+    // Does not wait for the daemon. Requires: no earlier start is open. Errors: as start_engine().
+    Status start(const Layout& layout, const std::string& own_archive);
+    // Waits until the daemon is in line for the database, or has ended. False: neither happened
+    // within a second. Without a start it returns at once.
+    bool wait();
+    bool is_open() const { return output_ >= 0; }  // between start() and wait()
+
+  private:
+    int output_ = -1;
+};
+
 // `ship` selects daemon or thread. The daemon is no child of this process: its end sends no SIGCHLD
 // here and leaves nothing to wait for. Returns within about a second. Requires: the caller found no
 // living engine. unreachable: none could be started; the message says why.

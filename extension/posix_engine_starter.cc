@@ -15,6 +15,7 @@
 #include <cstring>
 
 #include <sys/fsuid.h>
+#include <utility>
 #include "extension/engine_starter.h"
 #include "extension/host.h"
 #include "replicator/config/commit_settings.h"
@@ -189,21 +190,10 @@ Result<int> spawn_tanistd(const std::vector<std::string>& options, int log) {
 }
 
 Status start_daemon(const Layout& layout, const std::string& own_archive) {
-    std::vector<std::string> options = {"--engine", "--detached", "--db", layout.db};
-    // The engine gives root's keys to no bucket that only the user's files name.
-    if (has_left_root() && own_archive.starts_with("s3://"))
-        options.push_back("--archive=" + own_archive);
-    const int log = ::open(layout.engine_log().c_str(), kLogFlags | O_CLOEXEC, 0600);
-    if (log < 0) return cannot_start(layout, layout.engine_log() + ": " + std::strerror(errno));
-    const auto output = spawn_tanistd(options, log);
-    ::close(log);
-    if (!output) return cannot_start(layout, output.error().message);
-    // The daemon closes its output when others can see it in line for the database, or when it
-    // ends.
-    pollfd closed{.fd = *output, .events = POLLIN, .revents = 0};
-    const bool told = ::poll(&closed, 1, kBeginsWithinMillis) > 0;
-    ::close(*output);
-    if (!told || engine_is_in_line(layout.ship_lock()) || engine_lives(layout.ship_lock())) {
+    StartingDaemon daemon;
+    TANIST_TRY(daemon.start(layout, own_archive));
+    if (!daemon.wait() || engine_is_in_line(layout.ship_lock()) ||
+        engine_lives(layout.ship_lock())) {
         return ok_status();
     }
     return cannot_start(layout, daemon_path() + " ended at once (see " + layout.engine_log() + ")");
@@ -235,6 +225,33 @@ Status start_thread(const Layout& layout) {
 }
 
 }  // namespace
+
+StartingDaemon::~StartingDaemon() {
+    if (output_ >= 0) ::close(output_);
+}
+
+Status StartingDaemon::start(const Layout& layout, const std::string& own_archive) {
+    std::vector<std::string> options = {"--engine", "--detached", "--db", layout.db};
+    // The engine gives root's keys to no bucket that only the user's files name.
+    if (has_left_root() && own_archive.starts_with("s3://"))
+        options.push_back("--archive=" + own_archive);
+    const int log = ::open(layout.engine_log().c_str(), kLogFlags | O_CLOEXEC, 0600);
+    if (log < 0) return cannot_start(layout, layout.engine_log() + ": " + std::strerror(errno));
+    const auto output = spawn_tanistd(options, log);
+    ::close(log);
+    if (!output) return cannot_start(layout, output.error().message);
+    output_ = *output;
+    return ok_status();
+}
+
+// The daemon closes its output in both cases.
+bool StartingDaemon::wait() {
+    if (output_ < 0) return true;
+    pollfd closed{.fd = output_, .events = POLLIN, .revents = 0};
+    const bool told = ::poll(&closed, 1, kBeginsWithinMillis) > 0;
+    ::close(std::exchange(output_, -1));
+    return told;
+}
 
 Status start_engine(const Layout& layout, ShipHost ship, const std::string& own_archive) {
     if (ship == ShipHost::thread) return start_thread(layout);

@@ -151,6 +151,7 @@ int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
             log_line(file, file.layout.db + " was moved, replaced or deleted; open it again");
             return SQLITE_READONLY_DBMOVED;
         }
+        if (file.daemon_of_open.is_open()) file.ensure_engine();
         if (const int rc = ask_lease(file); rc != SQLITE_OK) return rc;
         if (const int rc = file.commits.may_begin(file); rc != SQLITE_OK) return rc;
         if (const int rc = brake(file); rc != SQLITE_OK) return rc;
