@@ -306,6 +306,7 @@ void ShipLoop::receive_all() {
         if (member_list_sender_->takes(*link_, member, *body)) continue;
         if (const auto* welcome = std::get_if<Welcome>(&*body)) {
             member_list_sender_->welcomed(*link_, member);
+            peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
             reached_by(peer, welcome->node);
         }
         if (const auto* differing = std::get_if<SyncPages>(&*body)) {
@@ -447,6 +448,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Connect&) {
         return;
     }
     peer.main = *link;
+    peer.deltas = {};
     by_link_[peer.main] = &peer;
 }
 

@@ -11,6 +11,7 @@
 
 #include "replicator/base/lag_history.h"
 #include "replicator/config/node_file.h"
+#include "replicator/log/record_delta.h"
 #include "replicator/members/members.h"
 #include "replicator/os/mailbox.h"
 #include "replicator/peer/member_list_sender.h"
@@ -73,6 +74,8 @@ class ShipLoop {
         size_t slot = 0;  // in ControlBlock::ack, as long as it is a member
         std::unique_ptr<ReplicaProgress> progress;
         std::unique_ptr<LogReader> reader;
+        RecordDeltas deltas;  // of the session on `main`
+        bool takes_deltas = false;
         LinkId main = 0;
         LinkId sync = 0;
         SyncJob job = 0;

@@ -45,9 +45,11 @@ bool ShipLoop::receipts_are_wanted() const { return is_wanted(control_->receipt_
 
 void ShipLoop::act(Peer& peer, replica_progress_action::SendRecords& action) {
     if (receipts_are_wanted()) action.envelope.flags |= kDataReceiptWanted;
-    auto sent = send_records(*peer.reader, action, [&](ByteView envelope, Bytes body) {
+    const auto send = [&](ByteView envelope, Bytes body) {
         return link_->send(peer.main, envelope, std::move(body));
-    });
+    };
+    auto sent =
+        send_records(*peer.reader, action, send, peer.takes_deltas ? &peer.deltas : nullptr);
     if (sent) {
         pending_.emplace_back(&peer, *sent);
     } else {

@@ -218,7 +218,8 @@ void ReplicaLoop::act(receiver_action::AppendBegin& action) {
 }
 
 void ReplicaLoop::act(receiver_action::AppendPart& action) {
-    to_store_.push_back(store_command::Part{frame_, action.bytes});
+    to_store_.push_back(
+        store_command::Part{action.decoded ? action.decoded : frame_, action.bytes});
 }
 
 void ReplicaLoop::act(receiver_action::AppendFinish& action) {

@@ -15,7 +15,7 @@ constexpr size_t kChecksummedBytes = kEnvelopeBytes - 8;
 Error corrupt(std::string what) { return {Errc::corrupt, std::move(what)}; }
 
 uint16_t flags_known(MessageType type) {
-    if (type == MessageType::data) return kDataLast | kDataReceiptWanted;
+    if (type == MessageType::data) return kDataLast | kDataReceiptWanted | kDataDeltas;
     if (type == MessageType::sync_pages) return kSyncPagesLast;
     return 0;
 }
@@ -532,7 +532,7 @@ Bytes encode_data(const Envelope& envelope, Lsn committed, bool last, Bytes& bod
     }
     Envelope header = envelope;
     header.type = MessageType::data;
-    header.flags = (envelope.flags & kDataReceiptWanted) | (last ? kDataLast : 0);
+    header.flags = (envelope.flags & (kDataReceiptWanted | kDataDeltas)) | (last ? kDataLast : 0);
     Bytes out;
     write_envelope(header, body, out);
     return out;

@@ -106,6 +106,7 @@ struct Hello {
 // Welcome::capabilities: the replica applies late because an operator wants it to. Its log does not
 // lag.
 constexpr uint32_t kAppliesLate = 1;
+constexpr uint32_t kTakesDeltas = 2;  // the replica knows kDataDeltas
 
 enum class ReplicaState : uint16_t { empty = 1, following = 2, needs_sync = 3 };
 
@@ -139,6 +140,8 @@ struct Data {
 };
 constexpr uint16_t kDataLast = 1;
 constexpr uint16_t kDataReceiptWanted = 2;
+// The bytes are whole records as deltas (log/record_delta.h). Credit counts the decoded bytes.
+constexpr uint16_t kDataDeltas = 4;
 constexpr size_t kDataPrefixBytes = 8;
 
 struct Heartbeat {
@@ -297,7 +300,7 @@ void encode(const Message& message, Bytes& envelope_out, Bytes& body_out);
 bool send_message(Link& link, LinkId to, uint64_t session, Epoch epoch, Body body);
 // The same for a record chunk, without a copy. `body` is kDataPrefixBytes of free space, then the
 // chunk. Fills the space and returns the envelope. Uses session, epoch, lsn, offset and
-// kDataReceiptWanted of `envelope`.
+// flags of `envelope`.
 Bytes encode_data(const Envelope& envelope, Lsn committed, bool last, Bytes& body);
 // Copies the images once. Requires: pages.size() * page_bytes == images.size(), and at most
 // limits::kBodyBytesMax. Uses session and epoch of `envelope`.

@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdlib>
 
+#include "replicator/log/record_delta.h"
 #include "replicator/log/recovery.h"
 
 namespace {
@@ -39,6 +40,14 @@ void try_record(ByteView bytes) {
     static_cast<void>(decode_page_list(*header, bytes.subspan(kRecordHeaderBytes)).ok());
 }
 
+void try_deltas(ByteView bytes) {
+    const Result<Bytes> run = RecordDeltas().decode(bytes);
+    if (!run) return;
+    Bytes again;
+    require(run->size() <= kRunBytesMax && RecordDeltas().encode(*run, again).ok());
+    require(*RecordDeltas().decode(again) == *run);
+}
+
 void try_segment(ByteView bytes) {
     Result<SegmentHeader> header = decode_segment_header(bytes);
     ScanAsk ask;
@@ -72,5 +81,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const ByteView bytes(data, size);
     try_record(bytes);
     try_segment(bytes);
+    try_deltas(bytes);
     return 0;
 }

@@ -1,14 +1,13 @@
 #include "replicator/primary/ship/record_sender.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace tanist {
 namespace {
 
-// Small records travel together: a message costs about as much as 16 KiB of bytes.
-constexpr size_t kRunBytesMax = 64u << 10;
-
-// Takes whole records, if they are small. False: the next one is long, or the budget is short.
+// Small records travel together: a message costs about as much as 16 KiB of bytes. False: the next
+// one is long, or the budget is short.
 Result<bool> take_run(LogReader& log, const replica_progress_action::SendRecords& action,
                       replica_progress_event::Sent& sent, Bytes& body) {
     const uint64_t left = action.budget_bytes - sent.body_bytes;
@@ -46,7 +45,7 @@ Result<bool> take_chunk(LogReader& log, const replica_progress_action::SendRecor
 
 Result<replica_progress_event::Sent> send_records(
     LogReader& log, const replica_progress_action::SendRecords& action,
-    const std::function<bool(ByteView, Bytes)>& send) {
+    const std::function<bool(ByteView, Bytes)>& send, RecordDeltas* deltas) {
     replica_progress_event::Sent sent{0, action.lsn, action.offset};
     while (sent.next <= action.last) {
         Envelope envelope = action.envelope;
@@ -54,14 +53,20 @@ Result<replica_progress_event::Sent> send_records(
         envelope.offset = sent.next_offset;
         Bytes body;
         auto taken = take_run(log, action, sent, body);
+        const bool is_run = taken.ok() && *taken;
         if (taken.ok() && !*taken) taken = take_chunk(log, action, sent, body);
         if (!taken.ok()) {
             if (taken.error().code == Errc::not_found) break;
             return std::move(taken).error();
         }
         if (!*taken) break;
-        Bytes sealed = encode_data(envelope, action.committed, sent.next_offset == 0, body);
         const uint64_t body_bytes = body.size();
+        if (is_run && deltas != nullptr) {
+            const Bytes run = std::exchange(body, Bytes(kDataPrefixBytes));
+            TANIST_TRY(deltas->encode(ByteView(run).subspan(kDataPrefixBytes), body));
+            envelope.flags |= kDataDeltas;
+        }
+        Bytes sealed = encode_data(envelope, action.committed, sent.next_offset == 0, body);
         if (!send(sealed, std::move(body))) {
             return Error{Errc::unreachable, "the connection takes nothing"};
         }

@@ -4,15 +4,17 @@
 #include <functional>
 
 #include "replicator/log/log.h"
+#include "replicator/log/record_delta.h"
 #include "replicator/primary/ship/replica_progress.h"
 
 namespace tanist {
 
 // `send` takes an envelope and a body, and returns false if the connection is gone. If retention
 // has dropped a record, sending ends early; the next LogView tells ReplicaProgress. Errors:
-// unreachable if `send` returned false; else the log could not be read.
+// unreachable if `send` returned false; else the log could not be read. With `deltas`, which
+// belongs to the session, small records are sent as deltas.
 Result<replica_progress_event::Sent> send_records(
     LogReader& log, const replica_progress_action::SendRecords& action,
-    const std::function<bool(ByteView, Bytes)>& send);
+    const std::function<bool(ByteView, Bytes)>& send, RecordDeltas* deltas = nullptr);
 
 }  // namespace tanist

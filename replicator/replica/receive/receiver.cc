@@ -171,7 +171,7 @@ void Receiver::State::welcome() {
     welcome.node = self.node;
     welcome.name = self.name;
     welcome.state = state;
-    welcome.capabilities = self.late ? kAppliesLate : 0;
+    welcome.capabilities = kTakesDeltas | (self.late ? kAppliesLate : 0);
     welcome.end = received.position;
     welcome.end_chain = received.chain;
     welcome.durable = durable;
@@ -203,13 +203,21 @@ void Receiver::State::ack() {
 }
 
 void Receiver::State::data(const Envelope& envelope, const Data& data) {
-    const uint64_t body_bytes = kDataPrefixBytes + data.bytes.size();
+    Frame bytes(nullptr, data.bytes);
+    // Records that are discarded below are the base of later deltas, too.
+    if ((envelope.flags & kDataDeltas) != 0) {
+        Result<Bytes> run = session->deltas.decode(data.bytes);
+        if (!run) return break_session(RefuseCode::protocol, run.error().message);
+        const auto decoded = std::make_shared<const Bytes>(std::move(*run));
+        bytes = Frame(decoded, *decoded);
+    }
+    const uint64_t body_bytes = kDataPrefixBytes + bytes.bytes().size();
     committed = std::max(committed, data.committed);
     session->receipt_wanted |= (envelope.flags & kDataReceiptWanted) != 0;
     bool expected = state == ReplicaState::following || sync_has_log();
     bool repeat = !assembly.open() && envelope.lsn <= accepted.position.lsn;
     if (!expected || at_gap || repeat || log_failed) return session->credit.discarded(body_bytes);
-    Status taken = take_records(envelope, data.bytes);
+    Status taken = take_records(envelope, bytes);
     if (taken.ok() && !at_gap && ((envelope.flags & kDataLast) != 0) == assembly.open()) {
         assembly.drop();
         taken = Error{Errc::corrupt, "the records of a message do not add up to its length"};
@@ -222,7 +230,8 @@ void Receiver::State::data(const Envelope& envelope, const Data& data) {
     session->credit.accepted(body_bytes);
 }
 
-Status Receiver::State::take_records(const Envelope& envelope, ByteView bytes) {
+Status Receiver::State::take_records(const Envelope& envelope, const Frame& frame) {
+    ByteView bytes = frame;
     RecordAssembly::From from{envelope.lsn, envelope.offset, envelope.epoch};
     while (!bytes.empty()) {
         auto step = assembly.take(from, bytes, accepted, self.group);
@@ -234,7 +243,7 @@ Status Receiver::State::take_records(const Envelope& envelope, ByteView bytes) {
         }
         session->credit.part(step->part.size());
         if (step->begins) emit(act::AppendBegin{assembly.header()});
-        if (!step->part.empty()) emit(act::AppendPart{step->part});
+        if (!step->part.empty()) emit(act::AppendPart{step->part, frame});
         if (!step->finishes) break;
         accepted = {assembly.header().position(), assembly.header().chain};
         unanswered.push_back({accepted, session->credit.queued()});

@@ -145,8 +145,9 @@ struct AppendBegin {
     RecordHeader header;
 };  // then parts, then finish
 struct AppendPart {
-    ByteView bytes;
-};  // of the payload, no padding; points into the body of the Received event: keep its Frame
+    ByteView bytes;  // of the payload, no padding
+    Frame decoded;   // owns the bytes; if empty, the Frame of the Received event does
+};
 struct AppendFinish {
     RecordHeader header;
 };                        // answered by Appended or AppendFailed

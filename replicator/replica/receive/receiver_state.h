@@ -94,7 +94,7 @@ struct Receiver::State {
     void welcome();
     void ack();
     void data(const Envelope& envelope, const Data& data);
-    Status take_records(const Envelope& envelope, ByteView bytes);
+    Status take_records(const Envelope& envelope, const Frame& frame);
     void publish_committed();
     void publish_settled(Lsn to) {
         if (std::exchange(committed_told, to) != to) emit(receiver_action::CommittedUpTo{to});

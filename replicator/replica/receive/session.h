@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "replicator/log/record_delta.h"
 #include "replicator/replica/receive/credit.h"
 #include "replicator/replica/receive/receiver.h"
 
@@ -30,6 +31,7 @@ struct Session {
     CreditWindow credit;
     uint64_t credit_told = 0;  // consumed() at the last ack
     int64_t echo_unix_ns = 0;
+    RecordDeltas deltas;
     bool receipt_wanted = false;  // of records whose Appended is still to come
     // Numbers of the newest sync that began, and of the newest one whose log was created.
     uint64_t sync_begun = 0;

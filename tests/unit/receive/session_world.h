@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "replicator/base/hash.h"
+#include "replicator/log/record_delta.h"
 #include "replicator/primary/ship/replica_progress.h"
 #include "replicator/replica/receive/receiver.h"
 #include "tests/support/wire_samples.h"
@@ -362,11 +363,18 @@ class World {
             envelope.lsn = sent.next;
             envelope.offset = sent.next_offset;
             envelope.flags = roll(2) == 0 ? kDataReceiptWanted : uint16_t{0};
-            packet.envelope = encode_data(envelope, send.committed, count == left, packet.body);
+
             auto& spent = spent_[envelope.session];
             spent += packet.body.size();
             if (spent > granted_[envelope.session]) broke("more was sent than granted");
             sent.body_bytes += packet.body.size();
+            if (count == record.bytes.size()) {
+                packet.body.resize(kDataPrefixBytes);
+                if (!deltas_[envelope.session].encode(record.bytes, packet.body))
+                    broke("no deltas");
+                envelope.flags |= kDataDeltas;
+            }
+            packet.envelope = encode_data(envelope, send.committed, count == left, packet.body);
             if (!put(main_, true, std::move(packet))) {
                 events.push_back(fev::LinkFailed{"gone"});
                 return;
@@ -570,6 +578,7 @@ class World {
     std::vector<Packet> seen_;
     LinkId links_ = 0, main_ = 0, sync_ = 0;
     std::map<uint64_t, uint64_t> granted_, spent_;
+    std::map<uint64_t, RecordDeltas> deltas_;
 
     std::unique_ptr<Receiver> receiver_;
     bool adopted_ = false;

@@ -1,0 +1,127 @@
+#include "replicator/log/record_delta.h"
+
+#include <algorithm>
+#include <cstring>
+
+namespace tanist {
+namespace {
+
+constexpr size_t kMatchBytesMin = 8;  // more than a step's own five bytes
+// An insert or a delete moves the rest of a b-tree page's cell pointers by one pointer.
+constexpr int kShifts[] = {0, -2, 2};
+
+// image[begin, end) equals the base at the same place plus `shift`.
+struct Match {
+    size_t begin;
+    size_t end;
+    int shift;
+};
+
+// The first match from `from` on, or an empty one at the image's end.
+Match next_match(ByteView image, ByteView base, size_t from) {
+    const size_t size = image.size();
+    const auto same = [&](size_t at, int shift, size_t count) {
+        const size_t there = at + shift;  // wraps below zero
+        return std::max(at, there) <= size - count &&
+               std::memcmp(&image[at], &base[there], count) == 0;
+    };
+    for (size_t at = from; at < size; at += kMatchBytesMin) {
+        for (const int shift : kShifts) {
+            if (!same(at, shift, kMatchBytesMin)) continue;
+            Match match{at, at, shift};
+            while (match.begin > from && same(match.begin - 1, shift, 1)) --match.begin;
+            while (same(match.end, shift, 128)) match.end += 128;
+            while (same(match.end, shift, 8)) match.end += 8;
+            while (same(match.end, shift, 1)) ++match.end;
+            return match;
+        }
+    }
+    return {size, size, 0};
+}
+
+// Both coders take the next piece of a run, and leave the whole piece in its base.
+struct DeltaEncoder {
+    ByteReader in;
+    ByteWriter out;
+
+    bool piece(Bytes& base) {
+        const ByteView image = in.raw(base.size());
+        for (size_t at = 0; at < image.size();) {
+            const Match match = next_match(image, base, at);
+            out.u16(static_cast<uint16_t>(match.begin - at));
+            out.raw(image.subspan(at, match.begin - at));
+            out.u16(static_cast<uint16_t>(match.end - match.begin));
+            out.u8(static_cast<uint8_t>(match.shift));
+            at = match.end;
+        }
+        std::copy(image.begin(), image.end(), base.begin());
+        return in.ok();
+    }
+};
+
+struct DeltaDecoder {
+    ByteReader in;
+    Bytes& run;
+    ByteWriter out{run};
+
+    bool piece(Bytes& base) {
+        const size_t begin = run.size();
+        while (run.size() - begin < base.size()) {
+            out.raw(in.raw(in.u16()));
+            const size_t at = run.size() - begin;
+            const size_t count = in.u16();
+            const size_t there = at + static_cast<int8_t>(in.u8());  // wraps below zero
+            if (!in.ok() || count > base.size() || std::max(at, there) > base.size() - count)
+                return false;
+            out.raw(ByteView(base).subspan(there, count));
+        }
+        std::copy_n(&run[begin], base.size(), base.begin());
+        return true;
+    }
+};
+
+Error malformed_run() { return {Errc::corrupt, "the deltas of a message are not whole records"}; }
+
+}  // namespace
+
+// A slot has no tag. The image of another page is a poor base, but both sides have the same one.
+Bytes& RecordDeltas::base_of(uint32_t page, uint32_t page_bytes) {
+    if (page_bytes != page_bytes_) images_.clear();
+    page_bytes_ = page_bytes;
+    const auto slots = static_cast<uint32_t>(kDeltaCacheBytes / page_bytes);
+    return images_.try_emplace(page % slots, page_bytes).first->second;
+}
+
+template <class Coder>
+Status RecordDeltas::walk(Coder& coder) {
+    for (uint64_t run_bytes = 0; coder.in.left() > 0;) {
+        if (!coder.piece(header_)) return malformed_run();
+        const Result<RecordHeader> header = decode_record_header(header_);
+        if (!header) return header.error();
+        run_bytes += header->record_bytes();
+        if (run_bytes > kRunBytesMax) return malformed_run();
+        const ByteView list =
+            coder.in.raw(page_image_offset(header->page_count, header->page_bytes, 0));
+        coder.out.raw(list);
+        ByteReader pages(list);
+        for (uint32_t i = 0; i < header->page_count; ++i) {
+            if (!coder.piece(base_of(pages.u32(), header->page_bytes))) return malformed_run();
+        }
+    }
+    return ok_status();
+}
+
+Status RecordDeltas::encode(ByteView run, Bytes& out) {
+    DeltaEncoder encoder{ByteReader(run), ByteWriter(out)};
+    return walk(encoder);
+}
+
+Result<Bytes> RecordDeltas::decode(ByteView deltas) {
+    // The buffer serves each call, so a run is allocated once and at its own size.
+    run_.clear();
+    DeltaDecoder decoder{ByteReader(deltas), run_};
+    TANIST_TRY(walk(decoder));
+    return run_;
+}
+
+}  // namespace tanist

@@ -1,0 +1,85 @@
+#include "replicator/log/record_delta.h"
+
+#include <random>
+
+#include "tests/unit/log/log_fixture.h"
+
+namespace tanist {
+namespace {
+
+struct DeltaSession {
+    RecordDeltas sender, receiver;
+    std::mt19937 dice{1};
+    Bytes page = noise(4096);
+
+    Bytes noise(size_t count) {
+        Bytes bytes(count);
+        for (uint8_t& byte : bytes) byte = static_cast<uint8_t>(dice());
+        return bytes;
+    }
+    Bytes record(uint32_t number = 1) const {
+        RecordHeader header = commit_header(1, static_cast<uint32_t>(page.size()));
+        header.group = group_of(7);
+        header.lsn = Lsn(number);
+        header.payload_bytes = header.raw_bytes = raw_payload_bytes(1, header.page_bytes);
+        Bytes run(kRecordHeaderBytes);
+        seal_record(header, std::span(run).first<kRecordHeaderBytes>());
+        ByteWriter(run).u64(number);
+        ByteWriter(run).raw(page);
+        return run;
+    }
+    // Returns the deltas, after the receiver has made the record from them.
+    Bytes send(uint32_t number = 1) {
+        Bytes deltas;
+        REQUIRE(sender.encode(record(number), deltas).ok());
+        REQUIRE((receiver.decode(deltas).value() == record(number)));
+        return deltas;
+    }
+    void insert_pointer(size_t at) {
+        page.insert(page.begin() + at, {0xAB, 0xCD});
+        page.resize(page.size() - 2);
+    }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(DeltaSession, "deltas: a new cell pointer has the bytes of the format page") {
+    send();
+    insert_pointer(16);
+    CHECK(send() == Bytes{0, 0, 192, 0, 0, 1, 0, 0,    0,    0,    0,    0,   0,
+                          0, 0, 16,  0, 0, 2, 0, 0xAB, 0xCD, 0xEE, 0x0F, 0xFE});
+}
+
+TEST_CASE_FIXTURE(DeltaSession, "deltas: any edits, page sizes and shared slots arrive unchanged") {
+    for (int i = 0; i < 2000; ++i) {
+        if (dice() % 20 == 0) page = noise(512u << dice() % 7);
+        if (dice() % 2 == 0) insert_pointer(dice() % page.size());
+        if (dice() % 3 == 0) std::rotate(page.begin(), page.begin() + 2, page.end());
+        for (auto edits = dice() % 60; edits > 0; --edits) ++page[dice() % page.size()];
+        const auto number = static_cast<uint32_t>(1 + dice() % 2 + dice() % 2 * 16384);
+        REQUIRE(send(number).size() * 100 <= record().size() * 103);
+    }
+}
+
+TEST_CASE_FIXTURE(DeltaSession, "deltas: a cut message is refused") {
+    const Bytes whole = send();
+    for (size_t size = 1; size < whole.size(); ++size)
+        REQUIRE_FALSE(RecordDeltas().decode(ByteView(whole).first(size)).ok());
+}
+
+TEST_CASE_FIXTURE(DeltaSession, "deltas: a copy from outside the base is refused") {
+    send();
+    Bytes deltas = send();
+    SUBCASE("before") { deltas.back() = 0xFF; }
+    SUBCASE("behind") { deltas.back() = 1; }
+    CHECK_FALSE(receiver.decode(deltas).ok());
+}
+
+TEST_CASE_FIXTURE(DeltaSession, "deltas: a short message cannot grow beyond the longest run") {
+    send();
+    Bytes many;
+    for (int i = 0; i < 16; ++i) ByteWriter(many).raw(send());
+    CHECK_FALSE(receiver.decode(many).ok());
+}
+
+}  // namespace tanist
