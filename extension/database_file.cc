@@ -87,9 +87,13 @@ Status restore_if_missing(DatabaseFile& file) {
 // The open does not wait for a new daemon. If that fails, the next ensure_engine() finds out why.
 bool start_daemon_at_open(DatabaseFile& file) {
     const std::string lock = file.layout.ship_lock();
-    return file.settings.ship != ShipHost::thread && !engine_lives(lock) &&
-           !engine_is_in_line(lock) &&
-           file.daemon_of_open.start(file.layout, file.own_archive).ok();
+    if (file.settings.ship == ShipHost::thread || engine_lives(lock) || engine_is_in_line(lock))
+        return false;
+    // A pool would start a daemon for each of its connections, so its second open waits.
+    static std::atomic<int64_t> last_ns{-kEngineStartsWithinNs};
+    const int64_t now_ns = coarse_now_ns();
+    if (now_ns - last_ns.exchange(now_ns) < kEngineStartsWithinNs) return false;
+    return file.daemon_of_open.start(file.layout, file.own_archive).ok();
 }
 
 }  // namespace

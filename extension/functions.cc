@@ -44,16 +44,15 @@ void scalar(sqlite3_context* context, int, sqlite3_value**) noexcept {
 }
 
 // SQLite 3.40 lets a CHECK constraint call a function that is SQLITE_DIRECTONLY. So a running
-// statement must name the function itself, and so must each running statement that writes.
+// statement must name the function itself, and none may write.
 bool is_called_by_application(sqlite3* db, const std::string& name) {
     const std::string pattern = "%tanist_" + name + "%";
     bool named = false;
     for (sqlite3_stmt* at = nullptr; (at = sqlite3_next_stmt(db, at)) != nullptr;) {
         if (sqlite3_stmt_busy(at) == 0) continue;
+        if (sqlite3_stmt_readonly(at) == 0) return false;
         const char* sql = sqlite3_sql(at);
-        const bool names = sql != nullptr && sqlite3_strlike(pattern.c_str(), sql, 0) == 0;
-        if (!names && sqlite3_stmt_readonly(at) == 0) return false;
-        named = named || names;
+        named = named || (sql != nullptr && sqlite3_strlike(pattern.c_str(), sql, 0) == 0);
     }
     return named;
 }

@@ -14,13 +14,11 @@
 #include "replicator/os/event.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
-#include "replicator/os/owner.h"
 #include "replicator/peer/write_hold.h"
 #include "replicator/primary/engine.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/process/signals.h"
 #include "replicator/sqlite/sqlite_host.h"
-#include "replicator/store/aws_account.h"
 #include "replicator/wire/heap_guard.h"
 
 namespace tanist {
@@ -72,8 +70,6 @@ Status start(const SqliteApi& api, const std::string& path) {
     if (!settings) return std::move(settings).error();
     const Settings of_files = *settings;
     TANIST_TRY(apply_environment(*settings));
-    if (from_environment("TANIST_ARCHIVE") && settings->archive.location)
-        allow_environment_keys(settings->archive.location_for(layout.db));
     // The commit settings in the environment apply only to this application's connections.
     settings->commit = of_files.commit;
     settings->max_lag = of_files.max_lag;

@@ -24,7 +24,8 @@ std::string printable(const std::string& text) {
         const auto byte = static_cast<unsigned char>(text[i]);
         const auto next = static_cast<unsigned char>(i + 1 < text.size() ? text[i + 1] : 0);
         const bool is_lone_c1 = continuing == 0 && byte >= 0x80 && byte < 0xa0;
-        const int ones = std::countl_one(byte);
+        const bool is_never_valid = byte == 0xc0 || byte == 0xc1 || byte > 0xf4;
+        const int ones = is_never_valid ? 0 : std::countl_one(byte);
         continuing = std::max((ones == 1 ? continuing : ones) - 1, 0);
         if (byte == 0xc2 && next >= 0x80 && next < 0xa0) {
             shown += spelled(next);

@@ -23,7 +23,7 @@ struct AwsAccount {
 Result<AwsAccount> find_aws_account(const Location& location);
 
 // If root works as a user (has_left_root()), the keys in its environment serve only the buckets
-// that root itself has named. This adds one. Any thread.
+// that root itself has named: TANIST_ARCHIVE, and those given here. Any thread.
 void allow_environment_keys(const Location& location);
 
 }  // namespace tanist
