@@ -51,24 +51,24 @@ Error explain(const Layout& layout, Error cause) {
 }
 
 Status add_given_replicas(const DatabaseFile& file) {
-    auto members = read_members(file.layout.members());
-    if (!members.ok()) return std::move(members).error();
-    bool changed = false;
-    for (const std::string& endpoint : file.settings.replicas) {
-        TANIST_TRY(check_endpoint(endpoint));
-        const bool known = std::any_of(members->begin(), members->end(), [&](const Member& member) {
-            return member.endpoint == endpoint;
-        });
-        if (known) continue;
-        Member member;
-        member.endpoint = endpoint;
-        const size_t scheme = endpoint.find("://");
-        member.name = scheme == std::string::npos ? endpoint : endpoint.substr(scheme + 3);
-        TANIST_TRY(add_member(*members, member));
-        changed = true;
-    }
-    if (!changed) return ok_status();
-    return write_members(file.layout.members(), *members);
+    const auto add = [&](MemberList& list, const NodeKey&) -> Status {
+        for (const std::string& endpoint : file.settings.replicas) {
+            TANIST_TRY(check_endpoint(endpoint));
+            const Member* known = list.named(endpoint);
+            if (known != nullptr && !known->of_settings) continue;
+            TANIST_TRY(add_member(
+                list,
+                {.endpoint = endpoint, .key = known ? known->key : NodeKey{}, .plain = true}));
+        }
+        return ok_status();
+    };
+    // Most connections add nothing, and take no lock.
+    Result<MemberList> held = read_member_list(file.layout);
+    if (!held) return held.error();
+    MemberList wanted = *held;
+    TANIST_TRY(add(wanted, {}));
+    if (wanted != *held) held = change_member_list(file.layout, add);
+    return held ? ok_status() : held.error();
 }
 
 // The environment concerns every file that the program opens, the output of VACUUM INTO too. So
@@ -169,7 +169,7 @@ Status DatabaseFile::check_rule(const AckRule& rule) {
         why_impossible(rule, control->peers.load()).empty()) {
         return ok_status();
     }
-    auto members = read_members(layout.members());
+    auto members = read_other_members(layout);
     if (!members.ok()) return std::move(members).error();
     const std::string why = why_impossible(rule, static_cast<uint32_t>(members->size()));
     if (!why.empty()) return Error{Errc::invalid, why};
@@ -358,7 +358,7 @@ Status activate_files(DatabaseFile& file) {
         file.last_error = control.error().message;
         log_line(file, file.last_error);
     }
-    file.elects = path_exists(file.layout.voters());
+    file.elects = has_voters(file.layout);
     file.active = true;
     if (file.node_role != Role::primary || start_daemon_at_open(file)) return ok_status();
     if (file.ensure_engine() && file.control) file.wait_for_engine_to_watch();

@@ -121,6 +121,12 @@ void define_members(CLI::App& app, MembersOptions& options, Chosen& chosen) {
     finish_command(*move, "  tanist members move app.db b tcp://10.0.0.7:7400\n", options.json);
     move->callback([&] { chosen = [&] { return run_members_move(options); }; });
 
+    CLI::App* forget = group->add_subcommand(
+        "forget-voters", "End automatic failover on a node, while all daemons are stopped");
+    add_target(*forget, "the node's database", options.target, options.as);
+    finish_command(*forget, "  tanist members forget-voters app.db\n", options.json);
+    forget->callback([&] { chosen = [&] { return run_members_forget_voters(options); }; });
+
     CLI::App* remove = group->add_subcommand("remove", "Stop replicating to a daemon");
     add_target(*remove, "the primary's database", options.target, options.as);
     remove->add_option("node", options.node, "its name or endpoint")->required();

@@ -14,6 +14,7 @@
 #include "replicator/config/settings.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/http/http_server.h"
+#include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/node/first_start.h"
 #include "replicator/node/node.h"
@@ -24,7 +25,6 @@
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
-#include "replicator/peer/membership.h"
 #include "replicator/peer/ship_lock.h"
 #include "replicator/process/background.h"
 #include "replicator/process/daemonize.h"
@@ -301,8 +301,8 @@ Result<std::unique_ptr<HttpServer>> serve_http(const Layout& layout, const Setti
     }
     const auto status = [layout] { return status_json(layout); };
     const auto members = [layout] {
-        const Result<Membership> membership = read_membership(layout);
-        return membership ? membership_json(layout, *membership) : "";
+        const Result<std::string> json = membership_json(layout);
+        return json ? *json : "";
     };
     return HttpServer::start(settings.http, {.status = status, .members = members});
 }
@@ -312,7 +312,7 @@ Result<std::unique_ptr<HttpServer>> serve_http(const Layout& layout, const Setti
 bool holder_suffices(const Layout& layout, const ControlBlock& control) {
     const auto role = static_cast<Role>(control.role.load(std::memory_order_acquire));
     return engine_sign(control) == EngineSign::at_work || role == Role::replica ||
-           role == Role::witness || path_exists(layout.voters());
+           role == Role::witness || has_voters(layout);
 }
 
 // Waits until ship.lock is free. False: no other engine is needed. A killed engine keeps the lock

@@ -31,9 +31,9 @@ Json rights_json(Rights rights) {
 }
 
 Json list_json(const MemberList& list) {
-    if (list.version == 0) return Json();
+    if (!list.has_keys()) return Json();
     Json nodes = Json::array();
-    for (const ListedNode& node : list.nodes) {
+    for (const Member& node : list.nodes) {
         nodes.push_back(
             {{"name", node.name},
              {"endpoint", node.endpoint},
@@ -83,7 +83,7 @@ void print_keys(const Json& keys) {
     print_line(table(rows));
 }
 
-// For a cluster without a signed member list. The new identity is used from the next start on. A
+// For a cluster without keys. The new identity is used from the next start on. A
 // primary also begins a new epoch: its replicas would otherwise take it for a second primary of the
 // old one.
 Status replace_identity(const Layout& layout, const Identity& fresh, NodeFile node) {
@@ -91,10 +91,8 @@ Status replace_identity(const Layout& layout, const Identity& fresh, NodeFile no
         return Error{Errc::busy, "a tanistd or engine serves " + layout.db +
                                      " under the old key; stop it first"};
     }
-    if (node.role == Role::primary) {
-        node.epoch = node.epoch.next();
-        TANIST_TRY(write_node_file(layout.node(), node));
-    }
+    if (node.role == Role::primary) node.epoch = node.epoch.next();
+    TANIST_TRY(write_node_file(layout.node(), node));
     return fresh.save(layout.identity());
 }
 
@@ -106,7 +104,7 @@ Result<std::string> rotate(const Layout& layout) {
     if (!lock) return std::move(lock).error();
     Result<Identity> present = Identity::load(layout.identity());
     if (!present) return std::move(present).error();
-    Result<MemberList> list = read_member_list(layout.member_list());
+    Result<MemberList> list = read_member_list(layout);
     if (!list) return std::move(list).error();
     if (path_exists(layout.next_identity())) {
         return Error{Errc::refused,
@@ -115,7 +113,8 @@ Result<std::string> rotate(const Layout& layout) {
     }
     Result<Identity> fresh = Identity::create();
     if (!fresh) return std::move(fresh).error();
-    if (list->version == 0) {
+    if (!list->binds(present->key())) {
+        node->name = own_name(layout, present->key());  // by which it finds its entry again
         TANIST_TRY(replace_identity(layout, *fresh, *node));
         return "new key " + to_string(fresh->key());
     }
@@ -124,11 +123,10 @@ Result<std::string> rotate(const Layout& layout) {
     // node.
     const bool primary = node->role == Role::primary || node->role == Role::fenced;
     if (primary && list->rights_of(present->key()).has(Right::admit)) {
-        Status begun = begin_rotation(*list, present->key(), fresh->key());
-        if (begun) {
-            sign_list(*list, *present);
-            begun = write_member_list(layout.member_list(), *list);
-        }
+        list = draft_member_list(layout, [&](MemberList& next, const NodeKey& self) {
+            return begin_rotation(next, self, fresh->key());
+        });
+        Status begun = list ? write_member_list(layout, *list) : list.error();
         if (!begun) {
             (void)remove_path(layout.next_identity());
             return std::move(begun).error();
@@ -159,7 +157,7 @@ int run_keys_show(const KeysOptions& options) {
                                           "and so does tanistd"},
             options.json);
     }
-    Result<MemberList> list = read_member_list(layout.member_list());
+    Result<MemberList> list = read_member_list(layout);
     if (!list) return print_error(list.error(), options.json);
     Json next;
     if (path_exists(layout.next_identity())) {

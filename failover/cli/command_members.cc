@@ -7,6 +7,7 @@
 #include "replicator/members/short_name.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/membership.h"
+#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -29,15 +30,14 @@ OperatorCommand command_of(const MembersOptions& options, Kind kind) {
 // On the primary's machine the files are changed. The daemon notices that, and need not run.
 Result<Json> change_here(const MembersOptions& options, const OperatorCommand& command) {
     const Layout layout(options.target);
-    Result<Membership> membership = command.kind == Kind::members_list
-                                        ? read_membership(layout)
-                                        : change_membership(layout, command);
     if (command.kind != Kind::members_list) {
-        audit_outcome(layout, to_string(command.kind), target_of(command),
-                      membership ? ok_status() : Status(Error(membership.error())));
+        const Status changed = change_membership(layout, command);
+        audit_outcome(layout, to_string(command.kind), target_of(command), changed);
+        if (!changed) return changed.error();
     }
-    if (!membership) return std::move(membership).error();
-    return Json::parse(membership_json(layout, *membership));
+    const Result<std::string> json = membership_json(layout);
+    if (!json) return json.error();
+    return Json::parse(*json);
 }
 
 Result<Json> carry_out(const MembersOptions& options, Kind kind) {
@@ -162,6 +162,14 @@ int run_members_move(const MembersOptions& options) {
                    " now. With automatic failover, run this on every node.");
     }
     return kExitDone;
+}
+
+int run_members_forget_voters(const MembersOptions& options) {
+    const Layout layout(options.target);
+    const Status done = forget_voters(layout);
+    audit_outcome(layout, "members forget-voters", layout.db, done);
+    if (!done) return print_error(done.error(), options.json);
+    return run_members_list(options);
 }
 
 int run_members_allow_lead(const MembersOptions& options) {

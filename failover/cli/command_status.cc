@@ -13,7 +13,6 @@
 #include "replicator/members/identity.h"
 #include "replicator/members/node_address.h"
 #include "replicator/os/file.h"
-#include "replicator/peer/membership.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -298,10 +297,6 @@ Result<Json> status_of(const std::string& target, const std::string& as) {
     Result<Json> status = parse_status(layout.db, status_json(layout));
     if (!status) return status;
     (*status)["way_on"] = find_way_on(layout, *status);
-    if (is_copy(layout, *node)) return status;
-    if (const Result<Membership> membership = read_membership(layout)) {
-        (*status)["members"] = Json::parse(membership_json(layout, *membership))["members"];
-    }
     return status;
 }
 

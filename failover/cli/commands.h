@@ -30,6 +30,7 @@ int run_members_list(const MembersOptions& options);
 int run_members_add(const MembersOptions& options);
 int run_members_remove(const MembersOptions& options);
 int run_members_move(const MembersOptions& options);
+int run_members_forget_voters(const MembersOptions& options);
 int run_members_allow_lead(const MembersOptions& options);
 
 struct KeysOptions {

@@ -83,24 +83,21 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
                    shell_word(missing.empty() ? "none" : missing.front()));
 }
 
-// The voters if this node votes, else the members.
-std::vector<Member> whom_to_ask(const Layout& layout, const Json& failover, bool keyed) {
-    if (!failover.is_object()) {
-        Result<std::vector<Member>> members = read_members(layout.members());
-        return members ? *members : std::vector<Member>{};
-    }
-    std::vector<Member> voters;
-    for (const Json& voter : failover["voters"]) {
-        NodeKey key;
-        if (keyed) parse_hex(text(voter, "key"), key.bytes.data(), key.bytes.size());
-        voters.push_back({text(voter, "name"), text(voter, "endpoint"), key});
-    }
-    return voters;
+// The voters if this node votes, else the members with data.
+std::vector<Member> whom_to_ask(const MemberList& list, const Json& failover) {
+    std::vector<Member> members = list.others({});
+    std::erase_if(members, [&](const Member& member) {
+        if (!failover.is_object()) return member.witness;
+        const Json& voters = failover["voters"];
+        return std::none_of(voters.begin(), voters.end(),
+                            [&](const Json& voter) { return voter["name"] == member.name; });
+    });
+    return members;
 }
 
 Json way_without_primary(const Layout& layout, const Json& failover, const MemberList& keys,
                          const Asked& self) {
-    const std::vector<Member> members = whom_to_ask(layout, failover, keys.version > 0);
+    const std::vector<Member> members = whom_to_ask(keys, failover);
     const std::vector<PolledStatus> answers =
         poll_status(layout, Settings{}, members, kPollPatience);
     const std::string listens = text(failover, "endpoint");
@@ -117,7 +114,7 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
             move["on"] = "every node";
             return move;
         }
-        const bool may_lead = keys.version == 0 || keys.rights_of(member.key).has(Right::lead);
+        const bool may_lead = keys.may_lead(member.key);
         if (reached) answering.push_back({member.name, may_lead, answers[i]});
         if (!reached) missing.push_back(member.name);
     }
@@ -127,7 +124,7 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
             return way("the primary is fenced", node, "unfence", "");
     }
     Json chosen = choose_way(answering, missing);
-    // A primary that does not listen is in no list of members.
+    // A primary that does not listen cannot be asked.
     if (chosen.is_object() && !self.said.votes && missing.empty()) {
         chosen["why"] = "the primary is not heard; start it, or if it is lost";
     }
@@ -155,21 +152,16 @@ Json find_way_on(const Layout& layout, const Json& status) {
     const Json engine = status.value("engine", Json());
     if (!engine.is_object() || !engine.value("answers", false)) return {};  // see `problem`
     const Result<Identity> identity = Identity::load(layout.identity());
-    const Result<MemberList> keys = read_member_list(layout.member_list());
+    const Result<MemberList> keys = read_member_list(layout);
     if (!identity || !keys) return {};
-    Asked self{own_name(layout, identity->key()),
-               keys->version == 0 || keys->rights_of(identity->key()).has(Right::lead),
-               {}};
+    Asked self{own_name(layout, identity->key()), keys->may_lead(identity->key()), {}};
     read_status(status.dump(), Epoch{}, self.said);
     const Json failover = status.value("failover", Json());
-    for (const Json& voter : self.said.votes ? failover["voters"] : Json::array()) {
-        if (voter["self"] == true) self.name = text(voter, "name");
-    }
     if (self.said.open) return way_of_primary(status, self);
     if (self.said.role == "fenced") return way("the primary is fenced", self, "unfence", "");
-    const bool leaderless = self.said.votes ? failover.value("leaderless", false)
-                                            : text(status, "state") == "waiting for its primary" &&
-                                                  !path_exists(layout.voters());
+    const bool leaderless =
+        self.said.votes ? failover.value("leaderless", false)
+                        : text(status, "state") == "waiting for its primary" && !has_voters(layout);
     return leaderless ? way_without_primary(layout, failover, *keys, self) : Json();
 }
 

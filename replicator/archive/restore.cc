@@ -169,7 +169,7 @@ Result<File> wait_for_other_restores(const Layout& layout) {
 Status refuse_newer_copies(const Layout& layout, const Settings& settings, const ArchiveKeys& keys,
                            const HistorySpan& span) {
     const std::string by_hand = "tanist restore '" + span.history.where() + "' " + layout.db;
-    const auto members = read_members(layout.members());
+    const auto members = read_other_members(layout);
     if (!settings.replicas.empty() || (members && !members->empty())) {
         return Error{
             Errc::refused,

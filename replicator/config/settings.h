@@ -56,6 +56,7 @@ struct FailoverSettings {
     std::optional<uint64_t> lag_commits_max;
     uint16_t priority = 100;  // of this node: the higher, the sooner it asks for votes
     bool nofailover = false;  // this node is never elected without an operator
+    bool hand_over_on_stop = true;
 };
 
 struct Settings {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "failover/core/epoch_parts.h"
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 
@@ -37,7 +37,6 @@ Status VoteLink::open(const VoterList& list) {
     link_ = std::move(link).value();
     TANIST_TRY(peer_auth_.open(*link_));
     list_id_ = list.config.id;
-    list_ = encode(list);
     for (const VoterAddress& address : list.addresses) {
         if (address.node == peer_auth_.identity().key()) continue;
         Peer& peer = peers_[address.node];
@@ -56,7 +55,7 @@ void VoteLink::reopen(Peer& peer, Instant now) {
     peer.asked = peer.held = Instant{0};
     peer.used = false;
     NodeKey key = peer.address.secured ? peer.address.node : NodeKey{};
-    if (const ListedNode* node = rotating(peer)) {
+    if (const Member* node = rotating(peer)) {
         key = peer.attempts++ % 2 == 0 ? node->key : node->old_key;
         if (node->holds(peer.speaks_as)) key = peer.speaks_as;
     }
@@ -65,9 +64,9 @@ void VoteLink::reopen(Peer& peer, Instant now) {
 }
 
 // Returns the voter's entry in the member list if its key is in a rotation, else null.
-const ListedNode* VoteLink::rotating(const Peer& peer) const {
+const Member* VoteLink::rotating(const Peer& peer) const {
     if (!peer.address.secured) return nullptr;
-    const ListedNode* node = peer_auth_.list().node_of(peer.address.node);
+    const Member* node = peer_auth_.list().node_of(peer.address.node);
     return node == nullptr || node->old_key.is_zero() ? nullptr : node;
 }
 
@@ -98,7 +97,7 @@ void VoteLink::heard(const NodeKey& from, Instant now) {
     auto peer = peers_.find(from);
     if (peer == peers_.end()) {
         // The sender may not know yet that the list of voters has its other key.
-        const ListedNode* node = peer_auth_.list().node_of(from);
+        const Member* node = peer_auth_.list().node_of(from);
         auto other = node == nullptr ? peers_.end() : peers_.find(node->key);
         if (other != peers_.end()) other->second.speaks_as = from;
         return;
@@ -176,11 +175,13 @@ void VoteLink::receive_all(Instant now) {
 }
 
 void VoteLink::hand_list(Peer& peer, Instant now) {
-    const bool keyed = peer_auth_.list().version > 0;
-    if (keyed && !peer_auth_.list().rights_of(peer_auth_.identity().key()).has(Right::lead)) return;
+    if (!peer_auth_.may_lead(peer_auth_.identity().key())) return;
     peer.handed = now;
     const bool wants = peer.has < list_id_ && !(peer.witness && data_lacks_list(now));
-    put(peer, Voters{peer_auth_.identity().key(), wants ? list_ : Bytes{}}, now);
+    put(peer,
+        Voters{peer_auth_.identity().key(),
+               wants ? encode_member_list(peer_auth_.list()) : Bytes{}},
+        now);
 }
 
 bool VoteLink::data_lacks_list(Instant now) const {
@@ -193,15 +194,7 @@ bool VoteLink::data_lacks_list(Instant now) const {
 void VoteLink::look_at_keys(Instant now) {
     if (now - keys_looked_ < kLookAtKeysEvery) return;
     keys_looked_ = now;
-    auto stat = stat_path(peer_auth_.layout().member_list());
-    const int64_t changed = stat ? stat->changed_ns : 0;
-    if (changed == keys_changed_ns_) return;
-    keys_changed_ns_ = changed;
-    auto list = read_member_list(peer_auth_.layout().member_list());
-    if (!list || list->version == peer_auth_.list().version) return;
-    if (Status taken = peer_auth_.take_list(*link_, std::move(list).value(), false); !taken) {
-        note(NoteLevel::error, "member list", {{"reason", taken.error().message}});
-    }
+    peer_auth_.reload(*link_);
 }
 
 VoterAnswers ask_who(const Layout& layout, const Settings& settings,
@@ -213,7 +206,7 @@ VoterAnswers ask_who(const Layout& layout, const Settings& settings,
     if (!link || !peer_auth.open(**link)) return answers;
     std::map<LinkId, size_t> asked;
     for (size_t i = 0; i < members.size(); ++i) {
-        auto to = peer_auth.connect(**link, members[i].endpoint, members[i].key);
+        auto to = peer_auth.connect(**link, members[i].endpoint, members[i].server_key());
         if (!to) continue;
         const Voters question{peer_auth.identity().key(), {}};
         if (send_message(**link, *to, 0, Epoch{}, question)) asked[*to] = i;

@@ -17,7 +17,7 @@
 
 #include "failover/core/message.h"
 #include "replicator/election/voter_list.h"
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/event.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/link.h"
@@ -62,7 +62,7 @@ class VoteLink {
     bool may_lead(const Peer& peer) const;
     void reopen(Peer& peer, Instant now);
     bool is_dead(Peer& peer, Instant now) const;
-    const ListedNode* rotating(const Peer& peer) const;
+    const Member* rotating(const Peer& peer) const;
     bool put(Peer& peer, Body body, Instant now);
     void receive_all(Instant now);
     void hand_list(Peer& peer, Instant now);
@@ -72,10 +72,8 @@ class VoteLink {
     PeerAuth peer_auth_;
     std::unique_ptr<Link> link_;
     failover::ConfigId list_id_;
-    Bytes list_;
     Instant first_tended_{0};
     std::map<NodeKey, Peer> peers_;
-    int64_t keys_changed_ns_ = 0;
     Instant keys_looked_{0};
 };
 

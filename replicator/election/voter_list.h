@@ -1,6 +1,5 @@
-// The voters of this group's elections, their rules, and each voter's address, in
-// <db>-tanist/voters. A node that has this file votes, whatever its settings say. The list with the
-// highest config id counts. A `voters` message has the same bytes. Format: docs/failover.md.
+// The voters of a group, their rules, and each voter's address: the member list as the elections
+// see it. Of two lists, the voters with the higher config id count. Pure.
 #pragma once
 
 #include <optional>
@@ -10,7 +9,6 @@
 #include "failover/core/config.h"
 #include "replicator/config/settings.h"
 #include "replicator/members/member_list.h"
-#include "replicator/members/members.h"
 
 namespace tanist {
 
@@ -30,27 +28,14 @@ struct VoterList {
     bool operator==(const VoterList&) const = default;
 };
 
-Bytes encode(const VoterList& list);
-// Errors: version, with both numbers; corrupt for any other.
-Result<VoterList> decode_voter_list(ByteView bytes);
-// Nothing: the group has no voters.
-Result<std::optional<VoterList>> read_voter_list(const std::string& path);
-Status write_voter_list(const std::string& path, const VoterList& list);
-
-// Completes a config that is newer than the list `older`: a forced promotion crashed between the
-// two files, or `older` comes from a backup. Nothing: `older` lacks a member's address.
-std::optional<VoterList> list_of(const failover::Config& config, const VoterList& older);
+// Finds the addresses of `config` in `list`. A removed member votes until the next change of the
+// voters; its address comes from `older`, or is empty.
+VoterList voters_of(const failover::Config& config, const MemberList& list,
+                    const VoterList& older = {});
 
 // Gives the vote of `old_key` to `new_key`; changes nothing else. Requires: `old_key` is in the
 // list.
 void replace_voter(VoterList& list, const NodeKey& old_key, const NodeKey& new_key);
-
-// Returns the cluster's members for a node that is elected under `list`. As a replica it last
-// received the members `held`, which may be outdated. Every voter of the list is added; otherwise
-// the next change would remove its vote. A member whose key is no longer in the signed `keys` is
-// dropped. Other members stay: they are new and wait for their votes.
-std::vector<Member> members_under(const VoterList& list, std::vector<Member> held,
-                                  const MemberList& keys);
 
 // Returns the next list on the way from `now` to `wanted`, made by the leader of `epoch`. `own` is
 // the id of the list that this leader made last. If another leader made `now`, the same voters are

@@ -65,7 +65,8 @@ void Witness::receive_all() {
             auto body = decode_body(*envelope, incoming->body.bytes());
             if (!body || !peer_auth.is_genuine(link, *incoming, *envelope, *body)) continue;
             join_handler_->takes(link, *incoming, *envelope, *body,
-                                 {cluster_, host_.epoch_guard().leader()});
+                                 {cluster_, host_.epoch_guard().leader(),
+                                  host_.epoch_guard().votes(), std::nullopt});
         }
     }
 }

@@ -16,7 +16,7 @@ Bytes new_key_statement(const ClusterId& cluster, const NodeKey& old_key, const 
 
 Status begin_rotation(MemberList& list, const NodeKey& old_key, const NodeKey& new_key) {
     auto node = std::find_if(list.nodes.begin(), list.nodes.end(),
-                             [&](const ListedNode& n) { return n.key == old_key; });
+                             [&](const Member& n) { return n.key == old_key; });
     if (node == list.nodes.end()) {
         return Error{Errc::refused, "the member list has no node with key " + to_string(old_key)};
     }
@@ -32,7 +32,7 @@ Status begin_rotation(MemberList& list, const NodeKey& old_key, const NodeKey& n
 }
 
 bool end_rotation(MemberList& list, const NodeKey& new_key) {
-    for (ListedNode& node : list.nodes) {
+    for (Member& node : list.nodes) {
         if (node.key != new_key || node.old_key.is_zero()) continue;
         node.old_key = {};
         return true;

@@ -1,80 +1,109 @@
-// The keys of a cluster and their rights, in <db>-tanist/members.signed. A node with the right
-// `admit` signs each new version. Members pass it on, and every node keeps the same bytes. A node
-// accepts a list if its version is higher than that of the present list, its cluster is the same,
-// and its signer has the right `admit` in the present list. So no node can give itself a right, and
-// an old list cannot come back.
-//
-// Layout, little-endian (texts: u16 length and bytes):
-//   u32 magic "TNML", u16 format 1, u16 0, u64 version, 16 cluster, 32 signer, u32 count, u32 0
-//   each node: 32 key, 32 old key or zero, u16 rights, name (<= 100), endpoint (<= 160)
-//   64 Ed25519 signature over kMemberListContext and everything before it
-// The same bytes are stored and sent. Decoding is pure and bounded.
+// The one document that says who belongs to a cluster: <db>-tanist/members. It has the names,
+// addresses, keys and rights, and with automatic failover the voters and their rules. Only the
+// primary changes it. Every node keeps the same signed text. Format: docs/failover.md.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
-#include "replicator/base/bytes.h"
-#include "replicator/base/keys.h"
 #include "replicator/base/limits.h"
-#include "replicator/base/result.h"
 #include "replicator/members/identity.h"
+#include "replicator/os/layout.h"
 
 namespace tanist {
 
-constexpr uint32_t kMemberListMagic = 0x4C4D'4E54;  // "TNML"
-constexpr uint16_t kMemberListFormat = 1;
-constexpr std::string_view kMemberListContext = "tanist member list 1\n";
 constexpr size_t kListedNodesMax = limits::kMembersMax + 16;
 constexpr size_t kMemberListBytesMax = 60u << 10;  // fits in a control message
+// Without a bound on the step, a list with the highest version could never be replaced.
+constexpr uint64_t kListVersionStepMax = 1u << 20;
+constexpr Rights kPrimaryRights = Rights{}.with(Right::lead).with(Right::admit);
 
-struct ListedNode {
-    std::string name;      // unique in the list
-    std::string endpoint;  // "": other nodes do not connect to it (a primary, an operator)
-    NodeKey key;
-    NodeKey old_key;  // also accepted during a rotation; zero: none
-    Rights rights;
+struct Member {
+    std::string name = {};      // unique; by default HOST:PORT
+    std::string endpoint = {};  // "": an operator, or a primary that does not listen
+    NodeKey key = {};           // zero: a plain member that has not answered yet
+    NodeKey old_key = {};       // also accepted during a rotation; zero: none
+    Rights rights = {};
+    bool plain = false;        // on the primary's machine; its key identifies it and admits nobody
+    bool witness = false;      // holds no data
+    bool of_settings = false;  // stays only while the primary's setting `replicas` names it
+
     bool holds(const NodeKey& asked) const {
         return !asked.is_zero() && (asked == key || asked == old_key);
     }
-    bool operator==(const ListedNode&) const = default;
+    NodeKey server_key() const { return plain ? NodeKey{} : key; }  // for PeerAuth::connect()
+    bool operator==(const Member&) const = default;
 };
 
 struct MemberList {
-    uint64_t version = 0;  // 0: there is no list
     ClusterId cluster;
-    NodeKey signer;
-    std::vector<ListedNode> nodes;
+    Epoch epoch;           // in which `author` made this version
+    uint64_t version = 0;  // 0: there is no list
+    NodeKey author;
+    std::vector<Member> nodes;
+    Bytes voters;    // an encoded failover::Config; empty: failover is manual
+    NodeKey signer;  // the author, unless this node converted the list or noted a new address
     Signature signature;
 
-    const ListedNode* node_of(const NodeKey& key) const;
+    const Member* node_of(const NodeKey& key) const;
+    Member* node_of(const NodeKey& key);
+    Member* named(const std::string& name_or_endpoint);
+    // The nodes that `self` can connect to.
+    std::vector<Member> others(const NodeKey& self) const;
+    bool has_keys() const;
+    // Whether `self` obeys only the keys of this list. A plain member obeys its machine's user.
+    bool binds(const NodeKey& self) const;
     Rights rights_of(const NodeKey& key) const;
-    // Returns every key, including old keys.
-    std::vector<AllowedKey> allowed() const;
+    bool may_lead(const NodeKey& key) const {
+        return !has_keys() || rights_of(key).has(Right::lead);
+    }
+    std::vector<AllowedKey> allowed() const;  // including old keys
     bool operator==(const MemberList&) const = default;
 };
 
-// Errors: corrupt or version; the message has the reason. why_list_refused() checks the signature.
-Result<MemberList> decode_member_list(ByteView bytes);
-// Requires: the list is within the limits above. decode_member_list() and add_listed() ensure this.
-Bytes encode_member_list(const MemberList& list);
-// Sets version + 1, signer and signature.
-void sign_list(MemberList& list, const Identity& identity);
 // invalid: a field breaks its limits. refused: the list is full, or has that name, endpoint or key.
-Status add_listed(MemberList& list, ListedNode node);
-bool remove_listed(MemberList& list, const NodeKey& key);
+Status add_member(MemberList& list, Member member);
+// Returns the entry of the node of `layout`, whose key is `self`. Adds it if it is missing.
+Member& enter_self(MemberList& list, const Layout& layout, const NodeKey& self);
+// Notes that the plain member at `endpoint` answered with `key`, unless another member has it.
+void enter_key(MemberList& list, const std::string& endpoint, const NodeKey& key);
+// The name that this node was added with, or that of its machine if it began the cluster.
+std::string own_name(const Layout& layout, const NodeKey& self);
 
-// Maximum step between the versions of two accepted lists. Without it, a list with the highest
-// possible version could never be replaced.
-constexpr uint64_t kListVersionStepMax = 1u << 20;
-
-// Returns "" if `offered` may replace `held`, else one sentence. If held.version is 0, the list
-// must be signed by `first_signer` (the node that used the invitation); zero: no list is accepted.
+// Makes the next version, with `identity` as its author.
+void sign_list(MemberList& list, const Identity& identity);
+// Signs a change that concerns this node alone. The primary's next version replaces it.
+void sign_copy(MemberList& list, const Identity& identity);
+// Returns "" if `offered` is of the same cluster, and its signer may admit by `held`. So no node
+// can give itself a right. If `held` has no keys, the signer must be `first_signer`.
+std::string why_list_untrusted(const MemberList& held, const MemberList& offered,
+                               const NodeKey& first_signer);
+// The same; besides, an old list cannot come back.
 std::string why_list_refused(const MemberList& held, const MemberList& offered,
                              const NodeKey& first_signer);
 
-// An absent file gives version 0. corrupt: also if the signature is wrong.
-Result<MemberList> read_member_list(const std::string& path);
-Status write_member_list(const std::string& path, const MemberList& list);
+// -- member_file.cc
+
+Bytes encode_member_list(const MemberList& list);
+// Pure and bounded. Errors: version; corrupt, also if the signature is not the signer's.
+Result<MemberList> decode_member_list(ByteView bytes);
+// An absent file gives version 0. The three files of format 1 give an unsigned list.
+Result<MemberList> read_member_list(const Layout& layout);
+// Requires: the directory's lock.
+Status write_member_list(const Layout& layout, const MemberList& list);
+// Replaces the files of format 1. Requires: ship.lock, so that no earlier version reads them.
+Status convert_member_list(const Layout& layout);
+// The nodes that this one can connect to.
+Result<std::vector<Member>> read_other_members(const Layout& layout);
+// Whether this node's group has automatic failover.
+bool has_voters(const Layout& layout);
+
+// `self` is this node's key. The list has an entry for it.
+using ListChange = std::function<Status(MemberList& list, const NodeKey& self)>;
+// For the primary: returns the next version, signed, or the present one if nothing changes.
+Result<MemberList> draft_member_list(const Layout& layout, const ListChange& change);
+// The same under the directory's lock, and stored.
+Result<MemberList> change_member_list(const Layout& layout, const ListChange& change);
 
 }  // namespace tanist

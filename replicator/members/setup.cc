@@ -252,4 +252,11 @@ Result<NodeFile> set_up_witness(const Layout& layout) {
     return finish(layout, fresh);
 }
 
+Result<NodeFile> read_set_up_node(const Layout& layout) {
+    Result<NodeFile> node = read_node_file(layout.node());
+    if (node || node.error().code != Errc::not_found) return node;
+    return Error{Errc::not_found,
+                 layout.db + " is not set up for replication; run: tanist init " + layout.db};
+}
+
 }  // namespace tanist

@@ -4,7 +4,7 @@
 
 #include "replicator/config/node_file.h"
 #include "replicator/config/settings.h"
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/file.h"
 #include "replicator/os/layout.h"
 
@@ -22,6 +22,8 @@ Result<std::string> set_copy_aside(const Layout& layout);
 // set aside. refused: a copy of a primary; files that Tanist did not make here; or another user
 // made the directory, or can write it.
 Result<NodeFile> find_node(const Layout& layout);
+// The node file. not_found: the message says how to set the database up.
+Result<NodeFile> read_set_up_node(const Layout& layout);
 // The operator says that the directory belongs here: it was moved, or its settings were written
 // before the set-up. Without a node file, a new primary begins with it.
 Result<NodeFile> keep_directory(const Layout& layout);

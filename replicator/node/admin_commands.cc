@@ -9,7 +9,7 @@ namespace tanist {
 namespace {
 
 std::string name_of(const MemberList& list, const NodeKey& key) {
-    const ListedNode* node = list.node_of(key);
+    const Member* node = list.node_of(key);
     return "operator " + (node == nullptr ? "?" : node->name) + ", key " + to_string(key);
 }
 

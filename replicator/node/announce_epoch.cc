@@ -26,7 +26,7 @@ class Claimant {
         TANIST_TRY(peer_auth_.open(*link_));
         for (const Member& member : members) {
             Asked& asked = asked_.emplace_back();
-            auto to = peer_auth_.connect(*link_, member.endpoint, member.key);
+            auto to = peer_auth_.connect(*link_, member.endpoint, member.server_key());
             if (!to) {
                 asked.answer.refusal = to.error().message;
                 asked.settled = true;

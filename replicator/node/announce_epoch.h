@@ -12,7 +12,7 @@
 #include "replicator/base/ack_rule.h"
 #include "replicator/config/settings.h"
 #include "replicator/log/log.h"
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/layout.h"
 

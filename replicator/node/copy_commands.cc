@@ -4,7 +4,7 @@
 
 #include "replicator/config/hold.h"
 #include "replicator/config/primary_endpoint.h"
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/node/command_answer.h"
 
 namespace tanist {
@@ -19,13 +19,11 @@ Error not_the_primary(const Site& site) {
 }
 
 Result<std::string> endpoint_of(const Site& site, const std::string& node) {
-    const auto members = read_members(site.layout.members());
+    const auto members = read_other_members(site.layout);
     if (!members) return members.error();
     for (const Member& member : *members) {
         if (member.name == node || member.endpoint == node) return member.endpoint;
     }
-    const auto& more = site.settings.replicas;
-    if (std::find(more.begin(), more.end(), node) != more.end()) return node;
     return Error{Errc::not_found, "no member is named " + node + "; see: tanist members list"};
 }
 

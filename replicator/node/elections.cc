@@ -48,24 +48,28 @@ Status Elections::open(const NodeKey& self) {
     site_.control->lease_deadline_ns.store(kLeaseOver);
     if (!missing_.empty()) {
         note(NoteLevel::error, "it does not vote", {{"reason", missing_}});
-        return ok_status();
     }
-    // Without its members file, a primary would remove every other voter from the list.
-    const bool needs_roster =
-        role_.file().role == Role::primary || role_.file().role == Role::fenced;
-    const bool has_roster =
-        path_exists(site_.layout.members()) && read_members(site_.layout.members()).ok();
-    if (!needs_roster || has_roster) return ok_status();
-    auto list = read_voter_list(site_.layout.voters());
-    if (!list) return std::move(list).error();
-    return know_members_of(site_.layout, **list);
+    return ok_status();
+}
+
+const MemberList& Elections::list() {
+    const Result<Bytes> bytes = read_file(site_.layout.members(), kMemberListBytesMax);
+    if (bytes && *bytes == file_) return list_;
+    const Result<MemberList> read = read_member_list(site_.layout);
+    const Result<failover::Config> config = read ? config_of(*read) : read.error();
+    if (list_id_ == failover::ConfigId{} || (config && config->id == list_id_)) {
+        list_ = read ? *read : MemberList{};
+        file_ = encode_member_list(list_);
+    } else if (const Result<File> lock = lock_directory(site_.layout.directory)) {
+        static_cast<void>(write_member_list(site_.layout, list_));  // the next look tries again
+    }
+    return list_;
 }
 
 void Elections::adopt(const node_order::NewVoters& news) {
-    const failover::Config& config = news.list.config;
+    const failover::Config config = *config_of(news.list);
     if (role_.file().role == Role::witness && role_.file().cluster.is_zero()) {
-        const MemberList& listed = site_.host.peer_auth().list();
-        if (listed.version > 0 && listed.cluster != config.cluster) return;
+        if (list().has_keys() && list_.cluster != config.cluster) return;
         NodeFile next = role_.file();
         next.cluster = config.cluster;
         next.group = config.group;
@@ -74,8 +78,9 @@ void Elections::adopt(const node_order::NewVoters& news) {
     if (config.cluster != role_.file().cluster || config.group != role_.file().group) return;
     // This node's address may belong to a voter that lost its disk. Until this node is a voter
     // itself, it follows without a token.
-    if (!host_ && missing_.empty() && news.list.find(self_) == nullptr) return;
-    if (auto adopted = adopt(news.list, news.from); !adopted) {
+    if (!host_ && missing_.empty() && !config.votes(self_)) return;
+    if (auto adopted = adopt(voters_of(config, news.list, voters_), news.from, &news.list);
+        !adopted) {
         note(NoteLevel::error, "list of voters not adopted", {{"reason", adopted.error().message}});
     }
 }
@@ -109,21 +114,24 @@ void Elections::stop_for_new_list() {
 
 // Writes the voter's own files before the list that makes this node a voter. After a crash in
 // between, the node does not vote yet.
-Status Elections::adopt(const VoterList& list, const NodeKey& founder) {
+Status Elections::adopt(const VoterList& list, const NodeKey& founder, const MemberList* told) {
     if (list.config.id <= list_id_ || list.config.id < at_least_) return ok_status();
     site_.host.epoch_guard().begin();
     stop_for_new_list();
     if (!path_exists(site_.layout.directory + "/ballot")) TANIST_TRY(begin_voting(list, founder));
-    auto before = read_voter_list(site_.layout.voters());
-    if (!before && before.error().code != Errc::corrupt) return std::move(before).error();
-    TANIST_TRY(write_voter_list(site_.layout.voters(), list));
-    TANIST_TRY(keep_promise(site_.layout, before ? *before : std::nullopt, list));
-    auto renewed = take_voting_key(site_.layout, list, self_);
-    if (!renewed) return std::move(renewed).error();
+    if (told == nullptr) {
+        TANIST_TRY(store_voters(site_.layout, list.config));
+    } else {
+        const Result<File> lock = lock_directory(site_.layout.directory);
+        TANIST_TRY(lock ? write_member_list(site_.layout, *told) : lock.error());
+    }
     {
         std::lock_guard lock(mutex_);
         list_id_ = list.config.id;
     }
+    TANIST_TRY(keep_promise(site_.layout, voters_, list));
+    auto renewed = take_voting_key(site_.layout, list, self_);
+    if (!renewed) return std::move(renewed).error();
     if (*renewed) key_changed_();
     const std::string what = "list " + std::to_string(list.config.id.epoch.value) + "." +
                              std::to_string(list.config.id.version) + ", " +
@@ -152,23 +160,26 @@ void Elections::take_voters(const Incoming& incoming, const Envelope& envelope) 
     }
     send_message(link, incoming.from, envelope.session, Epoch{}, have);
     if (voters.list.empty()) return;
-    auto list = decode_voter_list(voters.list);
-    if (!list) {
-        note(NoteLevel::warning, "list of voters refused", {{"reason", list.error().message}});
-    } else if (list->config.id > failover::ConfigId{have.epoch, have.version}) {
+    Result<MemberList> list = decode_member_list(voters.list);
+    const Result<failover::Config> config = list ? config_of(*list) : list.error();
+    const std::string why = !config        ? config.error().message
+                            : keys.keyed() ? why_list_untrusted(keys.list(), *list, {})
+                                           : "";
+    if (!why.empty()) return keys.report_refused("list of voters", why);
+    if (config->id > failover::ConfigId{have.epoch, have.version})
         orders_.put(node_order::NewVoters{std::move(*list), voters.from});
-    }
 }
 
 // -- the host
 
 Status Elections::start() {
     TANIST_TRY(role_.suspect_short_log(self_));
-    auto list = read_voter_list(site_.layout.voters());
-    if (!list) return std::move(list).error();
-    if (!*list) return Error{Errc::not_found, site_.layout.voters() + " is gone"};
+    const Result<failover::Config> config = config_of(list());
+    if (!config) return config.error();
+    if (list_.voters.empty()) return Error{Errc::not_found, site_.layout.members() + " is gone"};
+    voters_ = voters_of(*config, list_, voters_);
     FailoverStart start{site_.layout, site_.settings,
-                        **list,       role_.file().role == Role::primary,
+                        voters_,      role_.file().role == Role::primary,
                         was_away_,    site_.host.own_endpoint()};
     auto started = FailoverHost::start(std::move(start), *this, site_.host.epoch_guard());
     if (!started) return std::move(started).error();
@@ -190,6 +201,7 @@ void Elections::stop(bool for_good) {
 void Elections::maintain(bool busy) {
     if (!role_.engine()) inquiry_.reset();
     found_voters_when_due();
+    if (!busy) follow_addresses();
     if (!busy) change_voters_when_due();
     watch_application();
     revive();
@@ -241,71 +253,44 @@ void Elections::deliver(const NodeKey& from, failover::Message message) {
 
 // -- members
 
-Result<std::vector<Member>> Elections::other_members() const {
-    auto members = read_members(site_.layout.members());
-    if (!members) return members;
-    for (const std::string& endpoint : site_.settings.replicas) {
-        const auto same = [&](const Member& member) { return member.endpoint == endpoint; };
-        if (std::none_of(members->begin(), members->end(), same)) {
-            members->push_back({.name = endpoint, .endpoint = endpoint, .key = {}});
-        }
-    }
-    erase_self(*members);
-    return members;
-}
-
 Status Elections::move(const std::string& name, const std::string& endpoint) {
-    auto lock = lock_directory(site_.layout.directory);
-    if (!lock) return std::move(lock).error();
-    auto members =
-        host_ ? members_known(site_.layout, host_->list()) : read_members(site_.layout.members());
-    if (!members) return std::move(members).error();
-    const auto named = std::find_if(members->begin(), members->end(),
-                                    [&](const Member& member) { return member.name == name; });
-    if (named == members->end()) {
-        return Error{Errc::not_found, "no member is named " + name + "; see: tanist members list"};
+    {
+        const Result<File> lock = lock_directory(site_.layout.directory);
+        if (!lock) return lock.error();
+        Result<MemberList> next = read_member_list(site_.layout);
+        const Result<Identity> self = Identity::load(site_.layout.identity());
+        if (!next || !self) return next ? self.error() : next.error();
+        if (next->named(name) == nullptr || is_operator(next->named(name)->rights)) {
+            return Error{Errc::not_found,
+                         "no member is named " + name + "; see: tanist members list"};
+        }
+        Member moved = *next->named(name);
+        if (moved.endpoint == endpoint) return ok_status();
+        std::erase(next->nodes, moved);
+        moved.endpoint = endpoint;
+        moved.of_settings = false;
+        TANIST_TRY(add_member(*next, moved));
+        role_.engine() ? sign_list(*next, *self) : sign_copy(*next, *self);
+        TANIST_TRY(write_member_list(site_.layout, *next));
     }
-    Member moved = *named;
-    moved.endpoint = endpoint;
-    members->erase(named);
-    TANIST_TRY(add_member(*members, moved));
-    TANIST_TRY(write_members(site_.layout.members(), *members));
-    if (!host_) return ok_status();
-    VoterList list = host_->list();
-    for (VoterAddress& address : list.addresses) {
-        if (address.name == name) address.endpoint = endpoint;
-    }
-    if (list == host_->list()) return ok_status();
-    TANIST_TRY(write_voter_list(site_.layout.voters(), list));
+    follow_addresses();
+    return ok_status();
+}
+
+// If the host does not start again, revive() says why.
+void Elections::follow_addresses() {
+    if (!host_ || voters_of(voters_.config, list(), voters_) == voters_) return;
     stop_for_new_list();
-    return start();
+    static_cast<void>(start());
 }
 
-// Without a members file this node must not count as a majority, so the voters are asked, too.
-Result<std::vector<Member>> Elections::whom_to_ask() const {
-    auto members =
-        host_ ? members_known(site_.layout, host_->list()) : read_members(site_.layout.members());
-    if (members) erase_self(*members);
-    return members;
-}
-
-void Elections::erase_self(std::vector<Member>& members) const {
-    const std::vector<std::string>& bound = site_.host.endpoints();
-    const std::string name = own_name(site_.layout, self_);
-    std::erase_if(members, [&](const Member& member) {
-        return member.name == name || member.endpoint == site_.host.own_endpoint() ||
-               std::find(bound.begin(), bound.end(), member.endpoint) != bound.end();
-    });
-}
-
-Result<Member> Elections::successor(const std::string& name) const {
-    auto members = other_members();
-    if (!members) return std::move(members).error();
+Result<Member> Elections::successor(const std::string& name) {
+    const std::vector<Member> members = other_members();
     if (name.empty()) {
-        if (auto best = best_successor(*members)) return *best;
+        if (auto best = best_successor(members)) return *best;
         return Error{Errc::refused, "no replica that may lead follows just now"};
     }
-    for (const Member& member : *members) {
+    for (const Member& member : members) {
         if (member.name == name || member.endpoint == name) return member;
     }
     return Error{Errc::not_found, "no member is named " + name + "; see: tanist members list"};
@@ -318,7 +303,7 @@ std::optional<Member> Elections::best_successor(const std::vector<Member>& membe
     for (const Member& member : members) {
         const std::optional<PeerReport> report = site_.control.peer_at(member.endpoint);
         if (!report || report->state != PeerState::streaming) continue;
-        if (!site_.host.peer_auth().may_lead(member.key)) continue;
+        if (!list_.may_lead(member.key)) continue;
         const VoterAddress* voter = host_ ? host_->list().at(member.endpoint) : nullptr;
         const auto* rules = voter == nullptr ? nullptr : host_->list().config.find(voter->node);
         if (host_ && (rules == nullptr || rules->nofailover)) continue;

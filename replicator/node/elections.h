@@ -50,10 +50,14 @@ class Elections final : FailoverOwner {
     // its key.
     Status move(const std::string& name, const std::string& endpoint);
 
-    // All members and voters but this node.
-    Result<std::vector<Member>> whom_to_ask() const;
+    // Reads the member list again. If a voter's file is lost, or has other voters than those in
+    // force,
+    // the last good list is written back.
+    const MemberList& list();
+    std::vector<Member> other_members() { return list().others(self_); }
+    const NodeKey& self() const { return self_; }
     // The member that is to take over, by name or endpoint. "": the one that can do it best.
-    Result<Member> successor(const std::string& name) const;
+    Result<Member> successor(const std::string& name);
 
     // -- network thread
     void deliver(const NodeKey& from, failover::Message message);
@@ -64,15 +68,14 @@ class Elections final : FailoverOwner {
     std::optional<failover::LogState> log_state() override { return role_.log_state(); }
     void ordered(ElectionOrder order) override { orders_.put(std::move(order)); }
     Status begin_voting(const VoterList& list, const NodeKey& founder);
-    Status adopt(const VoterList& list, const NodeKey& founder);
+    // `told`: the member list that has these voters; null: this node makes it.
+    Status adopt(const VoterList& voters, const NodeKey& founder, const MemberList* told = nullptr);
+    void follow_addresses();
     void stop_for_new_list();
     void revive();
     bool watches_application() const;
     void watch_application();
-    // Members, and replicas in the settings. Without this node.
-    Result<std::vector<Member>> other_members() const;
     std::optional<Member> best_successor(const std::vector<Member>& members) const;
-    void erase_self(std::vector<Member>& members) const;
 
     // -- voter_changes.cc
     void found_voters_when_due();
@@ -81,8 +84,6 @@ class Elections final : FailoverOwner {
     std::optional<VoterAnswers> answers_of(const std::vector<Member>& members);
     Result<std::optional<VoterList>> gather_voters();
     Result<std::optional<VoterList>> next_voters(const VoterList& now);
-    std::optional<VoterList> without_replaced(const VoterList& now,
-                                              const std::vector<Member>& members);
     std::optional<VoterList> with_k_when_all_follow(const VoterList& now) const;
     bool all_follow(const VoterList& list, Lsn end) const;
     bool all_hold_the_log(const VoterList& list) const;
@@ -93,6 +94,9 @@ class Elections final : FailoverOwner {
     Mailbox<NodeOrder>& orders_;
     const std::function<void()> key_changed_;
     NodeKey self_;
+    MemberList list_;
+    Bytes file_;        // of list_
+    VoterList voters_;  // of the last host
     std::string missing_;
     bool was_away_ = false;        // this node voted before its start, and no host has run since
     failover::ConfigId at_least_;  // older lists are not accepted

@@ -191,6 +191,7 @@ void Handover::maintain() {
 
 void Handover::carry_out(ElectionOrder& order) {
     if (!elections_.host()) return;
+    elections_.list();  // an engine reads the file
     std::visit([this](auto& o) { on(o); }, order);
 }
 
@@ -204,7 +205,7 @@ void Handover::on(election::Begin& order) {
     const bool unconfirmed = order.token.terms.kind != failover::VoteKind::handover &&
                              voters.config.sync_k > 0 && role_.replica() &&
                              role_.replica()->hides_records();
-    const Status done = unconfirmed ? change_.ship_barrier(next, voters) : lead(next);
+    const Status done = unconfirmed ? change_.ship_barrier(next) : lead(next);
     if (!done) return cannot_lead(done.error());
     elections_.host()->tell(failover::event::BarrierAppended{role_.log_state()->end});
 }

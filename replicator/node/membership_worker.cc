@@ -2,24 +2,25 @@
 
 #include "replicator/node/command_answer.h"
 #include "replicator/peer/membership.h"
+#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
 
 constexpr Nanos kAnswerWait = std::chrono::seconds(10);
 
-Result<Membership> carry_out(const Layout& layout, const OperatorCommand& command) {
-    if (command.kind == OperatorCommand::Kind::members_list) return read_membership(layout);
-    Result<Membership> changed = change_membership(layout, command);
+Result<std::string> carry_out(const Layout& layout, const OperatorCommand& command) {
+    if (command.kind == OperatorCommand::Kind::members_list) return membership_json(layout);
+    const Status changed = change_membership(layout, command);
     audit_outcome_of(layout, {command.who, to_string(command.kind), target_of(command), ""},
-                     changed ? ok_status() : Status(changed.error()));
-    return changed;
+                     changed);
+    return changed ? membership_json(layout) : changed.error();
 }
 
 std::string answer_to(const Layout& layout, const OperatorCommand& command) {
-    const Result<Membership> membership = carry_out(layout, command);
+    const Result<std::string> membership = carry_out(layout, command);
     Json json = membership ? success() : failure(membership.error());
-    if (membership) json.update(Json::parse(membership_json(layout, *membership)));
+    if (membership) json.update(Json::parse(*membership));
     return dump(json);
 }
 

@@ -109,6 +109,8 @@ Status Node::Parts::open() {
     TANIST_TRY(sync_directory(layout.directory));
     // Another process may have changed the file before this one got the lock.
     TANIST_TRY(role.read_again());
+    if (auto made = load_or_create_identity(layout.identity()); !made) return made.error();
+    TANIST_TRY(prepare_member_list(layout, options.settings, role.file().role));
     TANIST_TRY(finish_key_change(layout));
     auto key = load_or_create_identity(layout.identity());
     if (!key) return std::move(key).error();

@@ -27,9 +27,9 @@ struct TakeOver {
     failover::ReleaseCert cert;
     NodeKey from;
 };
-// A newer list of voters from a member that may lead.
+// A list with newer voters, from a member that may lead.
 struct NewVoters {
-    VoterList list;
+    MemberList list;
     NodeKey from;
 };
 }  // namespace node_order

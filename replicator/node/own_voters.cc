@@ -3,6 +3,7 @@
 #include "failover/adapters/hard_state_store.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/notes.h"
+#include "replicator/peer/peer_auth.h"
 
 namespace tanist {
 namespace {
@@ -23,47 +24,50 @@ Result<std::optional<failover::Config>> config_voted_under(const Layout& layout,
 }  // namespace
 
 Result<OwnVoters> find_own_voters(const Layout& layout, const NodeKey& self) {
-    auto read = read_voter_list(layout.voters());
-    if (!read && read.error().code != Errc::corrupt) return std::move(read).error();
-    auto voted = config_voted_under(layout, self);
-    if (!voted) return std::move(voted).error();
-    std::optional<VoterList> list = read ? std::move(read).value() : std::nullopt;
-    const char* what = !read ? " is damaged" : !list ? " is gone" : " is older than the ballot";
-    if (list && *voted && (*voted)->id > list->config.id) {
-        list = list_of(**voted, *list);
-        if (list) TANIST_TRY(write_voter_list(layout.voters(), *list));
+    const Result<MemberList> list = read_member_list(layout);
+    const Result<failover::Config> config = list ? config_of(*list) : list.error();
+    const auto voted = config_voted_under(layout, self);
+    if (!config || !voted) return config ? voted.error() : config.error();
+    if (!*voted && !config->votes(self)) return OwnVoters{};
+    // A forced promotion writes the hard state first, and may have crashed there.
+    const failover::Config& newest = *voted && (*voted)->id > config->id ? **voted : *config;
+    const bool known = std::all_of(newest.members.begin(), newest.members.end(),
+                                   [&](const auto& voter) { return config->votes(voter.node); });
+    if (known && !list->voters.empty()) {
+        if (newest.id > config->id) TANIST_TRY(store_voters(layout, newest));
+        return OwnVoters{.votes = true, .id = newest.id, .missing = {}, .at_least = {}};
     }
-    if (list) return OwnVoters{.votes = true, .id = list->config.id, .missing = {}, .at_least = {}};
-    if (read && !*voted) return OwnVoters{};
+    const char* what = list->version == 0 ? " is gone" : " is older than the ballot";
     return OwnVoters{
         .votes = true,
         .id = {},
-        .missing = layout.voters() + what +
+        .missing = layout.members() + what +
                    ", so this node decides nothing until another voter hands it the list; if none "
                    "does, copy that file from another voter and start this one again",
         .at_least = *voted ? (*voted)->id : failover::ConfigId{}};
 }
 
-Result<std::vector<Member>> members_known(const Layout& layout, const VoterList& list) {
-    auto held = read_members(layout.members());
-    if (!held && held.error().code != Errc::invalid) return held;
-    if (!held)
-        note(NoteLevel::warning, "the roster is damaged; the voters tell who belongs to it",
-             {{"reason", held.error().message}});
-    auto listed = read_member_list(layout.member_list());
-    if (!listed) return std::move(listed).error();
-    return members_under(list, held ? *held : std::vector<Member>{}, *listed);
+Status prepare_member_list(const Layout& layout, const Settings& settings, Role role) {
+    const Status converted = convert_member_list(layout);
+    const bool damaged = !converted && (converted.error().code == Errc::corrupt ||
+                                        converted.error().code == Errc::invalid);
+    const bool plain = !settings.curve && std::all_of(settings.listen.begin(),
+                                                      settings.listen.end(), is_local_endpoint);
+    if (!damaged || !plain || (role != Role::replica && !has_voters(layout))) return converted;
+    note(NoteLevel::warning, "the member list is set aside",
+         {{"reason", converted.error().message}});
+    TANIST_TRY(rename_path(layout.members(), layout.members() + ".damaged"));
+    return convert_member_list(layout);
 }
 
-// The lock is needed because a running replica may receive a new members file at the same time.
-Status know_members_of(const Layout& layout, const VoterList& list) {
-    auto lock = lock_directory(layout.directory);
-    if (!lock) return std::move(lock).error();
-    auto members = members_known(layout, list);
-    if (!members) return std::move(members).error();
-    const auto held = read_members(layout.members());
-    if (held && *held == *members) return ok_status();
-    return write_members(layout.members(), *members);
+Status store_voters(const Layout& layout, const failover::Config& config) {
+    const auto stored = change_member_list(layout, [&](MemberList& list, const NodeKey&) {
+        list.voters.clear();
+        ByteWriter out(list.voters);
+        failover::encode(config, out);
+        return ok_status();
+    });
+    return stored ? ok_status() : stored.error();
 }
 
 }  // namespace tanist

@@ -1,5 +1,5 @@
-// What a voter keeps in its files: the list of voters, the hard state, the promise, the identity
-// and the members file. They may disagree after a crash, or if one comes from a backup.
+// What a voter keeps in its files: the member list, the hard state, the promise and the
+// identity. They may disagree after a crash, or if one comes from a backup.
 #pragma once
 
 #include <optional>
@@ -18,24 +18,23 @@ struct OwnVoters {
     std::string missing;          // why a node that has voted has no list; "": it has one
     failover::ConfigId at_least;  // missing: older lists must not be accepted
 };
-// Completes a list that is older than the hard state. `self` is this node's key.
+// `self` is this node's key.
 Result<OwnVoters> find_own_voters(const Layout& layout, const NodeKey& self);
 
-// Returns the members file plus the voters; only the voters if the file cannot be read.
-Result<std::vector<Member>> members_known(const Layout& layout, const VoterList& list);
-// Completes the members file for an election under `list`. The file of a replica may be missing, or
-// older than the list.
-Status know_members_of(const Layout& layout, const VoterList& list);
+// Makes the next version of the member list, with these voters.
+Status store_voters(const Layout& layout, const failover::Config& config);
+// Converts a member list of format 1. A plain node sets a damaged list aside, if others will hand
+// it theirs. A node with keys would then admit nobody, so its operator must act.
+Status prepare_member_list(const Layout& layout, const Settings& settings, Role role);
 
 // -- key rotation; voter_rotation.cc
 
 // For the primary: the list of voters with the first new key; nothing if no key changes. `kept`:
 // the version of the member list that all members keep. busy: it does not have that key yet.
-Result<std::optional<VoterList>> rotated_voters(const Layout& layout, const VoterList& now,
+Result<std::optional<VoterList>> rotated_voters(const MemberList& list, const VoterList& now,
                                                 uint64_t kept);
 // A promise to a leader whose key changed now counts for its new key.
-Status keep_promise(const Layout& layout, const std::optional<VoterList>& before,
-                    const VoterList& after);
+Status keep_promise(const Layout& layout, const VoterList& before, const VoterList& after);
 // If `list` has this node's announced key instead of the present one, uses the new key from now on,
 // and sets `self` to it. The caller must tell the network thread. Requires: `list` is on the disk.
 Result<bool> take_voting_key(const Layout& layout, const VoterList& list, NodeKey& self);

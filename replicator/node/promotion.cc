@@ -111,8 +111,7 @@ bool may_write(const failover::NodeView& view) {
     return view.leader == failover::LeaderPhase::open && boot_now() < view.gate.until;
 }
 
-PromotionPlan plan_promotion(const Site& site, const RunningRole& role,
-                             const Elections& elections) {
+PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Elections& elections) {
     PromotionPlan plan;
     const FailoverHost* host = elections.host();
     const Position end = site.control.captured().position;
@@ -121,12 +120,8 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role,
                  {"end", to_string(end)},
                  {"applied", site.control->applied_lsn.load()},
                  {"primary_end_last_heard", heard.value}};
-    auto members = elections.whom_to_ask();
-    if (!members) {
-        plan.impossible = members.error().message;
-        return plan;
-    }
-    const Epoch highest = ask_members(plan, *members, site, role, host != nullptr);
+    const std::vector<Member> members = elections.other_members();
+    const Epoch highest = ask_members(plan, members, site, role, host != nullptr);
     if (host == nullptr && role.replica() && !path_exists(site.layout.members())) {
         plan.unsafe.push_back(
             "this node does not know the other members, so one of them may be a primary");
@@ -153,8 +148,7 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role,
         plan.impossible =
             site.layout.db + " has never had a primary, so there is nothing to promote";
     }
-    const PeerAuth& keys = site.host.peer_auth();
-    if (!keys.may_lead(keys.identity().key())) plan.impossible = kMayNotLead;
+    if (!elections.list().may_lead(elections.self())) plan.impossible = kMayNotLead;
     const auto next = failover::forced_epoch(highest, static_cast<uint16_t>(random_u64() | 1));
     if (!next) plan.impossible = "there is no higher epoch left";
     plan.next = next.value_or(Epoch{});

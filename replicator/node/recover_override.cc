@@ -35,7 +35,7 @@ struct RecoveryPlan {
     failover::OperatorWord word;
 };
 
-RecoveryPlan plan_recovery(const Site& site, const RunningRole& role, const Elections& elections) {
+RecoveryPlan plan_recovery(const Site& site, const RunningRole& role, Elections& elections) {
     RecoveryPlan plan;
     const failover::NodeView view = elections.host()->view();
     const auto log = role.log_state();
@@ -53,16 +53,12 @@ RecoveryPlan plan_recovery(const Site& site, const RunningRole& role, const Elec
                  {"lost_ballot", view.lost_hard_state},
                  {"primary_end_last_heard", heard.value},
                  {"lost_commits_at_least", has_all ? 0 : heard.value - end.lsn.value}};
-    auto members = elections.whom_to_ask();
-    if (!members) {
-        plan.impossible = members.error().message;
-        return plan;
-    }
+    const std::vector<Member> members = elections.other_members();
     Json rows = Json::array();
-    const auto answers = poll_status(site.layout, site.settings, *members, kPollPatience);
+    const auto answers = poll_status(site.layout, site.settings, members, kPollPatience);
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
-        rows.push_back(row_of((*members)[i], answer));
+        rows.push_back(row_of(members[i], answer));
         const bool ours = answer.cluster == to_string(role.file().cluster) &&
                           answer.group == to_string(role.file().group);
         if (!answer.reached || !ours) continue;

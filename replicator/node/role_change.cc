@@ -2,7 +2,6 @@
 
 #include "replicator/apply/intent.h"
 #include "replicator/config/audit.h"
-#include "replicator/node/own_voters.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -293,10 +292,9 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
 
 // -- to a primary
 
-Status RoleChange::ship_barrier(Epoch next_epoch, const VoterList& voters) {
+Status RoleChange::ship_barrier(Epoch next_epoch) {
     role_.stop(Nanos(0));
     const auto start = [&]() -> Status {
-        TANIST_TRY(know_members_of(site_.layout, voters));
         TANIST_TRY(nothing_higher_is_kept(next_epoch));
         NodeFile next = role_.file();
         next.epoch = next_epoch;
@@ -321,7 +319,7 @@ Status RoleChange::become_primary(Epoch next, std::optional<LogPoint> at, const 
     demotion_due_ = false;
     Status done = role_.finish_replica(at);
     if (done && voters == nullptr) done = nothing_higher_is_kept(next);
-    if (done) done = open_as_primary(next, voters);
+    if (done) done = open_as_primary(next);
     if (done || role_.engine()) return done;
     // Serve the role in the node file: normally still replica.
     const bool is_replica = role_.file().role == Role::replica;
@@ -338,8 +336,7 @@ Status RoleChange::nothing_higher_is_kept(Epoch next) {
                                     " has been here meanwhile"};
 }
 
-Status RoleChange::open_as_primary(Epoch next_epoch, const VoterList* voters) {
-    if (voters != nullptr) TANIST_TRY(know_members_of(site_.layout, *voters));
+Status RoleChange::open_as_primary(Epoch next_epoch) {
     auto hold = site_.hold_writers(kRoleChangePatience);
     if (!hold) return std::move(hold).error();
     NodeFile next = role_.file();

@@ -39,7 +39,7 @@ class RoleChange {
     // `voters`: the list that elected it; null: nobody votes here.
     Status become_primary(Epoch next, std::optional<LogPoint> at, const VoterList* voters);
     // Ships the barrier of `next` in place of the replica (primary/barrier_shipper.h).
-    Status ship_barrier(Epoch next, const VoterList& voters);
+    Status ship_barrier(Epoch next);
     // If the barrier is being shipped, the replica runs again. Without it the daemon ends.
     void end_shipping_barrier();
     // The same node leads again: its engine continues under the new epoch.
@@ -63,7 +63,7 @@ class RoleChange {
     Status finish_opening();
     Result<bool> is_untouched(WriteHold& hold) const;
     Status nothing_higher_is_kept(Epoch next);
-    Status open_as_primary(Epoch next, const VoterList* voters);
+    Status open_as_primary(Epoch next);
     Status all_is_captured(WriteHold& hold);
     Status has_room() const;
     Result<std::unique_ptr<Log>> open_log() const;

@@ -42,8 +42,10 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch) 
     EngineOptions start;
     start.db_path = site_.layout.db;
     start.settings = site_.settings;
-    if (auto list = read_voter_list(site_.layout.voters()); list && *list) {
-        start.settings.commit = commit_policy_of(**list, start.settings.commit);
+    const Result<MemberList> list = read_member_list(site_.layout);
+    if (const auto config = list ? config_of(*list) : list.error();
+        config && !list->voters.empty()) {
+        start.settings.commit = commit_policy_of({*config, {}}, start.settings.commit);
     }
     start.leave_when_idle = options_.leave_when_idle && !votes;
     start.host = &site_.host;

@@ -55,19 +55,24 @@ void add_voter(VoterList& list, const VoterFacts& facts) {
 
 // Combines a member's own answer with this node's record of it. unreachable: the member does not
 // answer.
-Result<VoterFacts> facts_of(const PeerAuth& keys, const Member& member,
+Result<VoterFacts> facts_of(const MemberList& keys, const Member& member,
                             const std::optional<VotersHave>& answer) {
     if (!answer) return Error{Errc::unreachable, member.name + " does not answer"};
+    if (const Member* same = keys.node_of(answer->node);
+        same == nullptr || same->name != member.name) {
+        return Error{
+            Errc::refused,
+            member.name + " answers with the key of another member; remove one of the two"};
+    }
     if (answer->witness != member.witness) {
         return Error{Errc::refused,
                      member.name + (answer->witness ? " is a witness; add it with --witness"
                                                     : " holds data; add it without --witness")};
     }
-    return VoterFacts{
-        .address = {answer->node, !member.key.is_zero(), member.name, member.endpoint},
-        .priority = answer->priority,
-        .witness = answer->witness,
-        .nofailover = answer->nofailover || !keys.may_lead(answer->node)};
+    return VoterFacts{.address = {answer->node, !member.plain, member.name, member.endpoint},
+                      .priority = answer->priority,
+                      .witness = answer->witness,
+                      .nofailover = answer->nofailover || !keys.may_lead(answer->node)};
 }
 
 }  // namespace
@@ -91,27 +96,35 @@ std::optional<VoterAnswers> Elections::answers_of(const std::vector<Member>& mem
         inquiry_.emplace(site_.layout, site_.settings, members, kAskPatience);
     }
     auto answers = inquiry_->take();
-    if (answers) inquiry_.reset();
+    if (!answers) return answers;
+    inquiry_.reset();
+    // A plain member that lost its disk has a new key. Its old key is then no member's, and loses
+    // its vote.
+    static_cast<void>(change_member_list(site_.layout, [&](MemberList& next, const NodeKey&) {
+        for (size_t i = 0; i < members.size(); ++i) {
+            if ((*answers)[i]) enter_key(next, members[i].endpoint, (*answers)[i]->node);
+        }
+        return ok_status();
+    }));
+    list();
     return answers;
 }
 
 Result<std::optional<VoterList>> Elections::gather_voters() {
-    auto members = other_members();
-    if (!members) return std::move(members).error();
-    if (members->empty()) return Error{Errc::refused, "there is no other member yet"};
-    const auto heard = answers_of(*members);
+    const std::vector<Member> members = other_members();
+    if (members.empty()) return Error{Errc::refused, "there is no other member yet"};
+    const auto heard = answers_of(members);
     if (!heard) return std::optional<VoterList>();
     const VoterAnswers& answers = *heard;
     std::vector<VoterFacts> voters;
-    const bool keyed = site_.host.peer_auth().list().version > 0;
+    const bool keyed = list_.binds(self_);
     voters.push_back(
         {.address = {self_, keyed, own_name(site_.layout, self_), site_.host.own_endpoint()},
          .priority = site_.settings.failover.priority,
          .witness = false,
-         .nofailover =
-             site_.settings.failover.nofailover || !site_.host.peer_auth().may_lead(self_)});
-    for (size_t i = 0; i < members->size(); ++i) {
-        auto facts = facts_of(site_.host.peer_auth(), (*members)[i], answers[i]);
+         .nofailover = site_.settings.failover.nofailover || !list_.may_lead(self_)});
+    for (size_t i = 0; i < members.size(); ++i) {
+        auto facts = facts_of(list_, members[i], answers[i]);
         if (!facts) return std::move(facts).error();
         voters.push_back(std::move(facts).value());
     }
@@ -145,28 +158,25 @@ void Elections::found_voters_when_due() {
 
 // -- changes
 
-// Returns the list with the first difference to the members file applied. Nothing: no difference,
+// Returns the list with the first difference to the members applied. Nothing: no difference,
 // or members are still being asked.
 Result<std::optional<VoterList>> Elections::next_voters(const VoterList& now) {
-    auto members = other_members();
-    if (!members) return std::move(members).error();
-    auto rotated = rotated_voters(site_.layout, now, role_.engine()->members_kept());
+    const std::vector<Member> members = other_members();
+    auto rotated = rotated_voters(list_, now, role_.engine()->members_kept());
     if (rotated && *rotated) return rotated;
     VoterList next = now;
     for (const VoterAddress& address : now.addresses) {
-        const auto same = [&](const Member& m) { return m.endpoint == address.endpoint; };
-        if (address.node == self_ || std::any_of(members->begin(), members->end(), same)) {
-            continue;
-        }
+        if (address.node == self_ || list_.node_of(address.node) != nullptr) continue;
         remove_voter(next, address.node);
         return std::optional<VoterList>(next);
     }
     std::vector<Member> missing;
-    for (const Member& member : *members) {
-        if (now.at(member.endpoint) == nullptr) missing.push_back(member);
+    for (const Member& member : members) {
+        if (!now.config.votes(member.key) && !now.config.votes(member.old_key))
+            missing.push_back(member);
     }
     if (missing.empty()) {
-        if (auto replaced = without_replaced(now, *members)) return replaced;
+        if (boot_now() - compared_ >= kCompareEvery && answers_of(members)) compared_ = boot_now();
         // A pending key rotation must not block other changes: it may need the removal of a member.
         auto raised = with_k_when_all_follow(now);
         return raised ? raised : std::move(rotated);
@@ -181,7 +191,7 @@ Result<std::optional<VoterList>> Elections::next_voters(const VoterList& now) {
     // A member that does not answer must not block the others.
     std::optional<Error> why;
     for (size_t i = 0; i < missing.size(); ++i) {
-        auto facts = facts_of(site_.host.peer_auth(), missing[i], (*answers)[i]);
+        auto facts = facts_of(list_, missing[i], (*answers)[i]);
         if (!facts) {
             if (!why) why = std::move(facts).error();
         } else if (now.find(facts->address.node) == nullptr) {
@@ -192,26 +202,6 @@ Result<std::optional<VoterList>> Elections::next_voters(const VoterList& now) {
     if (auto raised = with_k_when_all_follow(now)) return raised;
     if (why) return std::move(*why);
     return rotated;
-}
-
-// A voter that lost its disk comes back with a new key, which has no vote. Returns the list without
-// that voter, so that the node is added as a new one.
-std::optional<VoterList> Elections::without_replaced(const VoterList& now,
-                                                     const std::vector<Member>& members) {
-    if (boot_now() - compared_ < kCompareEvery) return std::nullopt;
-    const auto answers = answers_of(members);
-    if (!answers) return std::nullopt;
-    compared_ = boot_now();
-    for (size_t i = 0; i < members.size(); ++i) {
-        const VoterAddress* voter = now.at(members[i].endpoint);
-        const std::optional<VotersHave>& answer = (*answers)[i];
-        if (voter == nullptr || !answer || answer->node == voter->node) continue;
-        if (now.find(answer->node) != nullptr) continue;
-        VoterList next = now;
-        remove_voter(next, voter->node);
-        return next;
-    }
-    return std::nullopt;
 }
 
 // Writers wait during this change, so try it only if it can succeed.
@@ -281,8 +271,8 @@ Status Elections::change_voters(const VoterList& now, const VoterList& wanted) {
 
 // -- an operator's order instead of a majority
 
-// Only the members that answer keep their vote. A voter that is left out stays a member: its key
-// and address are first written to the members file. When it returns, it follows, and gets its vote
+// Only the members that answer keep their vote. A voter that is left out stays a member.
+// When it returns, it follows, and gets its vote
 // back as a new member does, one at a time.
 //
 // No voter can help both sides, whichever node returns and when. A list only says which voters are
@@ -295,10 +285,9 @@ Status Elections::change_voters(const VoterList& now, const VoterList& wanted) {
 // not answer.
 Status Elections::force_voters(Epoch forced, const std::vector<Member>& answering) {
     const VoterList now = host_->list();
-    TANIST_TRY(know_members_of(site_.layout, now));
     VoterList next = now;
     for (const VoterAddress& address : now.addresses) {
-        const auto same = [&](const Member& m) { return m.endpoint == address.endpoint; };
+        const auto same = [&](const Member& m) { return m.holds(address.node); };
         const bool answers = std::any_of(answering.begin(), answering.end(), same);
         if (address.node != self_ && !answers) remove_voter(next, address.node);
     }

@@ -15,6 +15,7 @@
 #include "replicator/members/identity.h"
 #include "replicator/node/own_voters.h"
 #include "replicator/os/file.h"
+#include "replicator/peer/peer_auth.h"
 
 namespace tanist {
 namespace {
@@ -39,14 +40,12 @@ Status move_hard_state(const std::string& directory, const NodeKey& old_key,
 
 }  // namespace
 
-Result<std::optional<VoterList>> rotated_voters(const Layout& layout, const VoterList& now,
+Result<std::optional<VoterList>> rotated_voters(const MemberList& list, const VoterList& now,
                                                 uint64_t kept) {
-    auto list = read_member_list(layout.member_list());
-    if (!list) return std::move(list).error();
     for (const VoterAddress& address : now.addresses) {
-        const ListedNode* node = list->node_of(address.node);
+        const Member* node = list.node_of(address.node);
         if (node == nullptr || node->old_key != address.node) continue;
-        if (kept < list->version) {
+        if (kept < list.version) {
             return Error{Errc::busy,
                          node->name +
                              " has a new key, and not every member knows it; bring them "
@@ -61,14 +60,12 @@ Result<std::optional<VoterList>> rotated_voters(const Layout& layout, const Vote
 
 // If another node took over a leader's endpoint, a leader of a later epoch admitted it. The promise
 // to the old node was over by then.
-Status keep_promise(const Layout& layout, const std::optional<VoterList>& before,
-                    const VoterList& after) {
-    if (!before) return ok_status();
+Status keep_promise(const Layout& layout, const VoterList& before, const VoterList& after) {
     auto file_of_promise = PromiseFile::open(layout.promise());
     if (!file_of_promise) return std::move(file_of_promise).error();
     std::optional<failover::Promise> promise = file_of_promise->read();
     if (!promise || after.find(promise->leader) != nullptr) return ok_status();
-    const VoterAddress* old = before->find(promise->leader);
+    const VoterAddress* old = before.find(promise->leader);
     const VoterAddress* same = old == nullptr ? nullptr : after.at(old->endpoint);
     if (same == nullptr) return ok_status();
     promise->leader = same->node;
@@ -92,12 +89,11 @@ Result<bool> take_voting_key(const Layout& layout, const VoterList& list, NodeKe
 }
 
 Status finish_key_change(const Layout& layout) {
-    auto list = read_voter_list(layout.voters());
-    if (!list && list.error().code == Errc::corrupt) return ok_status();  // see own_voters.cc
-    if (!list) return std::move(list).error();
-    if (!*list) return ok_status();
+    const Result<MemberList> list = read_member_list(layout);
+    const Result<failover::Config> config = list ? config_of(*list) : list.error();
+    if (!config) return config.error();
     NodeKey self;
-    auto taken = take_voting_key(layout, **list, self);
+    auto taken = take_voting_key(layout, voters_of(*config, *list), self);
     return taken ? ok_status() : Status(std::move(taken).error());
 }
 

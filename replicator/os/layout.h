@@ -6,8 +6,7 @@
 //   archive-rule  the same for the archive                  config/commit_settings.h
 //   identity      this node's Ed25519 seed, 0600            members/identity.h
 //   node          role, cluster and group ids, epoch; text  config/node_file.h
-//   members       the replicas of this primary; text        members/members.h
-//   members.signed  the cluster's keys and their rights     members/member_list.h
+//   members       nodes, keys, rights, voters; text         members/member_list.h
 //   identity.next a new identity being announced, 0600      node/, `tanist keys rotate`
 //   log.key       key of the log's encryption at rest, 0600 members/log_key.h
 //   invitation    digest of the open invitation             members/invitation.h
@@ -29,7 +28,6 @@
 //   intent        replica: the LSN of the database          apply/intent.h
 //   layer         on overlayfs: readers see the files' copy members/setup.h
 //   waited        a commit has waited for replicas          shm/waited.h
-//   voters        voters of elections; absent: none         election/voter_list.h
 //   ballot, token this voter's hard state                   failover/adapters/hard_state_store.h
 //   promise       end of this voter's promise to a leader   election/promise_file.h
 //   canary        written regularly to test the disk        election/hard_state_keeper.h
@@ -55,7 +53,6 @@ struct Layout {
     std::string identity() const { return directory + "/identity"; }
     std::string node() const { return directory + "/node"; }
     std::string members() const { return directory + "/members"; }
-    std::string member_list() const { return directory + "/members.signed"; }
     std::string next_identity() const { return directory + "/identity.next"; }
     std::string log_key() const { return directory + "/log.key"; }
     std::string invitation() const { return directory + "/invitation"; }
@@ -76,7 +73,6 @@ struct Layout {
     std::string diverged() const { return directory + "/diverged"; }
     std::string layer() const { return directory + "/layer"; }
     std::string waited() const { return directory + "/waited"; }
-    std::string voters() const { return directory + "/voters"; }
     std::string promise() const { return directory + "/promise"; }
     std::string canary() const { return directory + "/canary"; }
     std::string primary() const { return directory + "/primary"; }

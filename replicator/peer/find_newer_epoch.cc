@@ -1,7 +1,6 @@
 #include "replicator/peer/find_newer_epoch.h"
 
 #include "replicator/members/member_list.h"
-#include "replicator/members/members.h"
 #include "replicator/peer/status_poll.h"
 
 namespace tanist {
@@ -20,17 +19,15 @@ Nanos patience_of(const Settings& settings) {
 
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
                                                    const NodeFile& self) {
-    auto members = read_members(layout.members());
+    auto members = read_other_members(layout);
     if (!members) return std::move(members).error();
     for (const std::string& endpoint : settings.replicas) {
-        members->push_back({.name = endpoint, .endpoint = endpoint, .key = {}});
+        members->push_back({.name = endpoint, .endpoint = endpoint, .plain = true});
     }
-    Result<MemberList> list = read_member_list(layout.member_list());
+    Result<MemberList> list = read_member_list(layout);
     if (!list) return std::move(list).error();
     // Only nodes that may lead are believed: PeerAuth::may_lead().
-    std::erase_if(*members, [&](const Member& member) {
-        return list->version != 0 && !list->rights_of(member.key).has(Right::lead);
-    });
+    std::erase_if(*members, [&](const Member& member) { return !list->may_lead(member.key); });
     std::optional<Superseded> highest;
     for (const PolledStatus& answer :
          poll_status(layout, settings, *members, patience_of(settings))) {

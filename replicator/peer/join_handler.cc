@@ -4,6 +4,7 @@
 #include "replicator/config/audit.h"
 #include "replicator/config/reachable.h"
 #include "replicator/members/key_rotation.h"
+#include "replicator/members/setup.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/random.h"
@@ -21,7 +22,7 @@ Result<std::vector<std::string>> JoinHandler::invite(Link& link,
                                                      std::chrono::milliseconds expires) {
     std::vector<std::string> addresses;
     if (!peer_auth_.secured()) return addresses;
-    if (peer_auth_.list().version > 0) {
+    if (peer_auth_.keyed()) {
         // A second use of the invitation must be refused and reported until the invitation expires.
         Result<Invitation> used = read_invitation(peer_auth_.layout().invitation());
         if (used && unix_now_ns() < used->expires_unix_ns) invitation_ = *used;
@@ -75,8 +76,10 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
                                               .result = joined ? "done" : joined.error().message});
     if (!kept) note(NoteLevel::warning, "the audit log takes nothing", {});
     if (!joined) {
-        return peer_auth_.refuse(link, incoming.from, envelope, RefuseCode::invitation,
-                                 joined.error().message);
+        return peer_auth_.refuse(
+            link, incoming.from, envelope,
+            breach_.empty() ? RefuseCode::invitation : RefuseCode::invitation_used,
+            joined.error().message);
     }
     note(NoteLevel::info, "joined a cluster", {{"by", who}});
     send_message(link, incoming.from, envelope.session, Epoch{},
@@ -108,10 +111,13 @@ Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const 
     if (!list) return std::move(list).error();
     if (*list == peer_auth_.list()) return ok_status();
     const bool member = incoming.caller.kind == Caller::Kind::member;
-    const std::string why = member ? why_refused(incoming.caller, *list, followed)
-                                   : why_list_refused(peer_auth_.list(), *list, join.node);
+    const std::string why =
+        member ? why_refused(incoming.caller, *list, followed)
+               : why_list_refused(peer_auth_.keyed() ? peer_auth_.list() : MemberList{}, *list,
+                                  join.node);
     if (!why.empty()) return Error{Errc::refused, why};
-    if (list->node_of(peer_auth_.identity().key()) == nullptr) {
+    if (list->node_of(peer_auth_.identity().key()) == nullptr ||
+        !list->binds(peer_auth_.identity().key())) {
         return Error{Errc::refused, "the member list does not name this node's key"};
     }
     if (!followed.cluster.is_zero() && followed.cluster != list->cluster) {
@@ -123,21 +129,45 @@ Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const 
     }
     // Strangers stay admitted until the invitation expires, so that a second use is refused and
     // reported.
-    return peer_auth_.take_list(link, std::move(list).value(), true);
+    return store(link, std::move(list).value(), followed);
 }
 
-// While this node knows no primary, the signer of the present list counts as the primary.
+// A list that changes this node's vote is left alone. The voters hand it to the node thread, which
+// writes the hard state first (node/elections.h).
+Status JoinHandler::store(Link& link, MemberList offered, const Followed& followed) {
+    const Result<failover::Config> config = config_of(offered);
+    const Result<File> lock = lock_directory(peer_auth_.layout().directory);
+    if (!config || !lock) return config ? lock.error() : config.error();
+    peer_auth_.reload(link);
+    const NodeKey& self = peer_auth_.identity().key();
+    const Result<failover::Config> held = config_of(peer_auth_.list());
+    const bool concerned = followed.votes || config->votes(self) || (held && held->votes(self));
+    const bool first_keys = !peer_auth_.keyed() && offered.binds(self);
+    if (concerned && !first_keys && offered.voters != peer_auth_.list().voters) return ok_status();
+    TANIST_TRY(write_member_list(peer_auth_.layout(), offered));
+    note(NoteLevel::info, "member list", {{"version", std::to_string(offered.version)}});
+    return peer_auth_.take_list(link, std::move(offered));
+}
+
+// While this node knows no primary, the author of the present list counts as the primary.
 bool JoinHandler::is_primary(const Caller& from, const Followed& followed) const {
-    const NodeKey& signer = peer_auth_.list().signer;
+    const NodeKey& author = peer_auth_.list().author;
     return peer_auth_.is_same_node(from.node,
-                                   followed.primary.is_zero() ? signer : followed.primary);
+                                   followed.primary.is_zero() ? author : followed.primary);
 }
 
 // Only the primary changes the list. Another node with the right to admit could otherwise hand out
 // a list that keeps it in the cluster after the primary removed it.
 std::string JoinHandler::why_refused(const Caller& from, const MemberList& offered,
                                      const Followed& followed) const {
-    if (peer_auth_.list().version != 0 && !is_primary(from, followed)) {
+    if (!peer_auth_.keyed()) {
+        const MemberList& held = peer_auth_.list();
+        if (offered.binds(peer_auth_.identity().key())) return "keys come only by an invitation";
+        if (followed.session) return "";
+        const bool newer = offered.cluster == held.cluster && offered.epoch >= held.epoch;
+        return newer && !from.other_user ? "" : "it is not from this witness's primary";
+    }
+    if (!is_primary(from, followed)) {
         return "key " + to_string(from.node) + " is not the primary, which alone changes the list";
     }
     return why_list_refused(peer_auth_.list(), offered, NodeKey{});
@@ -145,19 +175,21 @@ std::string JoinHandler::why_refused(const Caller& from, const MemberList& offer
 
 void JoinHandler::take_list(Link& link, const Incoming& incoming, const Envelope& envelope,
                             const MembersList& offered, const Followed& followed) {
-    Result<MemberList> list = decode_member_list(offered.list);
-    std::string why = list ? "" : list.error().message;
-    if (list && *list != peer_auth_.list()) {
-        why = why_refused(incoming.caller, *list, followed);
-        if (why.empty()) {
-            const uint64_t version = list->version;
-            Status taken = peer_auth_.take_list(link, std::move(list).value(), true);
-            if (!taken) why = taken.error().message;
-            if (taken) note(NoteLevel::info, "member list", {{"version", std::to_string(version)}});
-        }
+    if (!peer_auth_.keyed() && followed.session &&
+        (followed.session != envelope.session || envelope.session == 0))
+        return;
+    peer_auth_.reload(link);
+    const MemberList& held = peer_auth_.list();
+    const Result<MemberList> list = decode_member_list(offered.list);
+    std::string why = !list           ? list.error().message
+                      : *list == held ? ""
+                                      : why_refused(incoming.caller, *list, followed);
+    if (why.empty() && (*list != held || !path_exists(peer_auth_.layout().members()))) {
+        if (Status taken = store(link, *list, followed); !taken) why = taken.error().message;
     }
+    // Versions of different epochs cannot be compared.
     send_message(link, incoming.from, envelope.session, Epoch{},
-                 MembersHave{peer_auth_.list().version});
+                 MembersHave{list && list->epoch == held.epoch ? held.version : 0});
     if (!why.empty()) peer_auth_.report_refused("member list", why);
     if (!is_primary(incoming.caller, followed)) return;
     primary_ = incoming.from;
@@ -170,6 +202,7 @@ void JoinHandler::tick(Link& link) {
     const Instant now = boot_now();
     if (looked_.ns != 0 && now - looked_ < kLookForPrimaryEvery) return;
     looked_ = now;
+    peer_auth_.reload(link);
     if (invitation_ && unix_now_ns() >= invitation_->expires_unix_ns) {
         peer_auth_.set_inviting(link, false);
     }
@@ -183,11 +216,11 @@ void JoinHandler::announce(Link& link) {
     if (!next) return;
     const NodeKey fresh = next->key();
     const NodeKey present = peer_auth_.identity().key();
-    const ListedNode* self = peer_auth_.list().node_of(present);
+    const Member* self = peer_auth_.list().node_of(present);
     if (self != nullptr && self->key == fresh) {
         // A voter is identified by its key, so the list of voters decides when to switch
         // (node/voter_rotation.cc).
-        if (path_exists(peer_auth_.layout().voters())) return;
+        if (peer_auth_.is_voter()) return;
         primary_ = 0;
         if (Status taken = peer_auth_.take_next_identity(link); !taken) {
             note(NoteLevel::error, "the new key is not used", {{"reason", taken.error().message}});

@@ -21,8 +21,10 @@ class JoinHandler {
     Result<std::vector<std::string>> invite(Link& link, const std::vector<std::string>& endpoints,
                                             std::chrono::milliseconds expires);
     struct Followed {
-        ClusterId cluster;  // this node's; zero: none yet
-        NodeKey primary;    // that this node followed last; zero: unknown
+        ClusterId cluster;                // this node's; zero: none yet
+        NodeKey primary;                  // that this node followed last; zero: unknown
+        bool votes = false;               // see EpochGuard
+        std::optional<uint64_t> session;  // a replica's present one; a witness has none
     };
     // Returns true if it handled the message. Requires: PeerAuth admitted the message.
     bool takes(Link& link, const Incoming& incoming, const Envelope& envelope, const Body& body,
@@ -42,6 +44,7 @@ class JoinHandler {
     bool is_primary(const Caller& from, const Followed& followed) const;
     std::string why_refused(const Caller& from, const MemberList& offered,
                             const Followed& followed) const;
+    Status store(Link& link, MemberList offered, const Followed& followed);
     void announce(Link& link);
 
     PeerAuth& peer_auth_;

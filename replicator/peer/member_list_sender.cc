@@ -13,6 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 constexpr Nanos kAnnounceLookEvery = 500ms;
+constexpr Nanos kSendListEvery = 1s;  // until the member keeps it
 
 void note_failure(const char* what, const Status& outcome) {
     if (!outcome) note(NoteLevel::error, what, {{"reason", outcome.error().message}});
@@ -21,7 +22,7 @@ void note_failure(const char* what, const Status& outcome) {
 }  // namespace
 
 NodeKey MemberListSender::key_for(const NodeKey& member_key, unsigned attempt) const {
-    const ListedNode* node = peer_auth_.list().node_of(member_key);
+    const Member* node = peer_auth_.list().node_of(member_key);
     if (node == nullptr) return member_key;
     if (node->old_key.is_zero()) return node->key;
     return attempt % 2 == 0 ? node->key : node->old_key;
@@ -29,7 +30,7 @@ NodeKey MemberListSender::key_for(const NodeKey& member_key, unsigned attempt) c
 
 bool MemberListSender::may_keep(const NodeKey& server, const NodeKey& member_key) const {
     if (server == member_key) return true;
-    const ListedNode* node = peer_auth_.list().node_of(member_key);
+    const Member* node = peer_auth_.list().node_of(member_key);
     return node != nullptr && node->holds(server);
 }
 
@@ -44,10 +45,11 @@ void MemberListSender::say_list(Link& link, const MemberLink& member) {
 }
 
 void MemberListSender::send_list(Link& link, const MemberLink& member) {
-    if (member.server.is_zero() || member.link == 0 || peer_auth_.list().version == 0) return;
-    uint64_t& sent = sent_[member.link];
-    if (sent == peer_auth_.list().version) return;
-    sent = peer_auth_.list().version;
+    const uint64_t version = peer_auth_.list().version;
+    if (member.link == 0 || version == 0) return;
+    Sent& sent = sent_[member.link];
+    if (sent.version == version && (sent.kept || boot_now() - sent.at < kSendListEvery)) return;
+    sent = {version, boot_now(), false};
     send_message(link, member.link, member.session, Epoch{},
                  MembersList{encode_member_list(peer_auth_.list())});
 }
@@ -55,6 +57,7 @@ void MemberListSender::send_list(Link& link, const MemberLink& member) {
 bool MemberListSender::takes(Link& link, const MemberLink& member, const Body& body) {
     if (const auto* have = std::get_if<MembersHave>(&body)) {
         if (!member.server.is_zero()) kept_[member.server] = have->version;
+        sent_[member.link].kept = have->version == sent_[member.link].version;
         return true;
     }
     const auto* announced = std::get_if<NewKey>(&body);
@@ -79,52 +82,36 @@ Status MemberListSender::enter_new_key(Link& link, const NodeKey& old_key,
         !verify(announced.key, statement, announced.by_new)) {
         return Error{Errc::refused, "a signature of the announcement is wrong"};
     }
-    const ListedNode* known = peer_auth_.list().node_of(old_key);
+    const Member* known = peer_auth_.list().node_of(old_key);
     // The member repeats the announcement because it missed the answer.
     if (known != nullptr && known->key == announced.key) return ok_status();
-    MemberList list = peer_auth_.list();
-    TANIST_TRY(begin_rotation(list, old_key, announced.key));
-    return store(link, std::move(list));
+    return store(link, [&](MemberList& list, const NodeKey&) {
+        return begin_rotation(list, old_key, announced.key);
+    });
 }
 
-// Takes the directory's lock, as `tanist members` does. If the stored list has another version,
-// this returns busy; look() reads that list, and the caller tries again.
-Status MemberListSender::store(Link& link, MemberList list) {
-    Result<File> lock = lock_directory(peer_auth_.layout().directory);
-    if (!lock) return std::move(lock).error();
-    Result<MemberList> stored = read_member_list(peer_auth_.layout().member_list());
-    if (!stored) return std::move(stored).error();
-    if (stored->version != peer_auth_.list().version) {
-        return Error{Errc::busy, "the member list is being changed"};
-    }
-    sign_list(list, peer_auth_.identity());
-    const MemberList before = peer_auth_.list();
-    TANIST_TRY(peer_auth_.take_list(link, std::move(list), true));
-    // The members file must name the same keys. After an election during a rotation, it may still
-    // have a key that the new list no longer has.
-    Result<std::vector<Member>> members = read_members(peer_auth_.layout().members());
-    if (!members) return std::move(members).error();
-    for (Member& member : *members) {
-        for (const MemberList* known : {&before, &peer_auth_.list()}) {
-            if (const ListedNode* node = known->node_of(member.key)) member.key = node->key;
-        }
-    }
-    return write_members(peer_auth_.layout().members(), *members);
+Status MemberListSender::store(Link& link, const ListChange& change) {
+    Result<MemberList> list = change_member_list(peer_auth_.layout(), change);
+    return list ? peer_auth_.take_list(link, std::move(list).value()) : list.error();
 }
 
 void MemberListSender::finish_member(Link& link, const NodeKey& key) {
-    MemberList list = peer_auth_.list();
-    if (key.is_zero() || key == peer_auth_.identity().key() || !end_rotation(list, key)) return;
-    note_failure("the end of a member's rotation is not stored", store(link, std::move(list)));
+    const Member* node = peer_auth_.list().node_of(key);
+    if (node == nullptr || node->key != key || node->old_key.is_zero()) return;
+    const Status stored = store(link, [&](MemberList& list, const NodeKey&) {
+        end_rotation(list, key);
+        return ok_status();
+    });
+    note_failure("the end of a rotation is not stored", stored);
 }
 
 uint64_t MemberListSender::kept_by_all(const std::vector<Member>& members) const {
     uint64_t version = peer_auth_.list().version;
     for (const Member& member : members) {
-        if (member.key.is_zero()) continue;
+        if (member.plain) continue;
         uint64_t kept = 0;
         // The member may have answered under the key that it is giving up.
-        const ListedNode* node = peer_auth_.list().node_of(member.key);
+        const Member* node = peer_auth_.list().node_of(member.key);
         for (const auto& [key, has] : kept_) {
             if (key == member.key || (node != nullptr && node->holds(key))) {
                 kept = std::max(kept, has);
@@ -137,46 +124,32 @@ uint64_t MemberListSender::kept_by_all(const std::vector<Member>& members) const
 
 void MemberListSender::finish_own(Link& link, const std::vector<Member>& members) {
     const NodeKey present = peer_auth_.identity().key();
-    const ListedNode* self = peer_auth_.list().node_of(present);
+    const Member* self = peer_auth_.list().node_of(present);
     if (self == nullptr || self->old_key.is_zero()) return;
     if (self->old_key == present) {
         // For a voter the list of voters decides when to switch (node/voter_rotation.cc).
-        if (path_exists(peer_auth_.layout().voters())) return;
+        if (peer_auth_.is_voter()) return;
         if (kept_by_all(members) < peer_auth_.list().version) return;
         Status taken = peer_auth_.take_next_identity(link);
         note_failure("the new key is not used", taken);
         if (!taken) return;
     }
     // An earlier process may have switched the identity and ended before it changed the list.
-    MemberList list = peer_auth_.list();
-    if (end_rotation(list, peer_auth_.identity().key())) {
-        note_failure("the end of the rotation is not stored", store(link, std::move(list)));
-    }
+    finish_member(link, peer_auth_.identity().key());
 }
 
 void MemberListSender::look(Link& link, const std::vector<Member>& members,
                             const std::vector<MemberLink>& links) {
     const Instant now = boot_now();
-    if (looked_.ns != 0 && now - looked_ < kAnnounceLookEvery) return;
-    looked_ = now;
-    Result<FileStat> stat = stat_path(peer_auth_.layout().member_list());
-    const int64_t changed = stat ? stat->changed_ns : 0;
-    if (changed != changed_ns_) {
-        changed_ns_ = changed;
-        Result<MemberList> list = read_member_list(peer_auth_.layout().member_list());
-        if (!list) {
-            note(NoteLevel::error, "member list not read", {{"reason", list.error().message}});
-            return;
-        }
-        if (list->version != peer_auth_.list().version) {
-            note_failure("member list", peer_auth_.take_list(link, std::move(list).value(), false));
-        }
+    if (looked_.ns == 0 || now - looked_ >= kAnnounceLookEvery) {
+        looked_ = now;
+        peer_auth_.reload(link);
+        finish_own(link, members);
     }
     std::erase_if(sent_, [&](const auto& entry) {
         return std::none_of(links.begin(), links.end(),
                             [&](const MemberLink& member) { return member.link == entry.first; });
     });
-    finish_own(link, members);
     for (const MemberLink& member : links) send_list(link, member);
 }
 

@@ -1,4 +1,4 @@
-// The primary's side of key management. Each member with a key receives the signed member list when
+// The primary's side of key management. Each member receives the signed member list when
 // a session begins and when the list changes. The member answers with the version that it keeps.
 // Both key rotations depend on this (members/key_rotation.h). The primary switches to its own new
 // key once every member keeps the list with both keys. For a member, the primary enters the new key
@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/peer/peer_auth.h"
 
 namespace tanist {
@@ -48,14 +48,18 @@ class MemberListSender {
   private:
     void send_list(Link& link, const MemberLink& member);
     Status enter_new_key(Link& link, const NodeKey& old_key, const NewKey& announced);
-    Status store(Link& link, MemberList list);
+    Status store(Link& link, const ListChange& change);
     void finish_member(Link& link, const NodeKey& key);
     void finish_own(Link& link, const std::vector<Member>& members);
 
     PeerAuth& peer_auth_;
     std::map<NodeKey, uint64_t> kept_;  // by the key a connection was opened to
-    std::map<LinkId, uint64_t> sent_;   // version last sent on this connection
-    int64_t changed_ns_ = -1;
+    struct Sent {
+        uint64_t version = 0;
+        Instant at{0};
+        bool kept = false;
+    };
+    std::map<LinkId, Sent> sent_;  // last on this connection
     Instant looked_{0};
 };
 

@@ -1,5 +1,6 @@
 #include "replicator/peer/peer_auth.h"
 
+#include <utility>
 #include "replicator/config/alarm.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -26,6 +27,11 @@ std::string who(const Caller& caller) {
 
 }  // namespace
 
+Result<failover::Config> config_of(const MemberList& list) {
+    ByteReader in(list.voters);
+    return list.voters.empty() ? failover::Config{} : failover::decode_config(in);
+}
+
 PeerAuth::PeerAuth(Layout layout, const Settings& settings)
     : layout_(std::move(layout)), curve_(settings.curve) {
     policy_.status_local = settings.status_open.value_or(true);
@@ -36,24 +42,38 @@ Status PeerAuth::open(Link& link) {
     Result<Identity> identity = Identity::load(layout_.identity());
     if (!identity) return std::move(identity).error();
     identity_ = std::move(identity).value();
-    Result<MemberList> list = read_member_list(layout_.member_list());
+    Result<MemberList> list = read_member_list(layout_);
     if (!list) return std::move(list).error();
-    return take_list(link, std::move(list).value(), false);
+    return take_list(link, std::move(list).value());
 }
 
 Status PeerAuth::secure(Link& link) {
-    policy_.keyed = list_.version > 0;
-    return link.secure(identity_->curve(),
-                       {list_.allowed(), policy_.inviting || policy_.status_strangers});
+    policy_.keyed = list_.binds(identity_->key());
+    return link.secure(identity_->curve(), {keyed() ? list_.allowed() : std::vector<AllowedKey>{},
+                                            policy_.inviting || policy_.status_strangers});
 }
 
-Status PeerAuth::take_list(Link& link, MemberList list, bool store) {
-    if (store) TANIST_TRY(write_member_list(layout_.member_list(), list));
+Status PeerAuth::take_list(Link& link, MemberList list) {
     list_ = std::move(list);
-    for (const ListedNode& node : list_.nodes) {
+    for (const Member& node : list_.nodes) {
         if (!node.old_key.is_zero()) first_keys_[node.key] = first_key_of(node.old_key);
     }
     return secure(link);
+}
+
+void PeerAuth::reload(Link& link) {
+    const Result<Bytes> bytes = read_file(layout_.members(), kMemberListBytesMax);
+    if (!bytes || std::exchange(file_, *bytes) == *bytes) return;
+    Result<MemberList> list = read_member_list(layout_);
+    if (list && (list->version == 0 || *list == list_)) return;
+    const Status taken = list ? take_list(link, std::move(list).value()) : list.error();
+    if (!taken) note(NoteLevel::error, "member list not read", {{"reason", taken.error().message}});
+}
+
+bool PeerAuth::is_voter() const {
+    const Result<failover::Config> config = config_of(list_);
+    const Member* self = list_.node_of(identity_->key());
+    return config && self != nullptr && (config->votes(self->key) || config->votes(self->old_key));
 }
 
 NodeKey PeerAuth::first_key_of(const NodeKey& key) const {
@@ -62,7 +82,7 @@ NodeKey PeerAuth::first_key_of(const NodeKey& key) const {
 }
 
 bool PeerAuth::is_same_node(const NodeKey& one, const NodeKey& other) const {
-    const ListedNode* node = list_.node_of(one);
+    const Member* node = list_.node_of(one);
     return (node != nullptr && node->holds(other)) || first_key_of(one) == first_key_of(other);
 }
 

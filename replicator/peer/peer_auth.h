@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "failover/core/config.h"
 #include "replicator/config/settings.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/member_list.h"
@@ -17,6 +18,9 @@
 #include "replicator/wire/link.h"
 
 namespace tanist {
+
+// The voters of `list` and their rules. With manual failover there are none, and the id is zero.
+Result<failover::Config> config_of(const MemberList& list);
 
 class PeerAuth {
   public:
@@ -41,20 +45,23 @@ class PeerAuth {
     const Layout& layout() const { return layout_; }
     const Identity& identity() const { return *identity_; }
     const MemberList& list() const { return list_; }
-    bool secured() const { return secured_; }  // an endpoint uses CURVE
+    bool keyed() const { return policy_.keyed; }  // see MemberList::binds()
+    bool is_voter() const;                        // by the list, with automatic failover
+    bool secured() const { return secured_; }     // an endpoint uses CURVE
     // True if this node believes `key` that a higher epoch exists. Only a node that may lead can
     // have taken an epoch. In a cluster without keys every node is believed: all its processes
     // belong to one user.
-    bool may_lead(const NodeKey& key) const {
-        return list_.version == 0 || list_.rights_of(key).has(Right::lead);
-    }
+    bool may_lead(const NodeKey& key) const { return !keyed() || list_.may_lead(key); }
     // Returns the key under which this process first knew the node. Key rotations do not change it.
     NodeKey first_key_of(const NodeKey& key) const;
     // True if both keys belong to one node, before and after a rotation of its key.
     bool is_same_node(const NodeKey& one, const NodeKey& other) const;
     void set_inviting(Link& link, bool inviting);
-    // Applies the list. `store`: writes it first.
-    Status take_list(Link& link, MemberList list, bool store);
+    // Applies a list that is on the disk.
+    Status take_list(Link& link, MemberList list);
+    // Applies the file if it has changed. If it is gone or damaged, the present list stays in
+    // force.
+    void reload(Link& link);
     // Replaces the identity by the one in identity.next.
     Status take_next_identity(Link& link);
     // Reads the identity file again after another thread replaced it.
@@ -73,6 +80,7 @@ class PeerAuth {
     bool curve_;
     std::optional<Identity> identity_;
     MemberList list_;
+    Bytes file_;  // as reload() saw it last
     AuthorityPolicy policy_;
     std::map<NodeKey, NodeKey> first_keys_;  // of nodes that rotated since open()
     bool secured_ = false;

@@ -58,7 +58,7 @@ class Poll {
     void ask(PeerAuth& peer_auth, const Member& member, Nanos patience, PolledStatus& answer) {
         EndpointProbe probe(member.endpoint);
         if (probe.look() == EndpointProbe::Seen::refused) return;
-        auto to = peer_auth.connect(link_, member.endpoint, member.key);
+        auto to = peer_auth.connect(link_, member.endpoint, member.server_key());
         if (!to) return;
         if (!send_message(link_, *to, 0, Epoch{}, StatusAsk{})) return;
         asked_.push_back({*to, &answer, std::move(probe), began_ + patience});
@@ -140,6 +140,13 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.whole = into.role != "witness" && !state.ends_with("empty") && !state.ends_with("sync");
     into.open = into.role == "primary";
     into.primary_end = Lsn(number(json, "primary_end"));
+    into.key = text(json, "key");
+    const Json list = json.value("member_list", Json());
+    into.list = {Epoch(number(list, "epoch")), number(list, "version")};
+    for (const Json& member : json.value("members", Json())) {
+        if (!flag(member, "witness") && !text(member, "endpoint").empty())
+            into.data_members.push_back(text(member, "name"));
+    }
     into.database = text(json, "database");
     const Json failover = json.value("failover", Json());
     into.votes = failover.is_object();

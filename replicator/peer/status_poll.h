@@ -7,7 +7,7 @@
 #include "replicator/base/ids.h"
 #include "replicator/config/settings.h"
 #include "replicator/log/log.h"
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/layout.h"
 
@@ -29,6 +29,9 @@ struct PolledStatus {
     bool open = false;   // it takes writes
     Lsn primary_end;     // as a replica last heard it
     std::string database;
+    std::string key;  // hex; "": the node runs a version with member lists of format 1
+    std::pair<Epoch, uint64_t> list;        // epoch and version of its member list
+    std::vector<std::string> data_members;  // by that list
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;           // epoch of the newest token that the node knows

@@ -5,6 +5,7 @@
 
 #include "replicator/config/commit_settings.h"
 #include "replicator/members/identity.h"
+#include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/death_notice.h"
 #include "replicator/os/event.h"
@@ -111,7 +112,7 @@ Status Engine::State::enter(NodeFile file) {
 Status Engine::State::open() {
     auto made = set_up_primary(layout);
     if (!made) return std::move(made).error();
-    if (options.host == nullptr && path_exists(layout.voters())) {
+    if (options.host == nullptr && has_voters(layout)) {
         return Error{Errc::refused, layout.db +
                                         " is a member of a group that elects its primary, "
                                         "which takes a tanistd: tanistd --db " +
@@ -132,6 +133,7 @@ Status Engine::State::open() {
     auto key = load_or_create_identity(layout.identity());
     if (!key) return std::move(key).error();
     identity = *key;
+    if (options.host == nullptr) TANIST_TRY(convert_member_list(layout));
     auto block = Control::open(layout.control(), true, false);
     if (!block) return std::move(block).error();
     control = std::move(block).value();

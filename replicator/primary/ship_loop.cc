@@ -11,7 +11,6 @@ namespace {
 
 using namespace std::chrono_literals;
 constexpr Nanos kTrySecondAddressEvery = std::chrono::minutes(1);
-constexpr Nanos kMembersEvery = 500ms;
 constexpr Nanos kShipWait = 1s;
 // If a member without a connection does not return within this time, stop() does not wait for it.
 constexpr Nanos kReturnsWithin = 2s;
@@ -116,15 +115,14 @@ void ShipLoop::run() {
         if ((rung & 1) != 0 && wake_pipe_.drain()) ship_what_is_waited_for();
         wake_.drain();
         if ((rung & 2) != 0 && capture_.watch().drain()) capture_.wake();
-        reload_members();
         receive_all();
+        reload_members();
         ship_what_was_gathered();
         maintain_keys();
         send_sync_pages();
         end_settled();
         for (auto& peer : peers_) tick(*peer);
         publish_views();
-        send_roster();
         send_told();
         if (options_.host != nullptr) options_.host->send_answers();
     }
@@ -147,60 +145,6 @@ Nanos ShipLoop::until_next_deadline() const {
         if (peer->settling) wait = std::min(wait, Nanos(10ms));
     }
     return wait;
-}
-
-// The members file and the endpoints of `replicas=` form one list. A member that left the file is
-// disconnected, and its slot in the control block stays empty.
-void ShipLoop::reload_members() {
-    Instant now = boot_now();
-    if (members_changed_ns_ != -1 && now - members_looked_ < kMembersEvery) return;
-    members_looked_ = now;
-    auto stat = stat_path(options_.layout.members());
-    int64_t changed = stat ? stat->changed_ns : 0;
-    if (changed == members_changed_ns_) return;
-    auto read = read_members(options_.layout.members());
-    if (!read) {
-        note(NoteLevel::error, "member list not read", {{"reason", read.error().message}});
-        return;
-    }
-    members_changed_ns_ = changed;
-    std::vector<Member> members = std::move(read).value();
-    for (const std::string& endpoint : options_.settings.replicas)
-        if (std::none_of(members.begin(), members.end(),
-                         [&](const Member& m) { return m.endpoint == endpoint; }))
-            members.push_back({.name = endpoint, .endpoint = endpoint, .key = {}});
-    std::erase_if(peers_, [&](std::unique_ptr<Peer>& peer) {
-        bool stays = std::any_of(members.begin(), members.end(), [&](const Member& m) {
-            return m.endpoint == peer->member.endpoint;
-        });
-        if (!stays) {
-            perform(*peer, replica_progress_action::Disconnect{});
-            control_.set_ack(peer->slot, {});
-        }
-        return !stays;
-    });
-    std::erase_if(members, [&](const Member& member) { return is_self(member); });
-    witnesses_.clear();
-    std::copy_if(members.begin(), members.end(), std::back_inserter(witnesses_),
-                 [](const Member& member) { return member.witness; });
-    std::erase_if(members, [&](const Member& member) { return member.witness || !options_.ships; });
-    for (const Member& member : members) {
-        bool known = std::any_of(peers_.begin(), peers_.end(), [&](auto& peer) {
-            if (peer->member.endpoint != member.endpoint) return false;
-            peer->member.key = member.key;
-            return true;
-        });
-        if (known || peers_.size() >= limits::kMembersMax) continue;
-        auto peer = std::make_unique<Peer>();
-        peer->member = member;
-        peer->progress = std::make_unique<ReplicaProgress>(options_.self, random_u64());
-        peer->reader = log_.reader();
-        peer->slot = free_slot();
-        control_->acks.store(
-            std::max(control_->acks.load(), static_cast<uint32_t>(peer->slot) + 1));
-        peers_.push_back(std::move(peer));
-    }
-    control_->peers.store(static_cast<uint32_t>(peers_.size()));
 }
 
 void ShipLoop::send_told() {
@@ -255,7 +199,8 @@ void ShipLoop::maintain_keys() {
             links.push_back({peer->main, peer->session, peer->server});
     }
     for (auto& peer : peers_) {
-        if (peer->main != 0 && !member_list_sender_->may_keep(peer->server, peer->member.key))
+        if (peer->main != 0 &&
+            !member_list_sender_->may_keep(peer->server, peer->member.server_key()))
             step(*peer, replica_progress_event::LinkFailed{"its key was taken off the list"});
     }
     if (options_.ships) {
@@ -305,9 +250,10 @@ void ShipLoop::receive_all() {
         const MemberLink member{incoming->from, peer.session, peer.server};
         if (member_list_sender_->takes(*link_, member, *body)) continue;
         if (const auto* welcome = std::get_if<Welcome>(&*body)) {
-            member_list_sender_->welcomed(*link_, member);
+            if (envelope->session != peer.session) continue;
             peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
             reached_by(peer, welcome->node);
+            member_list_sender_->welcomed(*link_, member);
         }
         if (const auto* differing = std::get_if<SyncPages>(&*body)) {
             options_.compared(peer.member.endpoint, envelope->lsn, *differing);
@@ -325,6 +271,11 @@ void ShipLoop::receive_all() {
 // then.
 void ShipLoop::reached_by(Peer& peer, const NodeKey& node) {
     peer.same_as.clear();
+    peer.answered_as = node;
+    if (peer.member.plain && peer.member.key != node) {
+        members_file_.reset();
+        members_looked_ = keys_tended_ = Instant{0};
+    }
     for (const auto& other : peers_) {
         if (other.get() == &peer || node.is_zero() || other->progress->view().node != node)
             continue;
@@ -441,7 +392,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Connect&) {
                                          "; remove one of the two with `tanist members remove`"});
         return;
     }
-    peer.server = member_list_sender_->key_for(peer.member.key, peer.attempts++);
+    peer.server = member_list_sender_->key_for(peer.member.server_key(), peer.attempts++);
     auto link = peer_auth_->connect(*link_, peer.member.endpoint, peer.server);
     if (!link) {
         pending_.emplace_back(&peer, replica_progress_event::LinkFailed{link.error().message});

@@ -12,7 +12,7 @@
 #include "replicator/base/lag_history.h"
 #include "replicator/config/node_file.h"
 #include "replicator/log/record_delta.h"
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/mailbox.h"
 #include "replicator/peer/member_list_sender.h"
 #include "replicator/peer/role_host.h"
@@ -81,8 +81,7 @@ class ShipLoop {
         SyncJob job = 0;
         std::optional<uint64_t> settling;  // the capture barrier a sync waits for at its end
         uint64_t session = 0;
-        std::string roster_told;  // sent in roster_session
-        uint64_t roster_session = 0;
+        NodeKey answered_as;    // in its last WELCOME
         unsigned attempts = 0;  // connections opened
         NodeKey server;         // the key that the present connection expects
         std::string same_as;    // set if this node is reached by another endpoint: that one
@@ -95,11 +94,11 @@ class ShipLoop {
     void ship_what_was_gathered();
     bool receipts_are_wanted() const;
     void reload_members();
-    bool is_self(const Member& member) const;
+    void complete(MemberList& list) const;
+    void ship_to(std::vector<Member> members);
     void reached_by(Peer& peer, const NodeKey& node);
     void send_told();
     void send_apart(Peer& peer, Body message);
-    void send_roster();
     void maintain_keys();
     bool may_take_list();
     void receive_all();
@@ -152,13 +151,13 @@ class ShipLoop {
     std::vector<std::string> endpoints_;
     std::string own_endpoint_;  // what members are told of this node
     std::vector<Member> witnesses_;
-    int64_t members_changed_ns_ = -1;
+    std::optional<Bytes> members_file_;  // as it was when it needed no change
+    bool has_members_ = false;
     Instant members_looked_{0};
     Instant list_looked_{0};
     Instant keys_tended_{0};
     Instant news_waits_until_{0};  // see LogView
     Instant members_changing_{0};  // when a command was last changing members
-    Instant roster_looked_{0};
     SyncJob jobs_ = 0;
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions
     Rearm rearm_;

@@ -16,13 +16,13 @@ void WitnessLinks::maintain(Link& link, const std::vector<Member>& witnesses, In
         const bool stays = std::any_of(witnesses.begin(), witnesses.end(), [&](const Member& w) {
             return w.endpoint == entry.first &&
                    (entry.second.link == 0 ||
-                    member_list_sender_.may_keep(entry.second.server, w.key));
+                    member_list_sender_.may_keep(entry.second.server, w.server_key()));
         });
         if (!stays && entry.second.link != 0) link.close(entry.second.link);
         return !stays;
     });
     for (const Member& witness : witnesses) {
-        if (witness.key.is_zero() || peer_auth_.list().version == 0) continue;
+        if (witness.key.is_zero()) continue;
         Peer& peer = peers_[witness.endpoint];
         if (peer.said.ns != 0 && now - peer.said < kSayEvery) continue;
         peer.said = now;
@@ -37,7 +37,7 @@ void WitnessLinks::say(Link& link, const Member& witness, Peer& peer) {
     }
     peer.answered = false;
     if (peer.link == 0) {
-        peer.server = member_list_sender_.key_for(witness.key, peer.attempts++);
+        peer.server = member_list_sender_.key_for(witness.server_key(), peer.attempts++);
         peer.session = random_u64() | 1;
         auto opened = peer_auth_.connect(link, witness.endpoint, peer.server);
         if (!opened) return;

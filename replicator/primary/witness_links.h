@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/peer/member_list_sender.h"
 #include "replicator/peer/peer_auth.h"
 

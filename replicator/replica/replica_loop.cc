@@ -4,7 +4,7 @@
 
 #include "replicator/config/alarm.h"
 #include "replicator/config/primary_endpoint.h"
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
@@ -85,14 +85,15 @@ void ReplicaLoop::receive_all() {
             continue;
         }
         if (!peer_auth_->is_genuine(*link_, *incoming, *envelope, *body)) continue;
-        if (join_handler_->takes(*link_, *incoming, *envelope, *body, followed())) continue;
+        const bool is_list =
+            envelope->type == MessageType::members || envelope->type == MessageType::roster;
+        if (join_handler_->takes(*link_, *incoming, *envelope, *body, followed()) || is_list) {
+            if (is_list) note_primary();
+            continue;
+        }
         if (const auto* history = std::get_if<History>(&*body)) {
             const bool ours = envelope->session == receiver_->view().session;
             if (ours && tail_check_.answered(*history, *shared_.log)) go_on_with_sync();
-            continue;
-        }
-        if (const auto* roster = std::get_if<Roster>(&*body)) {
-            keep_roster(*envelope, *roster);
             continue;
         }
         // With voters, a new key of the primary comes with a new epoch.
@@ -111,7 +112,9 @@ void ReplicaLoop::receive_all() {
 
 JoinHandler::Followed ReplicaLoop::followed() const {
     const NodeKey voted = shared_.host->epoch_guard().leader();
-    return {shared_.node.cluster, voted.is_zero() ? receiver_->view().primary : voted};
+    const ReceiverView view = receiver_->view();
+    return {shared_.node.cluster, voted.is_zero() ? view.primary : voted,
+            shared_.host->epoch_guard().votes(), view.session};
 }
 
 // Handles all events before anything is stored, because storing adds events.
@@ -259,41 +262,11 @@ void ReplicaLoop::check_tail() {
     if (tail_check_.begin(receiver_->view(), base, *shared_.log)) go_on_with_sync();
 }
 
-// For clusters without keys: stores the list of members, in case this node is promoted.
-void ReplicaLoop::keep_roster(const Envelope& envelope, const Roster& roster) {
-    const ReceiverView view = receiver_->view();
-    if (!view.connected || envelope.session != view.session) return;
-    const auto members = parse_members("roster", roster.text);
-    if (!members) {
-        note(NoteLevel::warning, "roster refused", {{"reason", members.error().message}});
-        return;
+void ReplicaLoop::note_primary() {
+    const std::string name = receiver_->view().primary_name;
+    for (const Member& member : peer_auth_->list().nodes) {
+        if (member.name == name) keep_primary_endpoint(shared_.layout, member.endpoint);
     }
-    // A primary lists itself first. If it does not listen, it is missing from the list.
-    const bool listens = !members->empty() && members->front().name == view.primary_name;
-    keep_primary_endpoint(shared_.layout, listens ? members->front().endpoint : "");
-    const uint64_t place = envelope.offset;
-    if (place != 0 && place <= members->size()) keep_own_name((*members)[place - 1].name);
-    const auto replace_if_new = [&]() -> Status {
-        // The node thread writes the same file when an operator forces a promotion.
-        auto lock = lock_directory(shared_.layout.directory);
-        if (!lock) return std::move(lock).error();
-        auto held = read_file(shared_.layout.members(), limits::kControlBodyBytesMax);
-        if (held && std::string(held->begin(), held->end()) == roster.text) return ok_status();
-        return replace_file(shared_.layout.members(), view_of(roster.text));
-    };
-    if (auto kept = replace_if_new(); !kept) shared_.control.set_problem(kept.error().message);
-}
-
-// If this node is promoted, the others know it by this name. Only the primary can tell which entry
-// is this node's: one socket has many addresses.
-void ReplicaLoop::keep_own_name(const std::string& name) {
-    if (name == shared_.node.name) return;
-    NodeFile node = shared_.node;
-    node.name = name;
-    if (auto written = write_node_file(shared_.layout.node(), node); !written) {
-        return shared_.control.set_problem(written.error().message);
-    }
-    shared_.node = node;
 }
 
 void ReplicaLoop::go_on_with_sync() {

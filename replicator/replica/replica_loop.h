@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "replicator/base/lag_history.h"
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "replicator/peer/join_handler.h"
 #include "replicator/replica/log_writer.h"
 #include "replicator/replica/receive/receiver.h"
@@ -61,8 +61,7 @@ class ReplicaLoop {
     bool admitted(const Incoming& incoming, const Envelope& envelope, const Body& body);
     void serve_status(const Incoming& incoming, const Envelope& asked);
     void publish_view();
-    void keep_roster(const Envelope& envelope, const Roster& roster);
-    void keep_own_name(const std::string& name);
+    void note_primary();
     void check_tail();
     void go_on_with_sync();
 

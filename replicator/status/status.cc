@@ -8,6 +8,9 @@
 #include "replicator/config/alarm.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/node_file.h"
+#include "replicator/config/primary_endpoint.h"
+#include "replicator/members/member_list.h"
+#include "replicator/members/setup.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/status/said.h"
 
@@ -237,7 +240,7 @@ std::string why_starting(uint32_t process) {
 }
 
 std::string no_engine(const Layout& layout, Role role) {
-    if (role == Role::replica || path_exists(layout.voters())) {
+    if (role == Role::replica || has_voters(layout)) {
         return std::string("no tanistd runs for this ") +
                (role == Role::replica ? "replica" : "voter") + "; start `tanistd --db " +
                layout.db + " --listen ENDPOINT`";
@@ -286,6 +289,41 @@ Json said_by_application(const Layout& layout) {
     const size_t begin = said + mark.size();
     return {{"time", tail.substr(line, tail.find(' ', line) - line)},
             {"said", tail.substr(begin, tail.find('\n', begin) - begin)}};
+}
+
+Status add_members(Json& json, const Layout& layout, Role role, const Control* control) {
+    Result<MemberList> list = read_member_list(layout);
+    const Result<Identity> self = Identity::load(layout.identity());
+    if (!list || !self) return list ? self.error() : list.error();
+    const bool leads = role == Role::primary || role == Role::fenced;
+    const Member* primary = leads ? &enter_self(*list, layout, self->key())
+                                  : list->named(read_primary_endpoint(layout));
+    if (primary == nullptr) primary = list->node_of(list->author);
+    Json members = Json::array();
+    Json operators = Json::array();
+    for (const Member& member : list->nodes) {
+        if (is_operator(member.rights)) {
+            operators.push_back({{"name", member.name}, {"key", to_string(member.key)}});
+            continue;
+        }
+        const auto report = leads && control ? control->peer_at(member.endpoint) : std::nullopt;
+        const char* state = &member == primary ? "primary"
+                            : member.witness   ? "witness"
+                            : report           ? to_string(report->state)
+                                               : "unknown";
+        members.insert(&member == primary ? members.begin() : members.end(),
+                       Json{{"name", member.name},
+                            {"endpoint", member.endpoint},
+                            {"witness", member.witness},
+                            {"may_lead", !member.witness && list->may_lead(member.key)},
+                            {"key", member.plain ? Json() : Json(to_string(member.key))},
+                            {"state", state}});
+    }
+    json["key"] = to_string(self->key());
+    json["member_list"] = {{"epoch", list->epoch.value}, {"version", list->version}};
+    json["members"] = members;
+    json["operators"] = operators;
+    return ok_status();
 }
 
 void add_live(Json& json, const Control& control, const Layout& layout, Role role) {
@@ -380,6 +418,18 @@ std::string status_json(const Layout& layout) {
                                                                   : control.error().message;
     else
         add_live(json, *control, layout, node->role);
+    const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
+    if (!listed && json["problem"] == "") json["problem"] = listed.error().message;
+    json.erase("operators");  // the status may be open to strangers
+    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+}
+
+Result<std::string> membership_json(const Layout& layout) {
+    const Result<NodeFile> node = read_set_up_node(layout);
+    if (!node) return node.error();
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    Json json{{"database", layout.db}};
+    TANIST_TRY(add_members(json, layout, node->role, control ? &*control : nullptr));
     return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 

@@ -15,4 +15,8 @@ std::string status_json(const Layout& layout);
 // or a debugger may have stopped it, or it hangs.
 std::string why_silent(const Control& control, Role role);
 
+// JSON: {"database", "members": [...], "operators": [...]}. The primary comes first. On the primary
+// each member has the state that the engine last saw.
+Result<std::string> membership_json(const Layout& layout);
+
 }  // namespace tanist

@@ -5,7 +5,7 @@ namespace {
 
 using Kind = Caller::Kind;
 
-enum class Subject { stream, vote, list, join, status, command, answer };
+enum class Subject { stream, vote, join, status, command, answer };
 
 Subject subject_of(MessageType type) {
     switch (type) {
@@ -19,12 +19,11 @@ Subject subject_of(MessageType type) {
         case MessageType::refuse:
         case MessageType::history:
         case MessageType::roster:
+        case MessageType::members:
         case MessageType::voters:
             return Subject::stream;
         case MessageType::vote:
             return Subject::vote;
-        case MessageType::members:
-            return Subject::list;
         case MessageType::join:
             return Subject::join;
         case MessageType::status_ask:
@@ -52,8 +51,6 @@ const char* why_denied(const Caller& caller, MessageType type, const AuthorityPo
             if (member && !is_operator(caller.rights)) return "";
             if (caller.kind == Kind::local && !policy.keyed) return "";
             return "only members of its cluster vote here";
-        case Subject::list:
-            return member && caller.rights.has(Right::lead) ? "" : "its key may not lead";
         case Subject::join:
             if (member && caller.rights.has(Right::admit)) return "";
             if (caller.kind == Kind::stranger && policy.inviting) return "";

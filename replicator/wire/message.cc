@@ -584,7 +584,8 @@ const char* to_string(RefuseCode code) {
                                              "shutting down",
                                              "unknown session",
                                              "not allowed",
-                                             "invitation"};
+                                             "invitation",
+                                             "invitation used"};
     auto number = static_cast<size_t>(code);
     return number < std::size(kNames) ? kNames[number] : "?";
 }

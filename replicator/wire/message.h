@@ -71,9 +71,10 @@ enum class RefuseCode : uint16_t {
     shutting_down = 10,
     unknown_session = 11,  // the replica has no such session: send HELLO again
     not_allowed = 12,      // the sender's key has no right to do this
-    invitation = 13,       // the invitation is wrong, used or expired
+    invitation = 13,       // the invitation is wrong or expired
+    invitation_used = 14,  // the secret is right, and another key has presented it
 };
-constexpr RefuseCode kRefuseCodeLast = RefuseCode::invitation;
+constexpr RefuseCode kRefuseCodeLast = RefuseCode::invitation_used;
 
 // The fields of every message.
 struct Envelope {
@@ -254,7 +255,7 @@ struct History {
     Chain chain;         // after it
 };
 
-// All members including the primary, as the text of a members file (members/members.h).
+// The addresses of a member list of format 1. A primary of that version sends it; it is ignored.
 struct Roster {
     std::string text;
 };
@@ -265,7 +266,7 @@ struct Vote {
     Bytes message;
 };
 
-// The list of voters (election/voter_list.h). Opaque here. Empty: a question, answered by
+// A member list with newer voters. Opaque here. Empty: a question, answered by
 // voters_have.
 struct Voters {
     NodeKey from;  // as in Vote

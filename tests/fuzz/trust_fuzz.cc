@@ -20,7 +20,7 @@ void member_list(ByteView bytes) {
     if (!list.ok()) return;
     if (!std::ranges::equal(encode_member_list(*list), bytes)) std::abort();
     // A list never replaces itself, signed or not.
-    if (why_list_refused(*list, *list, list->signer).empty()) std::abort();
+    if (list->has_keys() && why_list_refused(*list, *list, list->signer).empty()) std::abort();
     (void)list->allowed();
 }
 

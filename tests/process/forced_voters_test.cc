@@ -26,7 +26,7 @@ void wait_for_roster(const std::string& db) {
 void lose_roster(const std::string& db) { std::filesystem::remove(Layout(db).members()); }
 
 struct LoneSuccessor : Electorate {
-    // b alone is left, and knows the voters alone.
+    // b alone is left, and its member list is deleted.
     LoneSuccessor() {
         REQUIRE(writes_soon(a, "kept"));
         REQUIRE(equal_soon(a, {&b, &c}));
@@ -34,6 +34,7 @@ struct LoneSuccessor : Electorate {
         a.daemon.kill();
         c.daemon.kill();
         lose_roster(b.db);
+        wait_for_roster(b.db);  // its daemon writes the list back
     }
     // The primary for which all three vote, when commits wait for k at least; on a slow machine a
     // change of the voters may make it another one.

@@ -140,10 +140,10 @@ TEST_CASE("replay: an old member list brings nobody back, even from whom it was 
     KeyedNode leaves(cluster.dir, "c.db", kAnyPort);
     cluster.must_add(stays, " --name b");
     cluster.must_add(leaves, " --name c");
-    REQUIRE(eventually([&] { return cluster.list_of(stays.db).version == 2; }));
+    REQUIRE(eventually([&] { return cluster.list_of(stays.db) == cluster.list_of(cluster.db); }));
     const MemberList old = cluster.list_of(stays.db);
     REQUIRE(cluster.tanist("members remove app.db c").code == 0);
-    REQUIRE(eventually([&] { return cluster.list_of(stays.db).version == 3; }));
+    REQUIRE(eventually([&] { return cluster.list_of(stays.db).version == old.version + 1; }));
     Visitor primary(cluster.identity_of(cluster.db), stays.without_invite());
     // The list that took a key off cuts every connection a moment later, and a word with it.
     std::optional<Body> answer;
@@ -152,8 +152,8 @@ TEST_CASE("replay: an old member list brings nobody back, even from whom it was 
         return (answer = primary.hear(20)).has_value();
     }));
     REQUIRE(std::holds_alternative<MembersHave>(*answer));
-    CHECK(std::get<MembersHave>(*answer).version == 3);
-    CHECK(cluster.list_of(stays.db).version == 3);
+    CHECK(std::get<MembersHave>(*answer).version == old.version + 1);
+    CHECK(cluster.list_of(stays.db).version == old.version + 1);
     Visitor gone(cluster.identity_of(leaves.db), stays.without_invite());
     gone.say(StatusAsk{});
     CHECK(gone.gets_nothing());

@@ -1,6 +1,6 @@
 // A cluster with keys, of real daemons: nodes that join, are refused, or are cut off, and the audit
 // entries about them.
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "tests/support/keyed_cluster.h"
 
 #include <atomic>
@@ -21,8 +21,8 @@ MemberList list_without_primary(const ClusterId& cluster, const Node& node) {
     MemberList list;
     list.cluster = cluster;
     const Rights all{kRightsKnown};
-    REQUIRE(add_listed(list, {"another", "", another.key(), {}, all}).ok());
-    REQUIRE(add_listed(list, {"b", node.address.endpoint, node.address.key, {}, {}}).ok());
+    REQUIRE(add_member(list, {"another", "", another.key(), {}, all}).ok());
+    REQUIRE(add_member(list, {"b", node.address.endpoint, node.address.key, {}, {}}).ok());
     sign_list(list, another);
     return list;
 }
@@ -38,7 +38,7 @@ struct TwoMembers : Cluster {
         insert(1);
         REQUIRE(equal_soon(stays.db));
         REQUIRE(equal_soon(leaves.db));
-        REQUIRE(eventually([&] { return list_of(stays.db).version == 2; }));
+        REQUIRE(eventually([&] { return list_of(stays.db) == list_of(db); }));
     }
 };
 
@@ -92,7 +92,7 @@ TEST_CASE("security: an address with another key than the node's reaches nobody"
     const Outcome added = cluster.add(to_string(wrong));
     CHECK(added.code == 4);
     CHECK(added.says("no answer from a node with that key"));
-    CHECK(cluster.list_of(cluster.db).version == 0);
+    CHECK(!cluster.list_of(cluster.db).has_keys());
     cluster.must_add(node);
 }
 
@@ -125,7 +125,7 @@ TEST_CASE("security: an invitation is good once, and its second use is reported 
     CHECK(cluster.status_says("app.db", "alarm"));
     CHECK(cluster.status_says("b.db", "presented a second time"));
     CHECK(node.daemon.says("presented a second time"));
-    CHECK(cluster.list_of(cluster.db).version == 0);
+    CHECK(!cluster.list_of(cluster.db).has_keys());
     CHECK(cluster.tanist("keys show app.db --clear-alarm").code == 0);
     CHECK_FALSE(cluster.status_says("app.db", "alarm"));
 }
@@ -171,7 +171,7 @@ TEST_CASE("security: a replica that claims to be primary is refused, and it is a
     cluster.must_add(bad, " --name c --no-lead");
     cluster.insert(1);
     REQUIRE(cluster.equal_soon(good.db));
-    REQUIRE(eventually([&] { return cluster.list_of(good.db).version == 2; }));
+    REQUIRE(eventually([&] { return cluster.list_of(good.db) == cluster.list_of(cluster.db); }));
     Hello hello;
     hello.cluster = cluster.list_of(good.db).cluster;
     hello.group = hello.group;
@@ -210,7 +210,7 @@ TEST_CASE("security: a removed member is cut, everywhere and at once") {
     connected.say(StatusAsk{});
     REQUIRE(connected.hear());
     REQUIRE(cluster.tanist("members remove app.db c").code == 0);
-    REQUIRE(eventually([&] { return cluster.list_of(stays.db).version == 3; }));
+    REQUIRE(eventually([&] { return cluster.list_of(stays.db) == cluster.list_of(cluster.db); }));
     connected.say(StatusAsk{});
     CHECK(connected.is_silent());
     CHECK(cluster.tanist(ask).says("for members only"));  // a stranger, as long as one is invited
@@ -225,14 +225,14 @@ TEST_CASE("security: a member that may admit changes no list, and its removal re
     const auto& [stays, leaves] = std::tie(cluster.stays, cluster.leaves);
     const Identity bad = cluster.identity_of(leaves.db);
     MemberList own = cluster.list_of(stays.db);
-    REQUIRE(remove_listed(own, cluster.identity_of(cluster.db).key()));
+    std::erase(own.nodes, Member(*own.node_of(cluster.identity_of(cluster.db).key())));
     sign_list(own, bad);
     for (const Body& offer : {Body(MembersList{encode_member_list(own)}),
                               Body(Join{{}, bad.key(), encode_member_list(own)})}) {
         Visitor visitor(bad, stays.without_invite());
         visitor.say(offer);
         REQUIRE(visitor.hear());
-        CHECK(cluster.list_of(stays.db).version == 2);
+        CHECK(cluster.list_of(stays.db) == cluster.list_of(cluster.db));
     }
     REQUIRE(cluster.tanist("members remove app.db c").code == 0);
     CHECK(eventually([&] { return cluster.list_of(stays.db).node_of(bad.key()) == nullptr; }));
@@ -251,7 +251,9 @@ TEST_CASE("security: a primary of another cluster gets no node of ours") {
     CHECK(theirs.add(node.text()).code == 3);  // told that it was used
     // Their member file, forged by hand: their key is on no list of ours.
     Member forged{.name = "b", .endpoint = node.address.endpoint, .key = node.address.key};
-    REQUIRE(write_members(Layout(theirs.db).members(), {forged}).ok());
+    REQUIRE(change_member_list(Layout(theirs.db), [&](MemberList& list, const NodeKey&) {
+                return add_member(list, forged);
+            }).ok());
     theirs.start_engine();
     theirs.insert(666);
     ours.insert(2);
@@ -268,16 +270,16 @@ TEST_CASE("security: a primary that was unknown for a while is let in when it is
     cluster.insert(1);
     REQUIRE(cluster.equal_soon(node.db));
     REQUIRE(node.daemon.stop() == 0);
-    const std::string path = Layout(node.db).member_list();
+    const Layout layout(node.db);
     const MemberList known = cluster.list_of(node.db);
-    REQUIRE(write_member_list(path, list_without_primary(known.cluster, node)).ok());
+    REQUIRE(write_member_list(layout, list_without_primary(known.cluster, node)).ok());
     // Where somebody is invited, strangers are let in.
     fs::remove(Layout(node.db).invitation());
     node.start(cluster.dir, node.address.endpoint);
     REQUIRE(eventually([&] { return cluster.status_says("app.db", "does not answer"); }));
     cluster.insert(2);
     REQUIRE(node.daemon.stop() == 0);
-    REQUIRE(write_member_list(path, known).ok());
+    REQUIRE(write_member_list(layout, known).ok());
     node.start(cluster.dir, node.address.endpoint);
     CHECK(cluster.equal_soon(node.db));
 }
@@ -327,7 +329,7 @@ TEST_CASE("security: keys are rotated under load, of the primary and of a replic
         REQUIRE(eventually([&] {
             const Identity now = cluster.identity_of(db);
             const MemberList list = cluster.list_of(node.db);
-            const ListedNode* self = list.node_of(now.key());
+            const Member* self = list.node_of(now.key());
             return now.key() != before.key() && self != nullptr && self->old_key.is_zero() &&
                    cluster.list_of(cluster.db) == list;
         }));
@@ -412,8 +414,7 @@ TEST_CASE("security: what is secret is 0600 in a 0700 directory") {
     for (const std::string& db : {cluster.db, node.db}) {
         const Layout layout(db);
         CHECK((stat_path(layout.directory).value().mode & 0777) == 0700);
-        for (const std::string& path :
-             {layout.identity(), layout.member_list(), layout.audit_log()}) {
+        for (const std::string& path : {layout.identity(), layout.members(), layout.audit_log()}) {
             CAPTURE(path);
             CHECK((stat_path(path).value().mode & 0777) == 0600);
         }

@@ -5,7 +5,7 @@
 
 #include <filesystem>
 
-#include "replicator/members/members.h"
+#include "replicator/members/member_list.h"
 #include "tests/support/electorate.h"
 
 using namespace tanist;
@@ -143,8 +143,7 @@ const char* kWaits = "so this node decides nothing until another voter hands it 
 }  // namespace
 
 TEST_CASE("voter files: a token lost, cut, garbled, or from a backup") { play("token"); }
-TEST_CASE("voter files: a list of voters lost, cut, garbled, or from a backup") { play("voters"); }
-TEST_CASE("voter files: a roster lost, cut, garbled, or from a backup") { play("members"); }
+TEST_CASE("voter files: a member list lost, cut, garbled, or from a backup") { play("members"); }
 
 // A node that believed that there are no voters would open its gate and obey any node that
 // connects.
@@ -153,9 +152,9 @@ TEST_CASE("voter files: a node that lost the list of voters says so, and refuses
     REQUIRE(group.writes_soon(group.a, "kept"));
     REQUIRE(group.equal_soon(group.a, {&group.b, &group.c}));
     for (Voter* node : {&group.a, &group.b, &group.c}) node->daemon.kill();
-    fs::remove(Files::path_of(group.a, "voters"));
+    fs::remove(Files::path_of(group.a, "members"));
     group.start(group.a);
-    CHECK(group.a.daemon.says("voters is gone, "));
+    CHECK(group.a.daemon.says("members is gone, "));
     CHECK(group.a.daemon.says(kWaits));
     CHECK(eventually([&] { return group.run("status a.db").says(kWaits); }));
     const Outcome refused = group.run("promote a.db --yes --force --accept-loss --assert-fenced b");
@@ -163,7 +162,7 @@ TEST_CASE("voter files: a node that lost the list of voters says so, and refuses
     CHECK(refused.says(kWaits));
     // The way on that the sentence names.
     group.a.daemon.kill();
-    fs::copy_file(Files::path_of(group.b, "voters"), Files::path_of(group.a, "voters"));
+    fs::copy_file(Files::path_of(group.b, "members"), Files::path_of(group.a, "members"));
     group.start(group.a);
     group.start(group.b);
     REQUIRE_MESSAGE(group.elected({&group.a, &group.b}) != nullptr, group.story());
@@ -173,7 +172,7 @@ TEST_CASE("voter files: a node that lost the list of voters says so, and refuses
 TEST_CASE("voter files: a list of voters that lacks a member is not voted by") {
     Electorate group;
     const std::string old = group.dir.path("old");
-    fs::copy_file(Files::path_of(group.b, "voters"), old);
+    fs::copy_file(Files::path_of(group.b, "members"), old);
     Voter d{
         .name = "d", .db = group.dir.path("d.db"), .endpoint = "ipc://" + group.dir.path("d.sock")};
     group.start(d);
@@ -182,9 +181,9 @@ TEST_CASE("voter files: a list of voters that lacks a member is not voted by") {
     REQUIRE(eventually([&] { return group.failover(group.b)["voters"].size() == 4; }));
     REQUIRE(eventually([&] { return group.is_primary(group.a) && group.votes(d); }));
     group.b.daemon.kill();
-    fs::copy_file(old, Files::path_of(group.b, "voters"), fs::copy_options::overwrite_existing);
+    fs::copy_file(old, Files::path_of(group.b, "members"), fs::copy_options::overwrite_existing);
     group.start(group.b);
-    CHECK(group.b.daemon.says("voters is older than the ballot, "));
+    CHECK(group.b.daemon.says("members is older than the ballot, "));
     CHECK(eventually([&] { return group.failover(group.b)["voters"].size() == 4; }));
     CHECK(eventually([&] { return group.votes(group.b); }));
     CHECK(group.writes_soon(group.a, "with four"));
@@ -192,13 +191,14 @@ TEST_CASE("voter files: a list of voters that lacks a member is not voted by") {
 }
 
 // Its members would be the only ones that it knows, and the others would lose their votes.
-TEST_CASE("voter files: a primary that lost its roster finds the members among the voters") {
+TEST_CASE("voter files: a primary that lost its member list gets it from the voters") {
     Electorate group;
     REQUIRE(group.writes_soon(group.a, "kept"));
     group.a.daemon.kill();
     fs::remove(Files::path_of(group.a, "members"));
     group.start(group.a);
-    const auto members = read_members(Files::path_of(group.a, "members"));
+    REQUIRE(eventually([&] { return path_exists(Files::path_of(group.a, "members")); }));
+    const auto members = read_other_members(Layout(group.a.db));
     REQUIRE(members.ok());
     const auto names = [&](const Voter& node) {
         return std::any_of(members->begin(), members->end(),
@@ -210,4 +210,15 @@ TEST_CASE("voter files: a primary that lost its roster finds the members among t
     REQUIRE(now != nullptr);
     CHECK(group.writes_soon(*now, "after"));
     CHECK(group.failover(*now)["voters"].size() == 3);
+}
+
+TEST_CASE_FIXTURE(Electorate, "voter files: a group that forgets its voters is founded anew") {
+    REQUIRE(writes_soon(a, "kept"));
+    CHECK(run("members forget-voters a.db").code == 3);
+    for (Voter* node : {&c, &b, &a}) node->daemon.kill();
+    for (Voter* node : {&c, &b, &a}) must("members forget-voters " + node->db);
+    write_text(a.db + "-tanist/tanist.toml", "ack = 'durable:2'");
+    for (Voter* node : {&c, &b, &a}) start(*node);
+    REQUIRE(elected({&a}) != nullptr);
+    CHECK(failover(a)["policy"]["configured_k"] == 2);
 }

@@ -102,8 +102,8 @@ TEST_CASE_FIXTURE(KeyedVoters, "voter keys: a rotation waits for a voter that is
     const Identity before = identity_of("c");
     must("keys rotate c.db");
     REQUIRE(eventually([&] {
-        const auto list = read_member_list(Layout(db("a")).member_list());
-        const ListedNode* node = list ? list->node_of(before.key()) : nullptr;
+        const auto list = read_member_list(Layout(db("a")));
+        const Member* node = list ? list->node_of(before.key()) : nullptr;
         return node != nullptr && node->old_key == before.key();
     }));
     // Both ends are started anew in the middle of it.

@@ -96,7 +96,7 @@ struct KeyedCluster {
         return std::move(Identity::load(Layout(database).identity())).value();
     }
     MemberList list_of(const std::string& database) const {
-        return std::move(read_member_list(Layout(database).member_list())).value();
+        return std::move(read_member_list(Layout(database))).value();
     }
     bool status_says(const std::string& database, const std::string& part) const {
         return tanist("status " + database).says(part);
@@ -154,10 +154,10 @@ inline Identity someone() { return std::move(Identity::create()).value(); }
 inline Join join_of(const Identity& self, const NodeAddress& node, const InviteSecret& secret) {
     MemberList list;
     list.cluster = random_id<ClusterId>();
-    ListedNode me{"thief", "", self.key(), {}, Rights{kRightsKnown}};
-    ListedNode other{"node", node.endpoint, node.key, {}, {}};
-    REQUIRE(add_listed(list, me).ok());
-    REQUIRE(add_listed(list, other).ok());
+    Member me{"thief", "", self.key(), {}, Rights{kRightsKnown}};
+    Member other{"node", node.endpoint, node.key, {}, {}};
+    REQUIRE(add_member(list, me).ok());
+    REQUIRE(add_member(list, other).ok());
     sign_list(list, self);
     return {secret, self.key(), encode_member_list(list)};
 }

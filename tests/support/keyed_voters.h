@@ -65,9 +65,10 @@ struct KeyedVoters : KeyedNodes {
         if (now == before) return false;
         return std::all_of(all.begin(), all.end(), [&](const std::string& other) {
             const Layout layout(db(other));
-            const auto list = read_member_list(layout.member_list());
-            const ListedNode* node = list ? list->node_of(now) : nullptr;
-            const std::string voters = file_text(layout.voters());
+            const auto list = read_member_list(layout);
+            const Member* node = list ? list->node_of(now) : nullptr;
+            const std::string voters =
+                list ? std::string(list->voters.begin(), list->voters.end()) : "";
             return node != nullptr && node->old_key.is_zero() && names(voters, now) &&
                    !names(voters, before);
         });

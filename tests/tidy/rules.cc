@@ -24,7 +24,7 @@ const std::map<std::string, std::set<std::string>>& allowed() {
         {"replicator/config", {}},
         {"replicator/members", {"replicator/config"}},
         {"replicator/process", {"replicator/config"}},
-        {"replicator/status", {"replicator/shm", "replicator/config"}},
+        {"replicator/status", {"replicator/shm", "replicator/config", "replicator/members"}},
         {"replicator/http", {"replicator/config", "replicator/status"}},
         {"replicator/apply", {"replicator/sqlite", "replicator/log"}},
         {"replicator/sync",

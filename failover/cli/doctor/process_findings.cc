@@ -11,6 +11,7 @@
 
 #include "failover/cli/doctor/findings.h"
 #include "replicator/config/node_file.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 #include "replicator/shm/control_block.h"
@@ -187,7 +188,7 @@ Replication replication_of(const Layout& layout) {
     const uint64_t word = control ? (*control)->commit_policy.load() : 0;
     const AckRule rule = word != 0 ? unpack_commit_policy(word).rule : AckRule{};
     if (rule.waits()) now.obeyed = "ack = \"" + to_string(rule) + "\"";
-    if (path_exists(layout.voters())) {
+    if (has_voters(layout)) {
         now.obeyed = "the lease of an elected primary" + (rule.waits() ? ", or " + now.obeyed : "");
     }
     return now;

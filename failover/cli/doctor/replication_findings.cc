@@ -115,12 +115,12 @@ void find_archive(const Layout& layout, Findings& findings) {
 
 std::vector<std::string> endpoints_of(const Layout& layout, Findings& findings) {
     std::vector<std::string> endpoints;
-    Result<std::vector<Member>> members = read_members(layout.members());
+    Result<std::vector<Member>> members = read_other_members(layout);
     if (members) {
         for (const Member& member : *members) endpoints.push_back(member.endpoint);
     } else {
-        findings.push_back(
-            {"members", FindingLevel::fail, members.error().message, "correct that line"});
+        findings.push_back({"members", FindingLevel::fail, members.error().message,
+                            "copy that file from another member"});
     }
     auto add = [&](const std::string& endpoint) {
         if (std::find(endpoints.begin(), endpoints.end(), endpoint) == endpoints.end()) {
@@ -139,9 +139,9 @@ std::vector<std::string> endpoints_of(const Layout& layout, Findings& findings) 
 
 // If the member has a key, asks over CURVE with this node's identity.
 Result<std::string> ask_member(const Layout& layout, const std::string& endpoint) {
-    Result<std::vector<Member>> members = read_members(layout.members());
+    Result<std::vector<Member>> members = read_other_members(layout);
     for (const Member& member : members ? *members : std::vector<Member>{}) {
-        if (member.endpoint != endpoint || member.key.is_zero()) continue;
+        if (member.endpoint != endpoint || member.plain) continue;
         Result<Identity> self = Identity::load(layout.identity());
         if (!self) return std::move(self).error();
         return ask_status(NodeAddress{member.key, endpoint, {}}, *self, kReplicaPatience);

@@ -41,18 +41,6 @@ Settings waits_for(const std::string& ack) {
 
 }  // namespace
 
-TEST_CASE("voter list: what is stored is what is read") {
-    TempDir dir;
-    const auto list = found(waits_for("durable:1"), {voter(3), voter(1), voter(2, true)});
-    REQUIRE(list.ok());
-    CHECK(read_voter_list(dir.path("voters"))->has_value() == false);
-    REQUIRE(write_voter_list(dir.path("voters"), *list).ok());
-    const auto read = read_voter_list(dir.path("voters"));
-    REQUIRE(read.ok());
-    CHECK(**read == *list);
-    CHECK((*read)->at("ipc:///run/b.sock")->node == key(1));
-}
-
 TEST_CASE("voter list: a voter that has a new key is the same in everything else") {
     const VoterList before =
         found(waits_for("durable:1"), {voter(3), voter(1), voter(2, true)}).value();
@@ -65,31 +53,19 @@ TEST_CASE("voter list: a voter that has a new key is the same in everything else
         CHECK(after.find(old.node) == nullptr);
         REQUIRE(after.find(fresh) != nullptr);
         CHECK(after.find(fresh)->endpoint == old.endpoint);
-        CHECK(decode_voter_list(encode(after)).ok());  // members and addresses in one order
+        CHECK(voters_of(after.config, {}, after) == after);  // members and addresses in one order
         replace_voter(after, fresh, old.node);
         CHECK(after == before);
     }
 }
 
-TEST_CASE("voter list: a newer config finds its addresses in an older list, or none at all") {
+TEST_CASE("voter list: a voter is found by its key, and a removed one keeps its last address") {
     const VoterList old = found(waits_for("durable:1"), {voter(1), voter(2), voter(3)}).value();
-    VoterList forced = old;
-    forced.config.members.erase(forced.config.members.begin());
-    forced.addresses.erase(forced.addresses.begin());
-    CHECK(list_of(forced.config, old) == forced);
-    failover::Config larger = old.config;
-    larger.members.push_back({.node = key(9)});
-    CHECK_FALSE(list_of(larger, old).has_value());
-}
-
-TEST_CASE("voter list: every flipped bit and every missing byte is found") {
-    const Bytes good = encode(*found(waits_for("durable:1"), {voter(1), voter(2), voter(3)}));
-    for (size_t at = 0; at < good.size(); ++at) {
-        Bytes bad = good;
-        bad[at] ^= 0x04;
-        CHECK_FALSE(decode_voter_list(bad).ok());
-        CHECK_FALSE(decode_voter_list(ByteView(good).first(at)).ok());
-    }
+    MemberList list;
+    list.nodes = {{.name = "moved", .endpoint = "ipc:///new", .key = key(9), .old_key = key(1)}};
+    CHECK(voters_of(old.config, list, old).find(key(1))->endpoint == "ipc:///new");
+    CHECK(*voters_of(old.config, list, old).find(key(2)) == *old.find(key(2)));
+    CHECK(voters_of(old.config, list).find(key(2))->endpoint == "");
 }
 
 TEST_CASE("voter list: the confirmations that elections count on are those of `ack`") {
@@ -142,63 +118,13 @@ TEST_CASE("promise file: what is noted is read again in this boot") {
     CHECK(PromiseFile::open(dir.path("promise"))->read() == promise);
 }
 
-// -- who belongs to the cluster, for a node that is elected
-
 namespace {
-
-Member member_of(const VoterList& list, uint8_t first) {
-    const VoterAddress* address = list.find(key(first));
-    return {.name = address->name,
-            .endpoint = address->endpoint,
-            .key = address->secured ? address->node : NodeKey{},
-            .witness = list.config.find(address->node)->witness};
-}
-
-MemberList keys_of(std::initializer_list<uint8_t> known) {
-    MemberList list;
-    list.version = 1;
-    for (const uint8_t first : known) {
-        list.nodes.push_back(
-            {.name = {}, .endpoint = {}, .key = key(first), .old_key = {}, .rights = {}});
-    }
-    return list;
-}
 
 VoterList four() {
     return found(waits_for("durable:1"), {voter(2), voter(3), voter(4), voter(6, true)}).value();
 }
 
 }  // namespace
-
-TEST_CASE("voter list: a voter that an old roster lacks belongs to the cluster") {
-    const VoterList list = four();
-    const std::vector<Member> old = {member_of(list, 2), member_of(list, 3)};
-    std::vector<Member> expected = old;
-    expected.push_back(member_of(list, 4));
-    expected.push_back(member_of(list, 6));
-    CHECK(members_under(list, old, {}) == expected);
-    CHECK(members_under(list, expected, {}) == expected);
-}
-
-TEST_CASE("voter list: a member that waits for its vote still belongs to the cluster") {
-    const VoterList list = four();
-    std::vector<Member> held = members_under(list, {}, {});
-    held.push_back({.name = "new", .endpoint = "ipc:///run/new.sock", .key = {}});
-    CHECK(members_under(list, held, {}) == held);
-}
-
-// The removal of a member first removes its key. The list of voters follows.
-TEST_CASE("voter list: a node whose key was taken off belongs to the cluster no more") {
-    const VoterList list = four();
-    const MemberList keys = keys_of({2, 6});  // 3 has no key, 4 was taken off
-    for (const bool heard_of : {false, true}) {
-        std::vector<Member> held = {member_of(list, 2)};
-        if (heard_of) held.push_back(member_of(list, 4));
-        const std::vector<Member> expected = {member_of(list, 2), member_of(list, 3),
-                                              member_of(list, 6)};
-        CHECK(members_under(list, held, keys) == expected);
-    }
-}
 
 // -- changes of two leaders that do not know of each other
 

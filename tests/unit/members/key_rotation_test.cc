@@ -15,11 +15,11 @@ struct Rotation {
     NodeKey after = new_key();
     MemberList list;
     Rotation() {
-        REQUIRE(add_listed(
+        REQUIRE(add_member(
                     list, {.name = "a", .endpoint = "", .key = before, .old_key = {}, .rights = {}})
                     .ok());
         REQUIRE(
-            add_listed(list,
+            add_member(list,
                        {.name = "b", .endpoint = "", .key = new_key(), .old_key = {}, .rights = {}})
                 .ok());
     }

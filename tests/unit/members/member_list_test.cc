@@ -14,7 +14,7 @@ constexpr Rights kLeader{7};
 
 Identity someone() { return std::move(Identity::create()).value(); }
 
-ListedNode node_with(const Identity& identity, const std::string& name, Rights rights = {}) {
+Member node_with(const Identity& identity, const std::string& name, Rights rights = {}) {
     return {.name = name,
             .endpoint = "tcp://" + name + ":7400",
             .key = identity.key(),
@@ -24,23 +24,30 @@ ListedNode node_with(const Identity& identity, const std::string& name, Rights r
 
 // A cluster of a leader and one replica.
 struct Lists {
+    TempDir dir;
+    Layout layout{dir.path("a.db")};
     Identity leader = someone();
     Identity replica = someone();
     MemberList list;
     Lists() {
+        REQUIRE(make_directory(layout.directory).ok());
         list.cluster = random_id<ClusterId>();
-        REQUIRE(add_listed(list, node_with(leader, "leader", kLeader)).ok());
-        REQUIRE(add_listed(list, node_with(replica, "replica")).ok());
+        REQUIRE(add_member(list, node_with(leader, "leader", kLeader)).ok());
+        REQUIRE(add_member(list, node_with(replica, "replica")).ok());
         sign_list(list, leader);
     }
     // The list as `by` would change it.
     MemberList next(const Identity& by) const {
         MemberList changed = list;
-        REQUIRE(add_listed(changed, node_with(someone(), "third")).ok());
+        REQUIRE(add_member(changed, node_with(someone(), "third")).ok());
         sign_list(changed, by);
         return changed;
     }
 };
+
+Member plain_at(int port) {
+    return {.endpoint = "tcp://127.0.0.1:" + std::to_string(port), .plain = true};
+}
 
 bool refused(const MemberList& held, const MemberList& offered, const std::string& because) {
     const std::string why = why_list_refused(held, offered, {});
@@ -51,12 +58,11 @@ bool refused(const MemberList& held, const MemberList& offered, const std::strin
 }  // namespace
 
 TEST_CASE("member_list: what is written is read, and what is encoded is decoded") {
-    TempDir dir;
     Lists lists;
-    REQUIRE(write_member_list(dir.path("l"), lists.list).ok());
-    CHECK(read_member_list(dir.path("l")).value() == lists.list);
+    REQUIRE(write_member_list(lists.layout, lists.list).ok());
+    CHECK(read_member_list(lists.layout).value() == lists.list);
     CHECK(decode_member_list(encode_member_list(lists.list)).value() == lists.list);
-    CHECK(read_member_list(dir.path("absent")).value().version == 0);
+    CHECK(read_member_list(Layout(lists.dir.path("absent"))).value().version == 0);
 }
 
 TEST_CASE("member_list: a newer list of one who may admit is taken") {
@@ -136,26 +142,78 @@ TEST_CASE("member_list: during a rotation both keys are one node, and afterwards
 
 TEST_CASE("member_list: names, keys and endpoints are there once") {
     Lists lists;
-    CHECK(add_listed(lists.list, node_with(someone(), "leader")).error().code == Errc::refused);
-    CHECK(add_listed(lists.list, node_with(lists.replica, "x")).error().code == Errc::refused);
-    ListedNode taken = node_with(someone(), "y");
+    CHECK(add_member(lists.list, node_with(someone(), "leader")).error().code == Errc::refused);
+    CHECK(add_member(lists.list, node_with(lists.replica, "x")).error().code == Errc::refused);
+    Member taken = node_with(someone(), "y");
     taken.endpoint = "tcp://replica:7400";
-    CHECK(add_listed(lists.list, taken).error().code == Errc::refused);
-    ListedNode keyless;
+    CHECK(add_member(lists.list, taken).error().code == Errc::refused);
+    Member keyless;
     keyless.name = "z";
-    CHECK(add_listed(lists.list, keyless).error().code == Errc::invalid);
-    ListedNode wrong = node_with(someone(), "two words");
-    CHECK(add_listed(lists.list, wrong).error().code == Errc::invalid);
-    ListedNode mighty = node_with(someone(), "m");
+    CHECK(add_member(lists.list, keyless).error().code == Errc::invalid);
+    Member wrong = node_with(someone(), "two words");
+    CHECK(add_member(lists.list, wrong).error().code == Errc::invalid);
+    Member mighty = node_with(someone(), "m");
     mighty.rights.bits = 0x100;
-    CHECK(add_listed(lists.list, mighty).error().code == Errc::invalid);
+    CHECK(add_member(lists.list, mighty).error().code == Errc::invalid);
 }
 
 TEST_CASE("member_list: a file that somebody changed is corrupt") {
-    TempDir dir;
     Lists lists;
     Bytes bytes = encode_member_list(lists.list);
-    bytes[60] ^= 1;  // within a key or a name
-    REQUIRE(replace_file(dir.path("l"), bytes).ok());
-    CHECK(read_member_list(dir.path("l")).error().code == Errc::corrupt);
+    bytes[bytes.size() - 20] ^= 1;  // within a key or a name
+    REQUIRE(replace_file(lists.layout.members(), bytes).ok());
+    CHECK(read_member_list(lists.layout).error().code == Errc::corrupt);
+}
+
+TEST_CASE_FIXTURE(Lists, "member_list: odd names, plain members and voters survive the text") {
+    REQUIRE(add_member(list, {.name = "odd\"na\\me",
+                              .endpoint = "ipc:///run/a \"b\".sock",
+                              .plain = true,
+                              .witness = true,
+                              .of_settings = true})
+                .ok());
+    list.voters = {1, 0, 255};
+    sign_list(list, leader);
+    CHECK(decode_member_list(encode_member_list(list)).value() == list);
+}
+
+TEST_CASE_FIXTURE(Lists,
+                  "member_list: a later primary's list outranks higher versions of earlier ones") {
+    const MemberList earlier = next(leader);
+    list.epoch = Epoch(2);
+    sign_copy(list, leader);
+    CHECK(why_list_refused(earlier, list, {}) == "");
+    CHECK(refused(list, earlier, "of epoch 2"));
+}
+
+TEST_CASE_FIXTURE(Lists, "member_list: the key of a plain member is unique and admits nobody") {
+    REQUIRE(add_member(list, plain_at(1)).ok());
+    const NodeKey key = someone().key();
+    enter_key(list, plain_at(1).endpoint, key);
+    enter_key(list, plain_at(1).endpoint, leader.key());
+    CHECK(list.named("127.0.0.1:1")->key == key);
+    CHECK(list.allowed().size() == 2);
+    CHECK_FALSE(list.may_lead(key));
+}
+
+TEST_CASE_FIXTURE(Lists, "member_list: a plain member needs a real port on this machine") {
+    CHECK(add_member(list, {.endpoint = "tcp://127.0.0.1:*", .plain = true}).error().code ==
+          Errc::invalid);
+    CHECK(add_member(list, {.endpoint = "tcp://10.0.0.1:7401", .plain = true}).error().code ==
+          Errc::refused);
+}
+
+TEST_CASE("member_list: there is a bound") {
+    MemberList list;
+    for (int i = 0; i < int{limits::kMembersMax}; ++i)
+        REQUIRE(add_member(list, plain_at(1000 + i)).ok());
+    CHECK(add_member(list, plain_at(999)).error().code == Errc::refused);
+}
+
+TEST_CASE_FIXTURE(Lists, "member_list: a complaint about a file of format 1 names its line") {
+    REQUIRE(
+        replace_file(layout.members(), view_of("[[member]]\nendpoint = \"x\"\ncolour = \"red\"\n"))
+            .ok());
+    CHECK(read_member_list(layout).error().message ==
+          layout.members() + ":3: unknown field colour");
 }

@@ -47,8 +47,10 @@ TEST_CASE("authority: another user of this machine may be the primary, and nothi
     other.other_user = true;
     CHECK(may(other, MessageType::hello, {}));
     CHECK(may(other, MessageType::data, {}));
+    CHECK(may(other, MessageType::members, {}));  // a plain node takes no keys from it
+    CHECK_FALSE(may(other, MessageType::members, {.keyed = true}));
     for (MessageType type : {MessageType::status_ask, MessageType::vote, MessageType::voters,
-                             MessageType::join, MessageType::command, MessageType::members}) {
+                             MessageType::join, MessageType::command}) {
         CAPTURE(to_string(type));
         CHECK_FALSE(may(other, type, {.inviting = true, .status_strangers = true}));
     }

@@ -1,0 +1,121 @@
+// The ship thread and the member list: whom it ships to, and what it adds to the list.
+#include <algorithm>
+#include <utility>
+
+#include "replicator/config/reachable.h"
+#include "replicator/members/setup.h"
+#include "replicator/os/random.h"
+#include "replicator/primary/ship_loop.h"
+
+namespace tanist {
+
+constexpr Nanos kMembersEvery = std::chrono::milliseconds(500);
+
+PrimaryIdentity primary_identity(const Layout& layout, const NodeFile& node, const NodeKey& key) {
+    // The same for all ship loops of this process, one after the other.
+    static const auto process = static_cast<uint32_t>(random_u64()) | 1;
+    return {.cluster = node.cluster,
+            .group = node.group,
+            .node = key,
+            .name = own_name(layout, key),
+            .epoch = node.epoch,
+            .process = process};
+}
+
+// Enters what only the running primary knows: its address, the replicas of its settings, and the
+// keys that plain members answered with.
+void ShipLoop::complete(MemberList& list) const {
+    const auto has = [](const std::vector<std::string>& all, const std::string& one) {
+        return std::find(all.begin(), all.end(), one) != all.end();
+    };
+    const std::vector<std::string>& replicas = options_.settings.replicas;
+    for (const std::string& endpoint : replicas) {
+        if (list.named(endpoint) != nullptr) continue;
+        list.nodes.push_back(
+            {.name = endpoint, .endpoint = endpoint, .plain = true, .of_settings = true});
+    }
+    const NodeKey& key = peer_auth_->identity().key();
+    const bool own_settings = enter_self(list, options_.layout, key).holds(list.author);
+    std::erase_if(list.nodes, [&](const Member& m) {
+        if (!m.plain || m.holds(key) || m.endpoint.empty()) return false;
+        return m.endpoint == own_endpoint_ || has(endpoints_, m.endpoint) ||
+               (own_settings && m.of_settings && !has(replicas, m.endpoint));
+    });
+    // The address of a wildcard is a guess, and voters have proved the address in the list.
+    Member& self = *list.node_of(key);
+    const bool knows_better =
+        list.voters.empty() && !endpoints_.empty() &&
+        (!options_.settings.advertise.empty() || !is_wildcard(endpoints_.front()));
+    if (self.endpoint.empty() || knows_better) self.endpoint = own_endpoint_;
+    for (const auto& peer : peers_) {
+        if (!peer->answered_as.is_zero()) enter_key(list, peer->member.endpoint, peer->answered_as);
+    }
+}
+
+// A new primary signs the list anew, so that it outranks the lists of all earlier ones. That waits
+// for the second look: during the first, writers wait for this engine.
+void ShipLoop::reload_members() {
+    const Instant now = boot_now();
+    if (members_looked_.ns != 0 && now - members_looked_ < kMembersEvery) return;
+    members_looked_ = now;
+    const Layout& layout = options_.layout;
+    const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);
+    if (bytes && *bytes == members_file_) return;
+    if (!bytes && has_members_ && peer_auth_->list().version != 0) {
+        const Result<File> lock = lock_directory(layout.directory);
+        if (lock && !path_exists(layout.members()))
+            (void)write_member_list(layout, peer_auth_->list());
+        return;
+    }
+    const Result<MemberList> held = read_member_list(layout);
+    if (!held) return;  // the status has the problem
+    MemberList list = *held;
+    complete(list);
+    const bool current = list == *held && list.epoch >= options_.self.epoch;
+    if (current && bytes) members_file_ = *bytes;
+    if (options_.ships && !current && (has_members_ || list != *held)) {
+        const auto stored = change_member_list(layout, [&](MemberList& next, const NodeKey&) {
+            complete(next);
+            return ok_status();
+        });
+        if (!stored)
+            peer_auth_->report_refused("a change of the member list", stored.error().message);
+        if (stored && may_take_list()) peer_auth_->reload(*link_);
+    }
+    has_members_ = true;
+    ship_to(list.others(peer_auth_->identity().key()));
+}
+
+// A member that left the list is disconnected, and its slot in the control block stays empty.
+void ShipLoop::ship_to(std::vector<Member> members) {
+    witnesses_ = members;
+    std::erase_if(witnesses_, [](const Member& member) { return !member.witness; });
+    std::erase_if(members, [&](const Member& member) { return member.witness || !options_.ships; });
+    std::erase_if(peers_, [&](std::unique_ptr<Peer>& peer) {
+        const auto same = std::find_if(members.begin(), members.end(), [&](const Member& m) {
+            return m.endpoint == peer->member.endpoint;
+        });
+        if (same != members.end()) {
+            peer->member = *same;
+            members.erase(same);
+            return false;
+        }
+        perform(*peer, replica_progress_action::Disconnect{});
+        control_.set_ack(peer->slot, {});
+        return true;
+    });
+    for (const Member& member : members) {
+        if (peers_.size() >= limits::kMembersMax) break;
+        auto peer = std::make_unique<Peer>();
+        peer->member = member;
+        peer->progress = std::make_unique<ReplicaProgress>(options_.self, random_u64());
+        peer->reader = log_.reader();
+        peer->slot = free_slot();
+        control_->acks.store(
+            std::max(control_->acks.load(), static_cast<uint32_t>(peer->slot) + 1));
+        peers_.push_back(std::move(peer));
+    }
+    control_->peers.store(static_cast<uint32_t>(peers_.size()));
+}
+
+}  // namespace tanist
