@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "failover/core/epoch_parts.h"
+#include "failover/core/mutation.h"
 
 namespace tanist::failover {
 namespace {
@@ -36,6 +37,7 @@ Candidate::Candidate(NodeContext& node_context, Voter& voter, uint64_t seed)
 
 // A node whose disk hangs, or whose own promise is alive, must not begin an election.
 bool Candidate::may_campaign(Instant now) const {
+    if (node_context_.config.manual()) return ask_.order && now < order_until_;
     const bool sound = node_context_.log.whole && node_context_.log.writable;
     return node_context_.stands && voter_.electable() && sound && voter_.own_promise_over(now) &&
            now < node_context_.progress + node_context_.config.timing.lease;
@@ -108,6 +110,15 @@ void Candidate::on_tick(Instant now, Actions& out) {
     }
 }
 
+// With manual failover a leader and its successors count on without a quorum. So an election must
+// begin a generation.
+std::optional<Epoch> Candidate::wanted_epoch() const {
+    const Epoch newest = std::max(voter_.promised(), voter_.highest_seen());
+    if (!node_context_.config.manual() || !ask_.order || mutant(Mutation::same_generation))
+        return next_epoch(newest);
+    return forced_epoch(newest, static_cast<uint16_t>(ask_.order->nonce));
+}
+
 GrantTerms Candidate::terms_for(Epoch epoch) {
     GrantTerms terms;
     terms.cluster = node_context_.config.cluster;
@@ -117,7 +128,7 @@ GrantTerms Candidate::terms_for(Epoch epoch) {
     terms.nonce = dice_.next();
     terms.config = node_context_.config.id;
     terms.base = node_context_.log.end;
-    terms.kind = automatic_kind();
+    terms.kind = wanted_kind();
     terms.loss_epoch = voter_.loss_epoch();
     return terms;
 }
@@ -125,17 +136,15 @@ GrantTerms Candidate::terms_for(Epoch epoch) {
 // Pre-vote: asks until a quorum would grant. A pre-vote uses up no epoch. So two candidates cannot
 // keep each other from winning, and a node that only lost its own link disturbs nobody.
 void Candidate::begin_round(Instant now, Actions& out) {
-    const std::optional<Epoch> epoch =
-        next_epoch(std::max(voter_.promised(), voter_.highest_seen()));
+    const std::optional<Epoch> epoch = wanted_epoch();
     if (!epoch) return stop();
     const Timing& timing = node_context_.config.timing;
     const bool same = phase_ == CandidatePhase::asking && ask_.terms.epoch == *epoch &&
                       ask_.terms.base == node_context_.log.end &&
-                      ask_.terms.kind == automatic_kind() && now < give_up_;
+                      ask_.terms.kind == wanted_kind() && now < give_up_;
     if (!same) {
         would_.clear();
         refusals_.clear();
-        ask_ = VoteAsk{};
         ask_.pre = true;
         ask_.terms = terms_for(*epoch);
         give_up_ = now + kVoteRounds * timing.round;
@@ -152,14 +161,12 @@ void Candidate::begin_round(Instant now, Actions& out) {
 
 // The vote: this node votes for itself first. When that vote is durable, it asks the others.
 void Candidate::begin_vote(Instant now, Actions& out) {
-    const std::optional<Epoch> epoch =
-        next_epoch(std::max(voter_.promised(), voter_.highest_seen()));
+    const std::optional<Epoch> epoch = wanted_epoch();
     if (!epoch) return stop();
     ask_.pre = false;
     ask_.release = current_release();
     ask_.terms = terms_for(*epoch);
     if (ask_.order) {
-        ask_.terms.kind = ask_.order->kind;
         if (ask_.order->kind == VoteKind::forced || ask_.order->epoch > *epoch) {
             ask_.terms.epoch = ask_.order->epoch;
         }
@@ -217,7 +224,7 @@ void Candidate::on_grant(const NodeKey& from, const VoteGrant& grant, Instant no
         phase_ = CandidatePhase::voting;
         next_ = now + node_context_.config.timing.round;
         token_.grants = {grant.grant};
-        if (ask_.terms.kind != VoteKind::forced) ask_all(out);
+        if (!has_quorum(token_, node_context_.config)) ask_all(out);
     } else if (phase_ == CandidatePhase::voting && !self) {
         for (const Grant& known : token_.grants) {
             if (known.voter == from) return;
@@ -248,6 +255,7 @@ void Candidate::on_refuse(const NodeKey& from, const Refuse& refuse, Instant now
     }
     const bool voting = phase_ == CandidatePhase::promising || phase_ == CandidatePhase::voting;
     const bool own = from == node_context_.self();
+    if (voting && own && node_context_.config.manual()) return stop();
     if (voting && own && refuse.remaining > Nanos(0) && ask_.order && now < order_until_) {
         // An order that comes too early waits for this node's own promise to end, and not longer.
         phase_ = CandidatePhase::resting;
@@ -262,9 +270,8 @@ void Candidate::on_end_seen(const NodeKey& of, Position end, Instant now) {
     ends_[of] = {end, now};
 }
 
-void Candidate::campaign_with(const ReleaseCert& cert, Instant now, Actions& out) {
-    if (cert.successor != node_context_.self() || !voter_.electable() || !node_context_.log.whole ||
-        phase_ >= CandidatePhase::promising) {
+void Candidate::take_over(Instant now, Actions& out) {
+    if (!voter_.electable() || !node_context_.log.whole || phase_ >= CandidatePhase::promising) {
         return;
     }
     ask_ = VoteAsk{};
@@ -276,7 +283,8 @@ void Candidate::campaign_with(const OperatorCert& order, Instant now, Actions& o
     ask_.order = order;
     const Timing& timing = node_context_.config.timing;
     order_until_ = now + timing.promise + timing.lease;
-    begin_vote(now, out);
+    const bool asks_first = node_context_.config.manual() && order.kind != VoteKind::forced;
+    asks_first ? begin_round(now, out) : begin_vote(now, out);
 }
 
 // Wait longer if other members rank better, plus a random time, so that candidates do not collide
@@ -285,7 +293,7 @@ void Candidate::rest(Instant now) {
     ++failures_;
     voter_.end_turn_of(node_context_.self());
     // An order is retried as long as a promise may block it. Then the operator must order again.
-    if (ask_.order && now >= order_until_) return stop();
+    if (node_context_.config.manual() || (ask_.order && now >= order_until_)) return stop();
     phase_ = CandidatePhase::resting;
     const Nanos round = node_context_.config.timing.round;
     const Nanos spread = dice_.between(round / 2, 2 * round);
@@ -305,7 +313,7 @@ std::optional<Token> Candidate::take_token() { return std::exchange(won_, std::n
 Instant Candidate::deadline(Instant now) const {
     switch (phase_) {
         case CandidatePhase::idle:
-            if (!voter_.electable()) return Instant{INT64_MAX};
+            if (!voter_.electable() || node_context_.config.manual()) return Instant{INT64_MAX};
             // The promise is over and the node is still idle: the log's disk makes no progress.
             // Look again.
             return voter_.own_promise_over(now) ? now + node_context_.config.timing.heartbeat

@@ -8,7 +8,8 @@
 //   any --higher promise, a leader is heard, stop()--> idle
 //
 // With a ReleaseCert that names this node, or with an operator's order, the candidate begins at
-// promising, without delay and pre-vote.
+// promising, without delay and pre-vote. With manual failover an order begins at asking and has
+// one vote: a vote that fails would end the role of a leader that nobody elects again.
 //
 // Not thread-safe; Node owns it.
 #pragma once
@@ -36,7 +37,8 @@ class Candidate {
     void on_refuse(const NodeKey& from, const Refuse& refuse, Instant now);
     // Another member's log end, learned from any message.
     void on_end_seen(const NodeKey& of, Position end, Instant now);
-    void campaign_with(const ReleaseCert& cert, Instant now, Actions& out);
+    void take_over(Instant now,
+                   Actions& out);  // the newest leader has released its epoch to this node
     void campaign_with(const OperatorCert& order, Instant now, Actions& out);
     void stop();  // another node leads, or this one does
 
@@ -48,6 +50,8 @@ class Candidate {
     Instant deadline(Instant now) const;
 
   private:
+    std::optional<Epoch> wanted_epoch() const;
+    VoteKind wanted_kind() const { return ask_.order ? ask_.order->kind : automatic_kind(); }
     GrantTerms terms_for(Epoch epoch);
     void begin_round(Instant now, Actions& out);
     void begin_vote(Instant now, Actions& out);

@@ -89,7 +89,8 @@ bool contains(NodeSet nodes, const NodeKey& node) {
 }
 
 std::string why_invalid_side(const std::vector<Member>& side, const Config& config) {
-    if (side.size() > kMembersMax) return "a group has at most 32 members";
+    if (side.size() > (config.manual() ? kManualMembersMax : kMembersMax))
+        return "a group has at most 32 members";
     size_t syncing = 0;
     for (size_t i = 0; i < side.size(); ++i) {
         if (side[i].node.is_zero()) return "a member has no key";

@@ -44,7 +44,9 @@ enum class OnUnavailable : uint8_t { block = 1, degrade = 2 };
 // full: a voter grants only when every promise that it knows of is over. writes_only:
 // acknowledgements alone protect writes, so a voter grants after three missed heartbeats. Reads on
 // a lost primary may then be stale for one lease.
-enum class LeaseMode : uint8_t { full = 1, writes_only = 2 };
+// none: manual failover. A leader keeps its role, also over a restart, until it hears of a higher
+// epoch. Only an operator's order or a release begins an election.
+enum class LeaseMode : uint8_t { full = 1, writes_only = 2, none = 3 };
 enum class OnAppExit : uint8_t { keep = 1, release = 2 };
 
 // See docs/failover.md, "Time". Clocks of two nodes drift apart by at most drift_permille each.
@@ -89,10 +91,12 @@ struct Config {
 
     const Member* find(const NodeKey& node) const;  // searches both sides; null: no member
     bool votes(const NodeKey& node) const { return find(node) != nullptr; }
+    bool manual() const { return lease_mode == LeaseMode::none; }
     bool joint() const { return !leaving.empty(); }
     std::vector<NodeKey> voters() const;  // both sides, each once
 };
-constexpr size_t kMembersMax = 32;  // of one side
+constexpr size_t kMembersMax = 32;        // of one side
+constexpr size_t kManualMembersMax = 65;  // a primary and all its replicas
 constexpr size_t kOperatorsMax = 8;
 std::string why_invalid(const Config& config);
 void encode(const Config& config, ByteWriter& out);

@@ -19,7 +19,7 @@ void encode_side(const std::vector<Member>& side, ByteWriter& out) {
 
 bool decode_side(ByteReader& in, std::vector<Member>& side) {
     const size_t count = in.u8();
-    if (count > kMembersMax) return false;
+    if (count > kManualMembersMax) return false;
     for (size_t i = 0; i < count && in.ok(); ++i) {
         Member member;
         in.into(member.node.bytes);
@@ -78,7 +78,7 @@ Result<Config> decode_config(ByteReader& in) {
     for (NodeKey& key : config.operators) in.into(key.bytes);
     config.sync_k = in.u8();
     const uint8_t level = in.u8(), on_unavailable = in.u8(), lease_mode = in.u8(), exit = in.u8();
-    if (!is_enum(level, 3) || !is_enum(on_unavailable, 2) || !is_enum(lease_mode, 2) ||
+    if (!is_enum(level, 3) || !is_enum(on_unavailable, 2) || !is_enum(lease_mode, 3) ||
         !is_enum(exit, 2)) {
         return bad;
     }

@@ -14,6 +14,8 @@ using namespace std::chrono_literals;
 constexpr Nanos kDemoteGrace = 1s;
 // How many renewals keep their sending time.
 constexpr size_t kRenewalsRemembered = 64;
+// A time that never comes, and to which a duration can still be added.
+constexpr int64_t kForEver = INT64_MAX / 2;
 
 }  // namespace
 
@@ -50,6 +52,7 @@ void Leader::begin(const Token& token, Instant now, Actions& out) {
     assert(!active());
     phase_ = LeaderPhase::starting;
     token_ = token;
+    epoch_ = token.epoch();
     peers_.clear();
     sent_.clear();
     barrier_ = Lsn(0);
@@ -74,6 +77,17 @@ void Leader::begin(const Token& token, Instant now, Actions& out) {
     next_renew_ = now;
     send_to_all(Announce{token}, out);
     out.push_back(action::BeginEpoch{token});
+}
+
+// Requires: this is the first primacy since the start. The epoch's next record serves as barrier.
+void Leader::resume(Epoch epoch, Instant now, Actions& out) {
+    phase_ = LeaderPhase::open;
+    epoch_ = epoch;
+    policy_ = stored_ = configured_policy(node_context_.config);
+    policy_.id.epoch = epoch;
+    const Position end = node_context_.log.end.position;
+    barrier_ = end.epoch == epoch ? end.lsn : end.lsn.next();
+    on_tick(now, out);
 }
 
 void Leader::on_barrier_appended(LogPoint at, Instant now, Actions& out) {
@@ -103,6 +117,7 @@ void Leader::on_need_token(const NodeKey& from, Actions& out) {
 void Leader::renew(Instant now, Actions& out) {
     const Timing& timing = node_context_.config.timing;
     next_renew_ = now + timing.heartbeat;
+    if (node_context_.config.manual()) return;
     // L6: a node that cannot write its log must not keep the primacy.
     if (now >= node_context_.progress + timing.lease) {
         release({}, "the log's disk makes no progress", out);
@@ -135,9 +150,9 @@ void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack, Instant now,
 // The majority-th newest renewal of each side, plus the lease. This node counts as renewed now.
 void Leader::recompute_lease(Instant now) {
     if (phase_ == LeaderPhase::releasing || !active()) return;
-    Instant until{INT64_MAX};
+    Instant until{kForEver};
     for (const auto* side : {&node_context_.config.members, &node_context_.config.leaving}) {
-        if (side->empty()) continue;
+        if (side->empty() || node_context_.config.manual()) continue;
         std::vector<Instant> renewed;
         for (const Member& member : *side) {
             const auto peer = peers_.find(member.node);

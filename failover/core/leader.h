@@ -35,6 +35,7 @@ class Leader {
     Leader(NodeContext& node_context, Voter& voter, uint64_t seed);
 
     void begin(const Token& token, Instant now, Actions& out);
+    void resume(Epoch epoch, Instant now, Actions& out);  // see NodeStart::leads
     void on_barrier_appended(LogPoint at, Instant now, Actions& out);
     void on_renew_ack(const NodeKey& from, const RenewAck& ack, Instant now, Actions& out);
     // `log`: end, durable and applied, as `from` acknowledged them in epoch `of`.
@@ -56,7 +57,7 @@ class Leader {
 
     bool active() const { return phase_ != LeaderPhase::none; }
     LeaderPhase phase() const { return phase_; }
-    Epoch epoch() const { return token_ ? token_->epoch() : Epoch(0); }
+    Epoch epoch() const { return active() ? epoch_ : Epoch(0); }
     const Policy& policy() const { return policy_; }
     Position committed() const { return committed_; }
     Instant lease_until() const { return lease_until_; }
@@ -100,7 +101,8 @@ class Leader {
     Voter& voter_;
     Dice dice_;
     LeaderPhase phase_ = LeaderPhase::none;
-    std::optional<Token> token_;
+    Epoch epoch_;
+    std::optional<Token> token_;  // none after resume()
     std::map<NodeKey, Peer> peers_;
     // Lease.
     uint64_t seq_ = 0;

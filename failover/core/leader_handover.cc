@@ -39,8 +39,10 @@ void Leader::maintain_switchover(Instant now, Actions& out) {
     if (phase_ != LeaderPhase::draining) return;
     const Lsn end = node_context_.log.end.position.lsn;
     const auto peer = peers_.find(target_);
-    const bool complete = drained_ && committed_.lsn >= end && peer != peers_.end() &&
-                          peer->second.log.durable >= end;
+    // With manual failover nobody else is elected if the target fails to apply its log.
+    const LogState has = peer == peers_.end() ? LogState{} : peer->second.log;
+    const bool complete = drained_ && has.durable >= end &&
+                          (node_context_.config.manual() ? has.applied : committed_.lsn) >= end;
     if (complete) return release(target_, "handed over", out);
     if (now < drain_until_) return;
     phase_ = LeaderPhase::open;
@@ -53,7 +55,9 @@ void Leader::maintain_switchover(Instant now, Actions& out) {
 // instead of waiting for the end of the lease.
 void Leader::maintain_log(Instant now, Actions& out) {
     const bool serves = phase_ == LeaderPhase::open || phase_ == LeaderPhase::draining;
-    if (!serves || node_context_.log.writable || reachable(now).empty()) return;
+    if (!serves || node_context_.config.manual() || node_context_.log.writable ||
+        reachable(now).empty())
+        return;
     release({}, "its log cannot be written", out);
 }
 
@@ -81,6 +85,7 @@ void Leader::release(const NodeKey& successor, const std::string& reason, Action
     out.push_back(action::StepDown{epoch(), reason});
     const uint64_t serial = voter_.release_own(epoch(), out);
     for (const NodeKey& voter : config.voters()) {
+        if (config.manual() && voter != successor && voter != cert.leader) continue;
         out.push_back(action::SendAfterPersist{serial, voter, Release{cert}});
     }
     release_serial_ = serial;

@@ -25,6 +25,7 @@ enum class Mutation : uint8_t {
     forget_promise,        // a restarted voter grants at once
     response_time,         // the lease counts from the answer
     handover_no_release,   // a switchover certificate leaves before the leader stopped
+    same_generation,       // a manual election takes an epoch that the old leader can count up to
 };
 
 #ifdef TANIST_MUTATIONS

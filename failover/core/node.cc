@@ -37,8 +37,12 @@ Node::Node(const NodeStart& start, const Signer& signer, Instant now, Actions& o
       candidate_(node_context_, voter_, start.seed + 1),
       leader_(node_context_, voter_, start.seed + 2),
       now_(now) {
-    // A restart never restores the primary's role. Only a new grant gives it.
+    // With leases, a restart never restores the primary's role. Only a new grant gives it.
     out_.push_back(action::SetGate{Gate{GateState::closed, voter_.promised(), Instant{0}}});
+    if (config().manual() && start.leads != Epoch(0) && start.leads >= voter_.promised()) {
+        voter_.on_greeted(start.leads, signer.self(), out_);
+        leader_.resume(start.leads, now, out_);
+    }
     settle();
     out = std::exchange(out_, {});
 }
@@ -56,7 +60,17 @@ Actions Node::step(const Event& event, Instant now) {
     return std::exchange(out_, {});
 }
 
+// With manual failover no election makes up for a release that was lost on its way.
+void Node::repeat_release() {
+    if (now_ < release_again_) return;
+    const ReleaseCert& cert = *voter_.release();
+    const bool waits = cert.epoch == voter_.promised() && cert.leader == node_context_.self();
+    release_again_ = waits ? now_ + config().timing.round : Instant{INT64_MAX};
+    if (waits) out_.push_back(action::Send{cert.successor, Release{cert}});
+}
+
 void Node::maintain() {
+    repeat_release();
     voter_.on_tick(now_, out_);
     leader_.on_tick(now_, out_);
     if (leader_.active() || won_) {
@@ -266,12 +280,17 @@ void Node::take(const NodeKey& from, const PolicyStored& m) {
     leader_.on_policy_stored(from, m, now_, out_);
 }
 
-void Node::take(const NodeKey&, const Release& m) {
+void Node::take(const NodeKey& from, const Release& m) {
     voter_.on_release(m.cert, now_);
     const auto& known = voter_.release();
-    const bool mine = known && known->epoch == m.cert.epoch &&
-                      known->successor == node_context_.self() && known->epoch == voter_.promised();
-    if (mine && !won_ && !leader_.active()) candidate_.campaign_with(*known, now_, out_);
+    if (!known || known->epoch != m.cert.epoch || known->epoch != voter_.promised()) return;
+    const bool own = known->leader == node_context_.self();
+    if (config().manual() && own) release_again_ = now_ + config().timing.round;
+    // A primary with a member list of format 1 knows no key of a plain successor, and tells it
+    // alone.
+    const bool unnamed = config().manual() && known->successor.is_zero() && from == known->leader;
+    const bool mine = known->successor == node_context_.self() || unnamed;
+    if (mine && !won_ && !leader_.active()) candidate_.take_over(now_, out_);
 }
 
 void Node::take(const NodeKey& from, const PromiseAsk& m) { voter_.on_promise_ask(from, m, out_); }
@@ -292,7 +311,7 @@ void Node::take(const NodeKey& from, const EndTold& m) { voter_.on_end_told(from
 
 Instant Node::deadline() const {
     if (stopped_) return Instant{INT64_MAX};
-    Instant due = std::min(voter_.deadline(), leader_.deadline(now_));
+    Instant due = std::min({voter_.deadline(), leader_.deadline(now_), release_again_});
     if (!leader_.active() && !won_) due = std::min(due, candidate_.deadline(now_));
     return due;
 }

@@ -56,6 +56,13 @@ struct BarrierAppended {
 struct MayStand {
     bool may = true;
 };
+// Manual failover: a node that may lead ships in this epoch. It shows no token: the founder has
+// none, and after a reboot a leader counts its epoch on.
+struct Greeted {
+    Epoch epoch;
+    NodeKey leader;
+    bool operator==(const Greeted&) const = default;
+};
 struct Drained {};
 struct AppGone {};    // the application or its engine is gone for good, the machine lives
 struct CleanStop {};  // everything is synced, the process ends
@@ -76,7 +83,7 @@ struct Recover {
 using Event =
     std::variant<event::Tick, event::Received, event::Persisted, event::PersistFailed,
                  event::LogMoved, event::Progress, event::Acknowledged, event::BarrierAppended,
-                 event::MayStand, event::Drained, event::AppGone, event::CleanStop,
+                 event::MayStand, event::Greeted, event::Drained, event::AppGone, event::CleanStop,
                  event::SwitchOver, event::Promote, event::Pause, event::Recover>;
 
 enum class NodeRole : uint8_t { replica, candidate, primary, witness, stopped };
@@ -105,6 +112,10 @@ struct NodeStart {
     VoterStart voter;
     LogState log;
     uint64_t seed = 0;
+    // Manual failover: the epoch in which this node is the primary; zero: none. The adapter keeps
+    // it from BeginEpoch on, and adds one after a reboot, which may have taken shipped records.
+    // After StepDown it clears it durably, before it gives the next event::Persisted.
+    Epoch leads = {};
 };
 
 class Node {
@@ -134,6 +145,7 @@ class Node {
     void on(const event::Acknowledged& event);
     void on(const event::BarrierAppended& event);
     void on(const event::MayStand& event) { node_context_.stands = event.may; }
+    void on(const event::Greeted& event) { voter_.on_greeted(event.epoch, event.leader, out_); }
     void on(const event::Drained& event);
     void on(const event::AppGone& event);
     void on(const event::CleanStop& event);
@@ -159,6 +171,7 @@ class Node {
     void settle();
     bool deliver_to_self();
     void maintain();
+    void repeat_release();
     void report(const Status& status, const char* what);
     void check_invariants() const;
 
@@ -173,6 +186,7 @@ class Node {
     std::vector<action::SendAfterPersist> own_;
     uint64_t token_serial_ = 0;  // the won epoch begins when this hard state is durable
     std::optional<Token> won_;
+    Instant release_again_{INT64_MAX};
     Epoch followed_;  // epoch of the last Follow
 };
 

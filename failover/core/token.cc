@@ -18,6 +18,7 @@ ByteWriter begin_signed(std::string_view domain, Bytes& bytes) {
 }
 
 bool is_operator(const Config& config, const NodeKey& key) {
+    if (config.manual()) return config.votes(key) && !config.find(key)->nofailover;
     return std::find(config.operators.begin(), config.operators.end(), key) !=
            config.operators.end();
 }
@@ -91,6 +92,8 @@ bool is_covered(const ReleaseCert& cert, const GrantTerms& terms) {
 
 bool has_quorum(const Token& token, const Config& config) {
     if (token.terms.kind == VoteKind::forced) return true;
+    // Without leases the successor only continues its leader's generation, as that leader could.
+    if (config.manual() && token.terms.kind == VoteKind::handover) return true;
     std::vector<NodeKey> all, data;
     for (const Grant& grant : token.grants) {
         const Member* member = config.find(grant.voter);
@@ -175,6 +178,9 @@ Status verify(const Token& token, const Config& config, const Signer& signer) {
     if (terms.kind == VoteKind::lossy && config.lag_max_on_failover == 0) {
         return refused("the config allows no lossy election");
     }
+    const bool wants_it = !token.grants.empty() && token.grants.front().voter == terms.candidate;
+    if (config.manual() && (leader->nofailover || !wants_it))
+        return refused("the token's holder may not lead, or has not asked for it");
     TANIST_TRY(verify_order(token, config, signer));
     TANIST_TRY(verify_handover(token, config, signer));
     for (const Grant& grant : token.grants) {

@@ -27,6 +27,9 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask, Instant now
         candidate == nullptr || !candidate->syncs()) {
         return {RefuseReason::not_electable};
     }
+    const bool takes_over = terms.kind == VoteKind::handover && from == node_context_.self();
+    if (config.manual() && (candidate->nofailover || !(by_operator(terms.kind) || takes_over)))
+        return {RefuseReason::not_electable};
     if (by_operator(terms.kind)) {
         if (!ask.order || ask.order->kind != terms.kind || ask.order->target != from ||
             !verify(*ask.order, config, node_context_.signer).ok()) {
@@ -220,18 +223,35 @@ bool Voter::same_epoch(const NodeKey& from, Epoch epoch, Actions& out) {
     return token_->leader() == from;
 }
 
+bool Voter::knows_leader(Epoch epoch, const NodeKey& leader) const {
+    return greeted_ == std::pair(epoch, leader) ||
+           (token_ && token_->epoch() == epoch && token_->leader() == leader);
+}
+
+void Voter::on_greeted(Epoch epoch, const NodeKey& leader, Actions& out) {
+    if (!node_context_.config.manual() || epoch < hard_state_.promised) return;
+    greeted_ = {epoch, leader};
+    end_turn_of(leader);
+    // A release that did not end the role has never left this node: see NodeStart::leads.
+    if (leader == node_context_.self()) hard_state_.released = {};
+    if (epoch == hard_state_.promised) return;
+    promise_epoch(epoch);
+    promised_serial_ = persist(std::nullopt, out);
+}
+
 Voter::Admission Voter::admit(Epoch epoch, const NodeKey& from) const {
     if (epoch < hard_state_.promised) return Admission::stale;
-    if (hard_state_.lost || !token_ || token_->epoch() != epoch || token_->leader() != from) {
+    if (hard_state_.lost || !knows_leader(epoch, from)) {
         return Admission::need_token;
     }
     return durable(promised_serial_) ? Admission::take : Admission::not_yet;
 }
 
 bool Voter::may_ack(Epoch epoch) const {
-    if (hard_state_.lost || !token_) return false;
+    if (hard_state_.lost || (!token_ && greeted_.first == Epoch(0))) return false;
     if (mutant(Mutation::ack_late)) return true;
-    return hard_state_.promised == epoch && token_->epoch() == epoch && durable(promised_serial_);
+    const bool has_leader = greeted_.first == epoch || (token_ && token_->epoch() == epoch);
+    return hard_state_.promised == epoch && has_leader && durable(promised_serial_);
 }
 
 bool Voter::may_ack_unsynced() const {
@@ -274,7 +294,7 @@ void Voter::on_policy_store(const NodeKey& from, const PolicyStore& store, Actio
 
 void Voter::on_release(const ReleaseCert& cert, Instant now) {
     if (release_ && release_->epoch >= cert.epoch) return;
-    if (!token_ || token_->epoch() != cert.epoch || token_->leader() != cert.leader) return;
+    if (!knows_leader(cert.epoch, cert.leader)) return;
     if (!verify(cert, node_context_.config, node_context_.signer).ok()) return;
     release_ = cert;
     released_at_ = now;

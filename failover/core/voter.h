@@ -59,6 +59,7 @@ class Voter {
     void on_promise_ask(const NodeKey& from, const PromiseAsk& ask, Actions& out);
     void on_promise_told(const NodeKey& from, const PromiseTold& told, Instant now, Actions& out);
     void on_end_told(const NodeKey& from, const EndTold& told, Actions& out);
+    void on_greeted(Epoch epoch, const NodeKey& leader, Actions& out);  // see event::Greeted
     void on_persisted(uint64_t serial);
     // Gives a new token's leader time for its first renewal: nobody else is encouraged meanwhile.
     void expect_leader(const NodeKey& leader, Instant now) {
@@ -97,6 +98,7 @@ class Voter {
     void saw(Epoch epoch) { highest_seen_ = std::max(highest_seen_, epoch); }
     const HardState& hard_state() const { return hard_state_; }
     const std::optional<Token>& token() const { return token_; }
+    bool knows_leader(Epoch epoch, const NodeKey& leader) const;
     const std::optional<ReleaseCert>& release() const { return release_; }
     // GrantTerms::loss_epoch for a history that continues what this node knows.
     Epoch loss_epoch() const { return token_ ? token_->loss_epoch_after() : Epoch(0); }
@@ -152,7 +154,8 @@ class Voter {
     uint64_t policy_serial_ = 0;
     uint64_t unsynced_serial_ = 0;
     std::optional<Token> token_;  // the newest
-    Epoch highest_seen_;          // in any authenticated message
+    std::pair<Epoch, NodeKey> greeted_;
+    Epoch highest_seen_;  // in any authenticated message
     std::optional<Promise> promise_;
     Instant withhold_until_{0};
     NodeKey patience_for_;  // until patience_until_ nobody else is encouraged

@@ -38,7 +38,9 @@ Voter::Voter(NodeContext& node_context, VoterStart start, Instant now, uint64_t 
         }
         // G5: the promise file of this boot tells what was promised. Without that file, any promise
         // is possible.
-        if (start.promise && !rebooted) {
+        if (node_context.config.manual()) {
+            token_.reset();  // its leader may have counted on, and will greet
+        } else if (start.promise && !rebooted) {
             promise_ = start.promise;
             heard_leader_ = now;
         } else if (hard_state_.promised > Epoch(0)) {

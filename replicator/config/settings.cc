@@ -420,6 +420,11 @@ const Row kRows[] = {
      "\"1000 commits\"", set_lag_on_failover},
     {"priority", Role::unknown, false,
      "Of this node: among equals, the higher is elected; 0 to 1000.", "\"100\"", set_priority},
+    {"hand_over_on_stop", Role::unknown, false,
+     "A primary whose tanistd is asked to end passes its role to a replica first.", "true",
+     [](Settings& s, const std::string& text) {
+         return set_parsed(s.failover.hand_over_on_stop, parse_flag, text);
+     }},
     {"nofailover", Role::unknown, false, "This node is never elected, unless an operator names it.",
      "false",
      [](Settings& s, const std::string& text) {

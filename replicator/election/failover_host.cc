@@ -32,7 +32,12 @@ failover::NodeStart node_start(const FailoverStart& start, const failover::Store
         node.voter.hard_state.boot = node.voter.boot;
     }
     node.voter.token = found.token;
-    node.voter.promise = promise.read();
+    if (start.list.config.manual()) {
+        node.voter.hard_state.promised = std::max(node.voter.hard_state.promised, start.epoch);
+        if (start.was_primary) node.leads = start.epoch;
+    } else {
+        node.voter.promise = promise.read();
+    }
     node.seed = random_u64();
     return node;
 }
@@ -69,13 +74,13 @@ Status FailoverHost::open() {
     auto block = Control::open(start_.layout.control(), true, false);
     if (!block) return std::move(block).error();
     control_ = std::move(block).value();
-    auto promise = PromiseFile::open(start_.layout.promise());
+    auto promise = manual() ? PromiseFile() : PromiseFile::open(start_.layout.promise());
     if (!promise) return std::move(promise).error();
     promise_ = std::move(promise).value();
     const auto log = owner_.log_state();
     if (!log) return Error{Errc::busy, "the log is not open"};
-    auto store = failover::HardStateStore::open(start_.layout.directory, self(), true,
-                                                log->end.position.epoch);
+    auto store = failover::HardStateStore::open(start_.layout.directory, self(), !manual(),
+                                                manual() ? Epoch(0) : log->end.position.epoch);
     if (!store) return std::move(store).error();
     if (store->found().hard_state.condition == failover::HardStateCondition::lost) {
         note(NoteLevel::error, "this node does not know what it promised in elections",
@@ -89,7 +94,7 @@ Status FailoverHost::open() {
     if (start_.was_away) asks_until_ = now + kAskListsFor + kAskRounds * timing.round;
     node_ = std::make_unique<failover::Node>(start, *signer_, now, first_);
     keeper_ = std::make_unique<HardStateKeeper>(
-        std::move(store).value(), start_.layout.canary(), timing.lease / 3,
+        std::move(store).value(), manual() ? "" : start_.layout.canary(), timing.lease / 3,
         HardStateKeeper::Tell{
             [this](uint64_t serial) { tell(failover::event::Persisted{serial}); },
             [this](const std::string& why) { tell(failover::event::PersistFailed{why}); },
@@ -98,6 +103,11 @@ Status FailoverHost::open() {
                 disk_fails_.store(fails);
                 tell(failover::event::Tick{});
             }});
+    std::lock_guard lock(epoch_guard_.mutex_);
+    epoch_guard_.node_ = node_.get();
+    epoch_guard_.acked_.clear();
+    epoch_guard_.wake_ = [this] { tell(failover::event::Tick{}); };
+    set_gate({});
     return ok_status();
 }
 
@@ -129,25 +139,15 @@ failover::OperatorCert FailoverHost::sign(failover::OperatorCert order) const {
 }
 
 void FailoverHost::run() {
-    {
-        std::lock_guard lock(epoch_guard_.mutex_);
-        epoch_guard_.node_ = node_.get();
-        epoch_guard_.acked_.clear();
-        epoch_guard_.wake_ = [this] { tell(failover::event::Tick{}); };
-        for (const failover::Action& action : first_) {
-            if (const auto* gate = std::get_if<failover::action::SetGate>(&action)) {
-                set_gate(gate->gate);
-            }
-        }
-    }
     perform(first_);
     while (!stopping_.load()) {
         link_.wait({inbox_.fd()}, until_deadline(boot_now()));
         link_.maintain(boot_now());
         decide_whether_to_stand(boot_now());
         take_inbox();
-        publish(boot_now());
+        if (!manual()) publish(boot_now());
     }
+    if (manual()) return;
     if (for_good_.load()) step(failover::event::CleanStop{});
     control_.set_failover("");
 }
@@ -178,6 +178,8 @@ void FailoverHost::take_inbox() {
 bool FailoverHost::step(const failover::Event& event) {
     const bool needs_log = std::holds_alternative<failover::event::Received>(event) ||
                            std::holds_alternative<failover::event::Tick>(event);
+    if (steps_down_.load() && std::holds_alternative<failover::event::Persisted>(event))
+        return false;
     failover::Actions actions;
     {
         std::lock_guard lock(epoch_guard_.mutex_);
@@ -189,6 +191,10 @@ bool FailoverHost::step(const failover::Event& event) {
             log_ = log;
             actions = node_->step(failover::event::LogMoved{*log}, now);
         }
+        if (manual() && std::exchange(greeted_, epoch_guard_.greeted_) != epoch_guard_.greeted_) {
+            for (failover::Action& action : node_->step(greeted_, now))
+                actions.push_back(std::move(action));
+        }
         take_acks(now, actions);
         failover::Actions more = node_->step(event, now);
         std::move(more.begin(), more.end(), std::back_inserter(actions));
@@ -197,6 +203,7 @@ bool FailoverHost::step(const failover::Event& event) {
                 set_gate(gate->gate);
             }
         }
+        if (manual()) epoch_guard_.promise(node_->voter().promised());
         using failover::LeaderPhase;
         const LeaderPhase phase = node_->leader().phase();
         epoch_guard_.eager_ = phase == LeaderPhase::starting || phase == LeaderPhase::draining;
@@ -249,6 +256,7 @@ void FailoverHost::send_persisted() {
 }
 
 void FailoverHost::act(failover::action::NotePromise& action) {
+    if (manual()) return;
     if (auto kept = promise_.write({action.leader, action.epoch, action.until}); !kept) {
         note(NoteLevel::warning, "a promise is not noted", {{"reason", kept.error().message}});
     }
@@ -277,6 +285,7 @@ void FailoverHost::act(failover::action::Committed&) {
 
 void FailoverHost::act(failover::action::StepDown& action) {
     note(NoteLevel::warning, "this node gives its primacy up", {{"reason", action.reason}});
+    steps_down_.store(manual());
     owner_.ordered(election::StepDown{action.epoch, std::move(action.reason)});
 }
 
@@ -294,6 +303,7 @@ void FailoverHost::act(failover::action::Report& action) {
 
 // Requires: the EpochGuard's mutex.
 void FailoverHost::set_gate(const failover::Gate& gate) {
+    if (manual()) return;  // the role alone opens the gate, also while no daemon runs
     const bool opens = gate.state == failover::GateState::open && gate_.state != gate.state;
     gate_ = gate;
     show_gate(boot_now());

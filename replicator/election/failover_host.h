@@ -70,6 +70,7 @@ struct FailoverStart {
     bool was_primary = false;  // writers wait for the first election instead of failing
     bool was_away = false;     // the daemon has just started
     std::string endpoint;      // where this node listens
+    Epoch epoch;               // of the node file
 };
 
 class FailoverHost {
@@ -85,7 +86,13 @@ class FailoverHost {
     // Any thread.
     void deliver(const NodeKey& from, failover::Message message);
     void tell(failover::Event event) { inbox_.put({NodeKey{}, std::move(event)}); }
+    // Manual failover: the node file has the end of the role, so a release may leave.
+    void stepped_down() {
+        steps_down_.store(false);
+        tell(failover::event::Tick{});
+    }
     failover::NodeView view() const;
+    bool manual() const { return start_.list.config.manual(); }
     const VoterList& list() const { return start_.list; }
     const NodeKey& self() const { return identity_->key(); }
     failover::OperatorCert sign(failover::OperatorCert order) const;
@@ -144,7 +151,7 @@ class FailoverHost {
     std::optional<Identity> identity_;
     std::unique_ptr<IdentitySigner> signer_;
     Control control_;
-    PromiseFile promise_;
+    PromiseFile promise_;  // not open with manual failover
     VoteLink link_{start_.layout, start_.settings};
     std::unique_ptr<failover::Node> node_;  // stepped under the EpochGuard's mutex
     failover::Actions first_;               // actions from the node's start
@@ -161,7 +168,9 @@ class FailoverHost {
     Instant published_{0};
     std::tuple<failover::NodeRole, Epoch, failover::GateState, failover::LeaderPhase,
                failover::CandidatePhase, failover::Policy, bool>
-        shape_;  // values that were last published
+        shape_;                         // values that were last published
+    failover::event::Greeted greeted_;  // as the node knows it
+    std::atomic<bool> steps_down_{false};
     std::atomic<bool> disk_fails_{false};
     std::atomic<bool> stopping_{false};
     std::atomic<bool> for_good_{false};

@@ -68,6 +68,7 @@ void HardStateKeeper::report_disk(bool fails) {
 
 // A failing disk makes no progress, like one that hangs.
 void HardStateKeeper::try_canary() {
+    if (canary_.empty()) return;
     if (!canary_file_.is_open()) {
         auto opened = File::open(canary_, File::Mode::create);
         canary_fails_ = !opened;

@@ -1,6 +1,6 @@
 // Writes hard states and tokens for the failover host in order, on its own thread. If several are
 // waiting, only the newest is written. The keeper also writes a canary file at intervals: a node
-// whose disk hangs must neither become nor stay primary.
+// whose disk hangs must neither become nor stay primary. Without a path there is no canary.
 #pragma once
 
 #include <functional>

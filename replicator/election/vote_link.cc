@@ -154,7 +154,7 @@ void VoteLink::maintain(Instant now) {
             reopen(peer, now);
         }
         const Nanos every = peer.has < list_id_ ? kHandEvery : kAskEvery;
-        if (now - peer.handed >= every) hand_list(peer, now);
+        if (list_id_ != failover::ConfigId{} && now - peer.handed >= every) hand_list(peer, now);
     }
 }
 

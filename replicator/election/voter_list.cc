@@ -70,6 +70,40 @@ VoterList voters_of(const failover::Config& config, const MemberList& list,
     return voters;
 }
 
+VoterList manual_voters(const MemberList& list, const GroupId& group, const NodeKey& self,
+                        const Settings& settings) {
+    failover::Config config;
+    config.cluster = list.cluster;
+    config.group = group;
+    config.lease_mode = failover::LeaseMode::none;
+    // No time decides who leads. These only limit how long a command waits.
+    const bool far = settings.failover.profile == FailoverSettings::Profile::wan;
+    config.timing =
+        failover::timing_of(far ? failover::TimingProfile::wan : failover::TimingProfile::standard);
+    config.timing.round = failover::timing_of(failover::TimingProfile::wan).round;
+    config.timing.drain = std::max<Nanos>(config.timing.drain, std::chrono::seconds(2));
+    for (const Member& member : list.nodes) {
+        if (member.witness || (member.endpoint.empty() && !member.holds(self))) continue;
+        NodeKey key = member.holds(self) ? self : member.key;
+        if (key.is_zero()) key.bytes = digest(view_of(member.name));  // it counts, and cannot vote
+        config.members.push_back(
+            {.node = key, .nofailover = list.binds(self) && !list.may_lead(key)});
+    }
+    std::sort(config.members.begin(), config.members.end(),
+              [](const auto& a, const auto& b) { return a.node < b.node; });
+    // A connection may wait for one replica, whatever the settings say. If the primary is no voter,
+    // a commit is on one voter less. Beyond a minority, a larger k would ease no election.
+    const auto voters = static_cast<uint32_t>(config.members.size());
+    const Member* primary = list.node_of(list.author);
+    const uint32_t outside =
+        primary != nullptr && primary->endpoint.empty() && !primary->holds(self);
+    const AckRule& ack = settings.commit.rule;
+    const uint32_t k = ack.waits() ? replicas_needed(ack, voters + outside - 1) : 1;
+    config.sync_k = static_cast<uint8_t>(
+        std::min({k - outside, (voters - 1) / 2, uint32_t{failover::kMembersMax - 1}}));
+    return voters_of(config, list);
+}
+
 void replace_voter(VoterList& list, const NodeKey& old_key, const NodeKey& new_key) {
     auto& members = list.config.members;
     for (auto& member : members) {

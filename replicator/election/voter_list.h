@@ -33,6 +33,10 @@ struct VoterList {
 VoterList voters_of(const failover::Config& config, const MemberList& list,
                     const VoterList& older = {});
 
+// With manual failover, `self` and every data member that listens vote.
+VoterList manual_voters(const MemberList& list, const GroupId& group, const NodeKey& self,
+                        const Settings& settings);
+
 // Gives the vote of `old_key` to `new_key`; changes nothing else. Requires: `old_key` is in the
 // list.
 void replace_voter(VoterList& list, const NodeKey& old_key, const NodeKey& new_key);

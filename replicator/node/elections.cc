@@ -16,6 +16,8 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Nanos kReviveEvery = 2s;
 constexpr Nanos kAppGoneAfter = 40ms;
+constexpr Nanos kManualHostStays = 10s;
+constexpr int kVotesQueuedMax = 256;
 
 }  // namespace
 
@@ -35,6 +37,9 @@ Status Elections::open(const NodeKey& self) {
         site_.control->lease_deadline_ns.store(0);
         site_.control->writers_wait.store(0);
         site_.control->confirmations.store(0);
+        const Result<Epoch> promised = manual_promise(site_.layout, self_);
+        if (!promised) return promised.error();
+        site_.host.epoch_guard().promise(*promised);
         return ok_status();
     }
     if (site_.host.endpoints().empty()) {
@@ -54,6 +59,10 @@ Status Elections::open(const NodeKey& self) {
 
 const MemberList& Elections::list() {
     const Result<Bytes> bytes = read_file(site_.layout.members(), kMemberListBytesMax);
+    if (manual()) {
+        // The network thread rotates the key of a node without leases.
+        if (const auto identity = Identity::load(site_.layout.identity())) self_ = identity->key();
+    }
     if (bytes && *bytes == file_) return list_;
     const Result<MemberList> read = read_member_list(site_.layout);
     const Result<failover::Config> config = read ? config_of(*read) : read.error();
@@ -68,8 +77,9 @@ const MemberList& Elections::list() {
 
 void Elections::adopt(const node_order::NewVoters& news) {
     const failover::Config config = *config_of(news.list);
+    list();
     if (role_.file().role == Role::witness && role_.file().cluster.is_zero()) {
-        if (list().has_keys() && list_.cluster != config.cluster) return;
+        if (list_.has_keys() && list_.cluster != config.cluster) return;
         NodeFile next = role_.file();
         next.cluster = config.cluster;
         next.group = config.group;
@@ -78,7 +88,7 @@ void Elections::adopt(const node_order::NewVoters& news) {
     if (config.cluster != role_.file().cluster || config.group != role_.file().group) return;
     // This node's address may belong to a voter that lost its disk. Until this node is a voter
     // itself, it follows without a token.
-    if (!host_ && missing_.empty() && !config.votes(self_)) return;
+    if (manual() && !config.votes(self_)) return;
     if (auto adopted = adopt(voters_of(config, news.list, voters_), news.from, &news.list);
         !adopted) {
         note(NoteLevel::error, "list of voters not adopted", {{"reason", adopted.error().message}});
@@ -93,7 +103,7 @@ Status Elections::begin_voting(const VoterList& list, const NodeKey& founder) {
     failover::HardState hard_state;
     hard_state.serial = 1;
     hard_state.node = self_;
-    hard_state.promised = role_.file().epoch;  // epochs from before the elections are over
+    hard_state.promised = std::max(role_.file().epoch, site_.host.epoch_guard().promised());
     hard_state.boot = boot_id();
     hard_state.config = list.config;
     TANIST_TRY(store->write(hard_state, std::nullopt));
@@ -116,8 +126,10 @@ void Elections::stop_for_new_list() {
 // between, the node does not vote yet.
 Status Elections::adopt(const VoterList& list, const NodeKey& founder, const MemberList* told) {
     if (list.config.id <= list_id_ || list.config.id < at_least_) return ok_status();
+    const bool was_manual = manual();
     site_.host.epoch_guard().begin();
     stop_for_new_list();
+    if (was_manual) TANIST_TRY(remove_hard_state(site_.layout));
     if (!path_exists(site_.layout.directory + "/ballot")) TANIST_TRY(begin_voting(list, founder));
     if (told == nullptr) {
         TANIST_TRY(store_voters(site_.layout, list.config));
@@ -178,9 +190,63 @@ Status Elections::start() {
     if (!config) return config.error();
     if (list_.voters.empty()) return Error{Errc::not_found, site_.layout.members() + " is gone"};
     voters_ = voters_of(*config, list_, voters_);
-    FailoverStart start{site_.layout, site_.settings,
-                        voters_,      role_.file().role == Role::primary,
-                        was_away_,    site_.host.own_endpoint()};
+    return start_host();
+}
+
+Status Elections::start_manual() {
+    stop(false);
+    MemberList known = list();
+    if (!known.voters.empty()) {
+        return Error{Errc::refused,
+                     "this node has no vote in its group yet; if all voters are lost, stop its "
+                     "tanistd and run: tanist members forget-voters " +
+                         site_.layout.db};
+    }
+    started_with_ = known.nodes;
+    known.cluster = role_.file().cluster;
+    enter_key(known, site_.host.own_endpoint(), self_);
+    enter_self(known, site_.layout, self_);
+    // The list lacks the key of a plain member that the primary met later, and has two during a
+    // rotation.
+    std::vector<Member> unsure = known.others(self_);
+    std::erase_if(unsure, [](const Member& m) {
+        return m.witness || (!m.key.is_zero() && m.old_key.is_zero());
+    });
+    for (const PolledStatus& said :
+         poll_status(site_.layout, site_.settings, unsure, kPollPatience)) {
+        Member& member = *known.named(said.endpoint);
+        if (!member.plain && !said.reached) std::swap(member.key, member.old_key);
+        NodeKey key;
+        if (said.role == "primary" || said.role == "fenced")
+            key = site_.host.epoch_guard().greeted().leader;  // an earlier version tells none
+        if (!said.key.empty()) parse_hex(said.key, key.bytes.data(), key.bytes.size());
+        if (said.group == to_string(role_.file().group)) enter_key(known, said.endpoint, key);
+    }
+    voters_ = manual_voters(known, role_.file().group, self_, site_.settings);
+    if (std::string why = failover::why_invalid(voters_.config); !why.empty())
+        return Error{Errc::refused, why};
+    if (const auto promised = manual_promise(site_.layout, self_); !promised)
+        return promised.error();
+    needed_ = boot_now();
+    return start_host();
+}
+
+void Elections::take(node_order::Vote& vote) {
+    --votes_queued_;
+    if (!manual() || role_.file().role == Role::witness) return;
+    const failover::NodeRole does = host_ ? host_->view().role : failover::NodeRole::stopped;
+    const bool outdated = does == failover::NodeRole::replica &&
+                          (list().nodes != started_with_ || !voters_.config.votes(vote.from));
+    if ((does == failover::NodeRole::stopped || outdated) && !start_manual()) return;
+    needed_ = boot_now();
+    host_->deliver(vote.from, std::move(vote.message));
+}
+
+Status Elections::start_host() {
+    FailoverStart start{site_.layout,      site_.settings,
+                        voters_,           role_.file().role == Role::primary,
+                        was_away_,         site_.host.own_endpoint(),
+                        role_.file().epoch};
     auto started = FailoverHost::start(std::move(start), *this, site_.host.epoch_guard());
     if (!started) return std::move(started).error();
     std::lock_guard lock(mutex_);
@@ -201,6 +267,11 @@ void Elections::stop(bool for_good) {
 void Elections::maintain(bool busy) {
     if (!role_.engine()) inquiry_.reset();
     found_voters_when_due();
+    if (manual()) {
+        if (busy) needed_ = boot_now();
+        if (boot_now() - needed_ >= kManualHostStays) stop(false);
+        return;
+    }
     if (!busy) follow_addresses();
     if (!busy) change_voters_when_due();
     watch_application();
@@ -247,6 +318,11 @@ void Elections::watch_application() {
 }
 
 void Elections::deliver(const NodeKey& from, failover::Message message) {
+    if (manual()) {
+        if (votes_queued_.load() >= kVotesQueuedMax) return;
+        ++votes_queued_;
+        return orders_.put(node_order::Vote{from, std::move(message)});
+    }
     std::lock_guard lock(mutex_);
     if (host_) host_->deliver(from, std::move(message));
 }
@@ -279,7 +355,7 @@ Status Elections::move(const std::string& name, const std::string& endpoint) {
 
 // If the host does not start again, revive() says why.
 void Elections::follow_addresses() {
-    if (!host_ || voters_of(voters_.config, list(), voters_) == voters_) return;
+    if (manual() || !host_ || voters_of(voters_.config, list(), voters_) == voters_) return;
     stop_for_new_list();
     static_cast<void>(start());
 }
@@ -314,6 +390,12 @@ std::optional<Member> Elections::best_successor(const std::vector<Member>& membe
     for (const auto& [rank, member] : ranked) {
         const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
         if (!said.reached || said.late || said.suspect) continue;
+        if (manual()) {
+            // Only automatic failover notes a member's settings in the list.
+            const auto own =
+                ask_who(site_.layout, site_.settings, {member}, kPollPatience, nullptr, nullptr)[0];
+            if (!own || own->nofailover || said.key.empty()) continue;
+        }
         if (said.withholds <= Nanos(0)) return member;
         if (!later) later = member;
     }

@@ -1,6 +1,6 @@
 // This node as a voter: the list of voters, and the FailoverHost that runs while this node votes.
-// In a group without voters there is no host. The failover core decides who leads; Handover carries
-// its orders out.
+// With manual failover it runs only for an election or a switchover. The failover core decides who
+// leads; Handover carries its orders out.
 //
 // A primary creates the list of voters, changes it by one voter at a time, and an operator can
 // force a smaller one. A change closes the gate, and the same primary stands for election under the
@@ -34,6 +34,10 @@ class Elections final : FailoverOwner {
     // Requires: the endpoints are bound.
     Status open(const NodeKey& self);
     Status start();
+    bool manual() const { return !site_.host.epoch_guard().votes(); }
+    // With manual failover: starts a host with the present members and role, in place of any other.
+    Status start_manual();
+    void take(node_order::Vote& vote);
     void stop(bool for_good);  // see FailoverHost
     // Changes the list of voters, restarts the host, and looks at the application, if due. `busy`:
     // an operator's command waits for the voters, so their list must stay.
@@ -73,6 +77,7 @@ class Elections final : FailoverOwner {
     void follow_addresses();
     void stop_for_new_list();
     void revive();
+    Status start_host();
     bool watches_application() const;
     void watch_application();
     std::optional<Member> best_successor(const std::vector<Member>& members) const;
@@ -105,10 +110,13 @@ class Elections final : FailoverOwner {
     Instant tried_{0};                     // when the list was last to be created or changed
     std::string told_;                     // why that failed
     Instant compared_{0};                  // when the voters were last asked for their keys
-    Instant revived_{0};                   // when the host was last started again
-    bool app_seen_ = false;                // an application has used the primary...
-    Instant app_missed_{0};                // ...and has been absent since then
-    std::mutex mutex_;  // guards the fields below; only the node thread changes them
+    Instant needed_{0};                    // when a manual host was last needed
+    std::vector<Member> started_with_;     // the members of that host
+    std::atomic<int> votes_queued_{0};
+    Instant revived_{0};     // when the host was last started again
+    bool app_seen_ = false;  // an application has used the primary...
+    Instant app_missed_{0};  // ...and has been absent since then
+    std::mutex mutex_;       // guards the fields below; only the node thread changes them
     std::unique_ptr<FailoverHost> host_;
     failover::ConfigId list_id_;
 };

@@ -18,7 +18,9 @@ void Handover::carry_out(node_order::Command& command) {
     const OperatorCommand& asked = begun.asked;
     const bool at_once = asked.kind == Kind::fence || asked.kind == Kind::unfence ||
                          asked.kind == Kind::ticket || asked.kind == Kind::members_move;
-    const bool by_vote = site_.host.epoch_guard().votes() && !at_once;
+    const bool moves = (asked.kind == Kind::promote || asked.kind == Kind::switchover) &&
+                       role_.file().role != Role::witness;
+    const bool by_vote = elections_.manual() ? moves : !at_once;
     const Json answer = by_vote ? ask_voters(begun) : execute(asked);
     if (!answer.is_null()) {
         audit_answer(site_.layout, asked, answer);
@@ -32,7 +34,7 @@ void Handover::carry_out(node_order::Command& command) {
 void Handover::carry_out(node_order::Leave& order) {
     const FailoverHost* host = elections_.host();
     const bool leads = host != nullptr && host->view().leader == failover::LeaderPhase::open;
-    if (!leads || host->view().policy.paused) return order.done(false);
+    if (!elections_.manual() && (!leads || host->view().policy.paused)) return order.done(false);
     node_order::Command command{
         .asked = {.kind = Kind::switchover, .who = "tanistd, which is asked to end"},
         .answer = [done = std::move(order.done)](const std::string& answer) {
@@ -51,12 +53,19 @@ Json Handover::execute(const OperatorCommand& command) {
         return moved ? success() : failure(moved.error());
     }
     if (command.kind == Kind::recover) {
-        return failure({Errc::refused,
-                        "nobody votes here: failover is manual, so no log is suspect and no ballot "
-                        "can be lost"});
+        return failure(
+            {Errc::refused,
+             "nobody votes here by itself: failover is manual, so no log is suspect and no ballot "
+             "can be lost"});
     }
     if (role_.file().role == Role::witness) {
         return failure({Errc::refused, "a witness holds no data, and no role that could change"});
+    }
+    if (elections_.manual()) {
+        if (pending_) return failure({Errc::busy, "another command is under way"});
+        // A fenced primary votes like a replica, and its vote ends its role.
+        if (role_.engine()) elections_.stop(false);
+        change_.maintain();
     }
     switch (command.kind) {
         case Kind::fence: {
@@ -70,14 +79,10 @@ Json Handover::execute(const OperatorCommand& command) {
             const auto already = change_.unfence(command.who);
             return already ? success(*already) : failure(already.error());
         }
-        case Kind::promote:
-            return promote(command);
-        case Kind::switchover:
-            return switch_over(command);
         case Kind::pause:
         case Kind::resume:
             return failure({Errc::refused,
-                            "nobody votes here: failover is manual, so there is nothing "
+                            "nobody votes here by itself: failover is manual, so there is nothing "
                             "to pause"});
         default:
             return failure({Errc::invalid, "that is no command of this socket"});
@@ -85,12 +90,16 @@ Json Handover::execute(const OperatorCommand& command) {
 }
 
 Json Handover::ask_voters(PendingCommand& begun) {
+    if (pending_) return failure({Errc::busy, "another command is under way"});
+    if (elections_.manual()) {
+        if (Status started = elections_.start_manual(); !started) return failure(started.error());
+        begun.before = role_.file().epoch;
+    }
     const FailoverHost* host = elections_.host();
     if (host == nullptr) {
         const std::string& why = elections_.missing();
         return failure({Errc::refused, why.empty() ? "this node does not vote just now" : why});
     }
-    if (pending_) return failure({Errc::busy, "another command is under way"});
     begun.target = site_.layout.db;
     begun.began = boot_now();
     if (const auto& token = host->view().token) begun.before = token->epoch();
@@ -140,6 +149,12 @@ void Handover::finish(const Status& outcome) {
     PendingCommand done = std::move(*std::exchange(pending_, std::nullopt));
     audit_outcome_of(site_.layout, {done.asked.who, to_string(done.asked.kind), done.target, ""},
                      outcome);
+    if (!outcome && elections_.manual()) {
+        // A command that has failed must not take effect later.
+        elections_.stop(false);
+        change_.end_shipping_barrier();
+        change_.resume();
+    }
     if (!outcome) {
         Json failed = failure(outcome.error());
         if (done.result.contains("plan")) failed["plan"] = done.result["plan"];
@@ -165,17 +180,33 @@ bool Handover::is_done() const {
 }
 
 void Handover::maintain() {
+    if (elections_.manual()) {
+        const failover::event::Greeted greeted = site_.host.epoch_guard().greeted();
+        elected(greeted.epoch, greeted.leader);
+        if (!elections_.host())
+            finish(Error{Errc::unknown_outcome,
+                         "the election has ended on this node; see: tanist status"});
+    }
     if (!pending_ || !elections_.host()) return;
     if (is_done()) return finish(ok_status());
-    if (boot_now() < pending_->give_up) return;
+    if (boot_now() >= pending_->give_up) give_up();
+}
+
+void Handover::give_up() {
     const failover::NodeView view = elections_.host()->view();
     if (pending_->asked.kind == Kind::switchover && pending_->left) {
         return finish(
             Error{Errc::unknown_outcome, pending_->target +
                                              " was told to take over and has not said that it did; "
-                                             "this node gave its epoch up, and the voters elect"});
+                                             "this node gave its epoch up; see: tanist status " +
+                                             site_.layout.db});
     }
-    std::string why = "the voters did not agree in time";
+    const bool forces = elections_.manual() && pending_->asked.force && view.refusals.empty();
+    if (forces && !std::exchange(pending_->unheard, true) && begin_promotion(*pending_).is_null())
+        return;
+    std::string why = role_.shipper()
+                          ? "it was elected, and no replica confirmed its first record in time"
+                          : "the voters did not agree in time";
     for (const auto& [node, reason] : view.refusals) {
         const VoterAddress* voter = elections_.host()->list().find(node);
         why += std::string("; ") + (voter != nullptr ? voter->name : to_string(node)) + ": " +
@@ -202,12 +233,14 @@ void Handover::on(election::Begin& order) {
     if (elections_.host()->view().promised > next) return;
     change_.end_shipping_barrier();
     const VoterList& voters = elections_.host()->list();
-    const bool unconfirmed = order.token.terms.kind != failover::VoteKind::handover &&
+    const bool forced = elections_.manual() && failover::may_lose(order.token.terms.kind);
+    const bool unconfirmed = !forced && order.token.terms.kind != failover::VoteKind::handover &&
                              voters.config.sync_k > 0 && role_.replica() &&
                              role_.replica()->hides_records();
     const Status done = unconfirmed ? change_.ship_barrier(next) : lead(next);
     if (!done) return cannot_lead(done.error());
     elections_.host()->tell(failover::event::BarrierAppended{role_.log_state()->end});
+    if (elections_.manual() && !unconfirmed) opened();
 }
 
 void Handover::on(election::Confirmed& order) {
@@ -215,17 +248,17 @@ void Handover::on(election::Confirmed& order) {
     change_.end_shipping_barrier();
     if (elections_.host()->view().promised > order.epoch) return;
     const Status done = lead(order.epoch);
+    if (done && elections_.manual()) opened();
     if (done) return elections_.host()->tell(failover::event::Tick{});
     cannot_lead(done.error());
     elections_.stop(false);  // the lease must end; Elections::maintain() starts another host
 }
 
 Status Handover::lead(Epoch next) {
-    Status done = role_.replica()
-                      ? change_.become_primary(next, std::nullopt, &elections_.host()->list())
+    Status done = role_.replica()  ? change_.become_primary(next)
                   : role_.engine() ? change_.remain_primary(next)
                                    : Status(Error{Errc::refused, "there is no log here"});
-    if (done) done = role_.engine()->sync_log();
+    if (done && !elections_.manual()) done = role_.engine()->sync_log();
     audit_outcome_of(
         site_.layout,
         {"the voters", "promote, epoch " + std::to_string(next.value), site_.layout.db, ""}, done);
@@ -237,14 +270,31 @@ void Handover::cannot_lead(const Error& why) {
     site_.control.set_problem("it was elected, but " + why.message);
     role_.end_daemon_without_role(why);
     finish(why);
+    if (elections_.manual()) elections_.stop(false);
 }
 
 void Handover::on(election::StepDown& order) {
-    if (pending_ && pending_->asked.kind == Kind::switchover) pending_->left = true;
-    change_.give_way(order.reason);
+    const bool hands_over = pending_ && pending_->asked.kind == Kind::switchover;
+    std::string successor;
+    if (elections_.manual()) {
+        // Otherwise the role ends only by a higher promise: see RoleChange::maintain().
+        const bool releases =
+            hands_over && elections_.host()->view().leader == failover::LeaderPhase::releasing;
+        if (const Status gone = releases ? change_.give_up() : Error{Errc::refused, order.reason};
+            !gone) {
+            finish(gone);
+            return elections_.stop(false);
+        }
+        elections_.host()->stepped_down();
+        successor = elections_.host()->list().find(pending_->node)->endpoint;
+    }
+    if (hands_over) pending_->left = true;
+    change_.give_way(order.reason, successor);
 }
 
 void Handover::on(election::Follow& order) {
+    // With manual failover a change is complete when the new primary greets: see maintain().
+    if (elections_.manual()) return;
     const Epoch theirs = order.token.epoch();
     change_.end_shipping_barrier();
     if (role_.engine()) {
@@ -256,11 +306,15 @@ void Handover::on(election::Follow& order) {
         change_.give_way("epoch " + std::to_string(theirs.value) + " has another primary");
     }
     if (role_.file().role == Role::witness) site_.control->epoch.store(theirs.value);
+    elected(theirs, order.token.leader());
+}
+
+void Handover::elected(Epoch epoch, const NodeKey& leader) {
     const bool awaits = pending_ && (pending_->asked.kind == Kind::promote ||
                                      pending_->asked.kind == Kind::switchover);
     if (!awaits) return;
-    if (theirs <= pending_->before) return;
-    const bool wanted = order.token.leader() == pending_->node;
+    if (epoch <= pending_->before) return;
+    const bool wanted = leader == pending_->node;
     finish(wanted ? ok_status() : Status(Error{Errc::refused, "another node was elected"}));
 }
 
@@ -273,8 +327,8 @@ void Handover::on(election::Drain&) {
 void Handover::on(election::Resume&) {
     change_.resume();
     finish(Error{Errc::unreachable,
-                 "nothing was changed: the member did not catch up in "
-                 "time"});
+                 "nothing was changed: the writers did not come to rest, or the member did not "
+                 "catch up in time"});
 }
 
 void Handover::on(election::AppendBarrier&) {
@@ -288,13 +342,21 @@ void Handover::on(election::Told& order) {
     maintain();
 }
 
-void Handover::on(election::Opened&) {
+void Handover::on(election::Opened&) { opened(); }
+
+void Handover::opened() {
     const bool began = std::exchange(opened_, role_.file().epoch) != role_.file().epoch;
     if (!began) return;  // the same epoch; the leader has its majority again
-    role_.run_hook(HookEvent::promote, site_.host.own_endpoint(), "elected", 0);
+    const bool mine = pending_ && pending_->asked.kind == Kind::promote;
+    const uint64_t lost =
+        mine ? pending_->result["plan"].value("lost_commits_at_least", uint64_t{0}) : 0;
+    role_.run_hook(HookEvent::promote, site_.host.own_endpoint(),
+                   !elections_.manual() ? "elected"
+                   : mine               ? "operator"
+                                        : "switchover",
+                   lost);
     note(NoteLevel::warning, "elected: this node is the primary",
          {{"database", site_.layout.db}, {"epoch", std::to_string(role_.file().epoch.value)}});
-    const bool mine = pending_ && pending_->asked.kind == Kind::promote;
     if (mine) finish(ok_status());
 }
 

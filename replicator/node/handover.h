@@ -1,8 +1,7 @@
 // Changes of the primary, and what else an operator orders about this node's role.
 //
-// With voters, the elections decide: this class carries out their orders. An operator's command
-// only asks the voters, and is answered when they have decided. Without voters, the operator
-// decides, and a command is carried out at once.
+// The elections decide, and this class carries out their orders. An operator's command only asks
+// the voters, and is answered when they have decided.
 //
 // Thread rule: only the node thread uses this class.
 #pragma once
@@ -25,7 +24,6 @@ class Handover {
 
     void carry_out(node_order::Command& command);
     void carry_out(node_order::Leave& order);
-    void carry_out(node_order::TakeOver& order);
     void carry_out(ElectionOrder& order);
     bool is_busy() const { return pending_.has_value(); }  // a command waits for the voters
     void maintain();  // answers that command if it is done or too late
@@ -40,6 +38,7 @@ class Handover {
         Epoch before;             // epoch of the newest token when the command began
         NodeKey node;             // promote, switchover: the node that is to become primary
         bool left = false;        // switchover: this node gave up its epoch
+        bool unheard = false;     // promote: members that answered the plan gave no vote
         bool log_counts = false;  // recover: as in failover::OperatorWord
         Instant began{0};
         Instant give_up{0};
@@ -57,25 +56,20 @@ class Handover {
     Status lead(Epoch next);
     void cannot_lead(const Error& why);
 
-    // With voters. Each returns the answer, or null if the voters have to decide first.
+    // Each returns the answer, or null if the voters have to decide first.
     Json ask_voters(PendingCommand& begun);
     Json begin_promotion(PendingCommand& begun);
     Json begin_switchover(PendingCommand& begun);
     Json begin_pause(PendingCommand& begun);
     Json begin_recovery(PendingCommand& begun);
     bool is_done() const;
+    void give_up();
+    void opened();
+    void elected(Epoch epoch, const NodeKey& leader);
     void finish(const Status& outcome);
 
-    // Without voters, and for fencing. Each returns the answer.
-    Json execute(const OperatorCommand& command);
-    Json promote(const OperatorCommand& command);
-    Json switch_over(const OperatorCommand& command);
-    std::string why_no_switchover(const Member& target) const;
+    Json execute(const OperatorCommand& command);  // the commands that need no vote
     Json describe_switchover(const Member& target) const;
-    Status hand_over(const Member& target);
-    Result<LogPoint> drain(WriteHold& hold, const Member& target);
-    Result<Bytes> sign_release(const Member& target, const LogPoint& final) const;
-    bool send_until_taken(const Member& target, const Bytes& cert, Epoch next);
 
     const Site& site_;
     RunningRole& role_;

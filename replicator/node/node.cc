@@ -66,7 +66,7 @@ struct Node::Parts final : RoleHost {
         if (!take_copy_command(site, role, command)) handover.carry_out(command);
     }
     void handle(node_order::Leave& order) { handover.carry_out(order); }
-    void handle(node_order::TakeOver& order) { handover.carry_out(order); }
+    void handle(node_order::Vote& vote) { elections.take(vote); }
     void handle(node_order::NewVoters& news) { elections.adopt(news); }
     void handle(ElectionOrder& order) { handover.carry_out(order); }
     void handle(Superseded& news) { change.supersede(news); }
@@ -160,7 +160,8 @@ Status Node::Parts::start() {
 
 void Node::Parts::run() {
     while (!stopping.load()) {
-        for (NodeOrder& order : orders.wait(elections.is_attentive() ? kLookSoon : kLookEvery)) {
+        for (NodeOrder& order :
+             orders.wait(elections.is_attentive() || handover.is_busy() ? kLookSoon : kLookEvery)) {
             if (stopping.load()) return;
             // A replica's network thread may have written a new cluster id or epoch to the file.
             if (role.replica()) static_cast<void>(role.read_again());
@@ -198,21 +199,13 @@ void Node::Parts::send_answers() {
     commands.send_answers(*bound);
 }
 
-// In a group without voters, only the primary's release of its epoch has a meaning (switchover.cc).
 void Node::Parts::take_vote(const Incoming& incoming, const Envelope& envelope) {
     auto body = decode_body(envelope, incoming.body.bytes());
     if (!body) return;
     const Vote& vote = std::get<Vote>(*body);
     if (!keys.is_genuine(*bound, incoming, envelope, *body)) return;
     auto message = failover::decode_message(vote.message);
-    if (!message) return;
-    if (votes.votes()) {
-        elections.deliver(vote.from, std::move(*message));
-        return;
-    }
-    if (const auto* release = std::get_if<failover::Release>(&*message)) {
-        orders.put(node_order::TakeOver{release->cert, vote.from});
-    }
+    if (message) elections.deliver(vote.from, std::move(*message));
 }
 
 // The sender acts as this node's primary. The node with the lower epoch learns the higher one here.
@@ -252,7 +245,9 @@ Node::Node(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Node::~Node() { stop(Nanos(0)); }
 
 void Node::hand_over(Nanos patience) {
-    if (!parts_->votes.votes() || role() != Role::primary) return;
+    if (!parts_->options.settings.failover.hand_over_on_stop || parts_->options.leave_when_idle ||
+        endpoints().empty() || role() != Role::primary)
+        return;
     for (const Instant give_up = boot_now() + patience; boot_now() < give_up;) {
         const auto told = std::make_shared<std::promise<bool>>();
         std::future<bool> again = told->get_future();

@@ -36,7 +36,7 @@ class Node {
     // process serves this database.
     static Result<std::unique_ptr<Node>> start(const SqliteApi& api, NodeOptions options);
     ~Node();
-    // For a planned stop. If this node is the elected primary and a replica can take over, that
+    // For a planned stop. If this node is the primary and a replica can take over, that
     // replica does. Returns when this is decided, or after `patience`.
     void hand_over(Nanos patience);
     void stop(Nanos patience);  // ships or applies the records received so far; idempotent

@@ -18,14 +18,14 @@ struct Command {
     OperatorCommand asked;
     AdminServer::Answer answer;
 };
-// The daemon is asked to end. If this node was elected, a replica takes over first, if one can.
+// The daemon is asked to end. If this node is the primary, a replica takes over first, if one can.
 struct Leave {
     std::function<void(bool again)> done;  // called once; `again`: a replica can take over soon
 };
-// In a switchover, the primary that this node follows gave up its epoch.
-struct TakeOver {
-    failover::ReleaseCert cert;
+// With manual failover: a message of an election, for which the failover host may have to start.
+struct Vote {
     NodeKey from;
+    failover::Message message;
 };
 // A list with newer voters, from a member that may lead.
 struct NewVoters {
@@ -33,7 +33,7 @@ struct NewVoters {
     NodeKey from;
 };
 }  // namespace node_order
-using NodeOrder = std::variant<node_order::Command, node_order::Leave, node_order::TakeOver,
+using NodeOrder = std::variant<node_order::Command, node_order::Leave, node_order::Vote,
                                node_order::NewVoters, ElectionOrder, Superseded, Divergence>;
 
 }  // namespace tanist

@@ -8,7 +8,8 @@
 namespace tanist {
 namespace {
 
-// Returns the config of this node's hard state; nothing: it has never voted. The first hard state
+// Returns the config of this node's hard state; nothing: it never had automatic failover.
+// The first hard state
 // does not count, because it precedes the list of voters. If the hard state is lost, a token file
 // proves that the node has voted; any list is then new enough.
 Result<std::optional<failover::Config>> config_voted_under(const Layout& layout,
@@ -16,6 +17,8 @@ Result<std::optional<failover::Config>> config_voted_under(const Layout& layout,
     auto store = failover::HardStateStore::open(layout.directory, self, true, Epoch(0));
     if (!store) return std::move(store).error();
     const auto& hard_state = store->found().hard_state.hard_state;
+    if (hard_state ? hard_state->config.manual() : !path_exists(layout.promise()))
+        return std::optional<failover::Config>();
     if (hard_state && hard_state->serial > 1) return std::optional(hard_state->config);
     if (path_exists(layout.directory + "/token")) return std::optional(failover::Config{});
     return std::optional<failover::Config>();
@@ -68,6 +71,21 @@ Status store_voters(const Layout& layout, const failover::Config& config) {
         return ok_status();
     });
     return stored ? ok_status() : stored.error();
+}
+
+Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self) {
+    const auto store = failover::HardStateStore::open(layout.directory, self, false, Epoch(0));
+    if (!store) return store.error();
+    const failover::LoadedHardState& found = store->found().hard_state;
+    if (found.hard_state && found.hard_state->config.manual()) return found.hard_state->promised;
+    if (found.condition != failover::HardStateCondition::fresh)
+        TANIST_TRY(remove_hard_state(layout));
+    return Epoch(0);
+}
+
+Status remove_hard_state(const Layout& layout) {
+    TANIST_TRY(remove_path(layout.directory + "/token"));
+    return remove_path(layout.directory + "/ballot");
 }
 
 }  // namespace tanist

@@ -23,6 +23,10 @@ Result<OwnVoters> find_own_voters(const Layout& layout, const NodeKey& self);
 
 // Makes the next version of the member list, with these voters.
 Status store_voters(const Layout& layout, const failover::Config& config);
+// With manual failover: what this node has promised. A hard state that is lost, or of an earlier
+// key, is removed: the node file has every epoch whose primary has been here.
+Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self);
+Status remove_hard_state(const Layout& layout);
 // Converts a member list of format 1. A plain node sets a damaged list aside, if others will hand
 // it theirs. A node with keys would then admit nobody, so its operator must act.
 Status prepare_member_list(const Layout& layout, const Settings& settings, Role role);

@@ -1,15 +1,11 @@
 // Promotion of a replica to primary: the plan and the change.
 //
-// In a group without voters, an operator decides. The promotion asks every member that it can
-// reach. It refuses if one of them is a running primary, if one has more of the history, or if too
-// few data members answer. The new epoch belongs to a new generation with a random part, so two
-// operators never create the same epoch. The members that answered keep the epoch
-// (announce_epoch.h) before this node's file says "primary". So after any crash, an old primary
-// that restarts finds the new epoch, and those members no longer confirm its commits.
+// The plan asks every member. It refuses if one of them is a running primary, if one has more of
+// the history, or if too few answer. The plan only informs the operator: the votes make the change
+// safe.
 #include "failover/core/epoch_parts.h"
 #include "replicator/config/audit.h"
 #include "replicator/config/hold.h"
-#include "replicator/node/announce_epoch.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
 #include "replicator/peer/status_poll.h"
@@ -18,7 +14,6 @@ namespace tanist {
 namespace {
 
 using namespace std::chrono_literals;
-constexpr Nanos kClaimPatience = 2s;  // a fenced primary needs time to become a replica
 constexpr Nanos kElectionSlack = 3s;
 
 // What a promotion would do.
@@ -29,8 +24,8 @@ struct PromotionPlan {
     bool behind = false;              // one of `unsafe`: an answering node has more of the history
     bool can_open = false;            // the answering members can elect it and confirm its barrier
     std::vector<Member> answering;
-    Nanos slowest{0};   // longest time until an answer arrived
-    size_t needed = 0;  // data members that must answer, this node included
+    size_t needed = 0;                // data members that must answer, this node included
+    std::pair<Epoch, uint64_t> list;  // of this node, as in PolledStatus
     Epoch next;
 };
 
@@ -52,11 +47,12 @@ Json member_json(const Member& member, const PolledStatus& answer) {
 // Asks the members and adds the reasons for and against a promotion to the plan. Returns the
 // highest known epoch.
 Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const Site& site,
-                  const RunningRole& role, bool votes) {
+                  const RunningRole& role, const FailoverHost& host) {
     const Position end = site.control.captured().position;
     const std::vector<PolledStatus> answers =
         poll_status(site.layout, site.settings, members, kPollPatience);
-    Epoch highest = role.file().epoch;
+    const failover::Config& config = host.list().config;
+    Epoch highest = std::max(role.file().epoch, host.view().promised);
     Json list = Json::array();
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
@@ -64,8 +60,17 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
         const bool ours = answer.cluster == to_string(role.file().cluster) &&
                           answer.group == to_string(role.file().group);
         if (!answer.reached || !ours) continue;
-        plan.answering.push_back(members[i]);
-        plan.slowest = std::max(plan.slowest, answer.took);
+        if (config.manual() && answer.key.empty()) {
+            list.back()["role"] = answer.role + " of an earlier version, without a vote";
+        } else {
+            plan.answering.push_back(members[i]);
+        }
+        if (config.manual() && answer.list > plan.list &&
+            answer.data_members > config.members.size()) {
+            plan.unsafe.push_back(
+                answer.endpoint +
+                " knows members that this node does not, and they may have more of the history");
+        }
         highest = std::max(highest, answer.epoch);
         // Where voters decide, a node may have the role and no epoch, after a pause for example.
         if (answer.votes ? answer.leads : answer.role == "primary") {
@@ -81,7 +86,7 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
     }
     const size_t all = members.size() + 1;
     const size_t reached = plan.answering.size() + 1;  // with this node
-    plan.needed = votes ? all / 2 + 1 : claims_needed(all, site.settings.commit.rule);
+    plan.needed = config.manual() ? all - config.sync_k : all / 2 + 1;
     plan.json["members"] = list;
     plan.json["reached"] = reached;
     plan.json["voters"] = all;
@@ -120,22 +125,26 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Election
                  {"end", to_string(end)},
                  {"applied", site.control->applied_lsn.load()},
                  {"primary_end_last_heard", heard.value}};
-    const std::vector<Member> members = elections.other_members();
-    const Epoch highest = ask_members(plan, members, site, role, host != nullptr);
-    if (host == nullptr && role.replica() && !path_exists(site.layout.members())) {
+    std::vector<Member> members = elections.other_members();
+    std::erase_if(members, [&](const Member& member) {
+        return (host->manual() && member.witness) || member.endpoint == site.host.own_endpoint();
+    });
+    plan.list = {elections.list().epoch, elections.list().version};
+    const Epoch highest = ask_members(plan, members, site, role, *host);
+    if (elections.list().version == 0) {
         plan.unsafe.push_back(
             "this node does not know the other members, so one of them may be a primary");
     }
-    if (host != nullptr) count_replicas(plan, host->list().config);
+    if (!host->manual()) count_replicas(plan, host->list().config);
     const uint64_t lost = heard > end.lsn ? heard.value - end.lsn.value : 0;
     plan.json["lost_commits_at_least"] = lost;
     if (lost > 0) {
         plan.unsafe.push_back("the primary had " + std::to_string(lost) +
                               " more commits when it was last heard; they would be lost");
     }
-    const bool leads = host ? may_write(host->view()) : role.replica() == nullptr;
+    const bool leads = host->manual() ? role.replica() == nullptr : may_write(host->view());
     if (leads) plan.impossible = site.layout.db + " is the primary already";
-    if (role.replica() && !host && !role.replica()->log_state().whole) {
+    if (role.replica() && host->manual() && !role.replica()->log_state().whole) {
         plan.impossible = site.layout.db + " is empty or needs a sync from a primary";
     }
     if (role.replica() && is_held(site.layout)) {
@@ -148,7 +157,8 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Election
         plan.impossible =
             site.layout.db + " has never had a primary, so there is nothing to promote";
     }
-    if (!elections.list().may_lead(elections.self())) plan.impossible = kMayNotLead;
+    if (elections.list().binds(elections.self()) && !elections.list().may_lead(elections.self()))
+        plan.impossible = kMayNotLead;
     const auto next = failover::forced_epoch(highest, static_cast<uint16_t>(random_u64() | 1));
     if (!next) plan.impossible = "there is no higher epoch left";
     plan.next = next.value_or(Epoch{});
@@ -158,11 +168,11 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Election
     return plan;
 }
 
-// Returns why the plan is not carried out, or "". With voters (`by_vote`) nobody can force a
+// Returns why the plan is not carried out, or "". With `automatic` failover nobody can force a
 // promotion over a member that has more of the history.
-std::string why_refused(const PromotionPlan& plan, const OperatorCommand& asked, bool by_vote) {
+std::string why_refused(const PromotionPlan& plan, const OperatorCommand& asked, bool automatic) {
     if (!plan.impossible.empty() || plan.unsafe.empty()) return plan.impossible;
-    if (by_vote && plan.behind) return plan.unsafe.front();
+    if (automatic && plan.behind) return plan.unsafe.front();
     if (!asked.force || !asked.accept_loss) {
         return plan.unsafe.front() +
                "; to promote all the same: --force --accept-loss --assert-fenced NODE";
@@ -171,68 +181,7 @@ std::string why_refused(const PromotionPlan& plan, const OperatorCommand& asked,
     return "a forced promotion needs your word that the old primary is dead: --assert-fenced NODE";
 }
 
-// Each answering member keeps the epoch before it is used. If a member acknowledged more records
-// since the plan, to a primary that this node cannot reach, its end is later now. Those records
-// would be lost.
-Status claim_next_epoch(const PromotionPlan& plan, bool forced, const Site& site,
-                        const NodeFile& file, Json& result) {
-    const EpochClaim claim{
-        file.cluster, file.group, plan.next, {site.control.captured().position, {}}};
-    // Allow for the delays that the plan measured.
-    const std::vector<ClaimAnswer> answers = claim_epoch(site.layout, site.settings, plan.answering,
-                                                         claim, kClaimPatience + 2 * plan.slowest);
-    const Position end = site.control.captured().position;
-    size_t kept = 1;  // this node's own file will have the epoch
-    std::string missing;
-    for (size_t i = 0; i < answers.size(); ++i) {
-        const std::string& member = plan.answering[i].endpoint;
-        if (answers[i].outranked) {
-            return Error{Errc::refused, "another node is being promoted, as " + member +
-                                            " says: " + answers[i].refusal};
-        }
-        if (!answers[i].kept) {
-            missing += ". " + member + ": " +
-                       (answers[i].refusal.empty() ? "no answer" : answers[i].refusal);
-            continue;
-        }
-        ++kept;
-        if (answers[i].end > end && !forced) {
-            return Error{Errc::refused, member + " has more of the history by now, up to " +
-                                            to_string(answers[i].end) + "; promote that one"};
-        }
-    }
-    result["epoch_kept_by"] = kept;
-    result["old_primary_fenced"] = kept >= plan.needed;
-    if (kept >= plan.needed || forced) return ok_status();
-    return Error{Errc::refused, "only " + std::to_string(kept) + " of the " +
-                                    std::to_string(plan.needed) +
-                                    " nodes that it takes keep the new epoch" + missing};
-}
-
 }  // namespace
-
-Json Handover::promote(const OperatorCommand& command) {
-    const bool forced = command.force && command.accept_loss;
-    const std::string& word = command.asserted;
-    PromotionPlan plan = plan_promotion(site_, role_, elections_);
-    Json result = success();
-    result["plan"] = plan.json;
-    if (command.dry_run) return result;
-    const std::string refused = why_refused(plan, command, false);
-    if (!refused.empty()) return failure({Errc::refused, refused}, plan.json);
-    Status logged = audit(site_.layout, {command.who, "promote", site_.layout.db,
-                                         "begun, epoch " + std::to_string(plan.next.value) +
-                                             (word.empty() ? "" : ", asserted dead: " + word)});
-    if (!logged) return failure(logged.error());
-    Status done = claim_next_epoch(plan, forced, site_, role_.file(), result);
-    if (done) done = change_.become_primary(plan.next, std::nullopt, nullptr);
-    if (!done) return failure(done.error(), plan.json);
-    role_.run_hook(HookEvent::promote, site_.host.own_endpoint(), "operator",
-                   plan.json.value("lost_commits_at_least", uint64_t{0}));
-    result["epoch"] = plan.next.value;
-    result["position"] = to_string(site_.control.captured().position);
-    return result;
-}
 
 // Checks the plan first. Then the voters are asked and decide by their rules.
 Json Handover::begin_promotion(PendingCommand& begun) {
@@ -240,7 +189,7 @@ Json Handover::begin_promotion(PendingCommand& begun) {
     const PromotionPlan plan = plan_promotion(site_, role_, elections_);
     begun.result["plan"] = plan.json;
     if (asked.dry_run) return begun.result;
-    const std::string refused = why_refused(plan, asked, true);
+    const std::string refused = why_refused(plan, asked, !elections_.manual());
     if (!refused.empty()) return failure({Errc::refused, refused}, plan.json);
     const bool forced = asked.force && asked.accept_loss;
     const std::string& word = asked.asserted;
@@ -250,7 +199,7 @@ Json Handover::begin_promotion(PendingCommand& begun) {
     if (!logged) return failure(logged.error());
     // A majority that answers votes by all rules but the one that protects confirmed commits.
     // Without a majority, or without replicas for the barrier, the list of voters is cut.
-    if (!plan.can_open) {
+    if (!plan.can_open && !elections_.manual()) {
         const Status cut = elections_.force_voters(plan.next, plan.answering);
         const Status again = elections_.host() ? ok_status() : elections_.start();
         if (!cut) return failure(cut.error());
@@ -261,12 +210,19 @@ Json Handover::begin_promotion(PendingCommand& begun) {
     order.group = role_.file().group;
     // If commits wait for no replica (k = 0), every promotion accepts the loss of what this replica
     // lacks.
-    const bool gives_up =
-        !plan.unsafe.empty() || forced || elections_.host()->list().config.sync_k == 0;
+    const bool gives_up = !plan.unsafe.empty() || forced ||
+                          (!elections_.manual() && elections_.host()->list().config.sync_k == 0);
     order.kind = gives_up ? failover::VoteKind::accept_loss : failover::VoteKind::ordered;
+    if (elections_.manual()) {
+        // No lease needs a majority afterwards, so the voters stay as they are.
+        const bool alone = !plan.can_open || plan.behind || begun.unheard;
+        if (alone) order.kind = failover::VoteKind::forced;
+        if (alone) order.epoch = plan.next;
+        begun.result["old_primary_fenced"] = !alone && plan.answering.size() + 1 >= plan.needed;
+    }
     order.target = elections_.host()->self();
     order.signed_unix_ns = unix_now_ns();
-    order.nonce = random_u64();
+    order.nonce = random_u64() << 16 | failover::parts_of(plan.next).forced_nonce;
     const failover::Timing& timing = elections_.host()->list().config.timing;
     begun.node = elections_.host()->self();
     begun.give_up = boot_now() + timing.promise + timing.lease + kElectionSlack;

@@ -52,6 +52,8 @@ Status RoleChange::start() {
 }
 
 void RoleChange::maintain() {
+    if (!site_.host.epoch_guard().votes() && role_.engine())
+        supersede({site_.host.epoch_guard().promised(), "a vote of this node"});
     if (role_.shipper()) role_.shipper()->beat();
     if (mark_pending_ && mark_read_only(site_.api, site_.layout.db, 0s)) mark_pending_ = false;
     if (demotion_due_ && role_.engine()) give_way("it is no longer the holder of its epoch");
@@ -138,6 +140,7 @@ Result<bool> RoleChange::unfence(const std::string& who) {
 
 void RoleChange::supersede(const Superseded& news) {
     if (role_.file().role == Role::replica || news.epoch <= role_.file().epoch) return;
+    drained_.reset();
     if (auto demoted = demote(news); !demoted) {
         note(NoteLevel::error, "cannot become a replica yet",
              {{"reason", demoted.error().message}});
@@ -168,14 +171,25 @@ Status RoleChange::demote(const Superseded& news) {
     return ok_status();
 }
 
-void RoleChange::give_way(const std::string& why) {
+Status RoleChange::give_up() {
+    NodeFile next = role_.file();
+    next.role = Role::fenced;
+    next.superseded_by = next.epoch.next();
+    TANIST_TRY(role_.write(next));
+    role_.show(Role::fenced);
+    return ok_status();
+}
+
+void RoleChange::give_way(const std::string& why, const std::string& successor) {
     std::optional<WriteHold> hold = std::exchange(drained_, std::nullopt);
     end_shipping_barrier();
     if (!role_.engine()) return;
     role_.show(Role::fenced);
     demotion_due_ = false;
     Status done = become_replica(std::move(hold));
-    if (done) return role_.run_hook(HookEvent::demote, "", "elected", 0);
+    if (done)
+        return role_.run_hook(HookEvent::demote, successor,
+                              successor.empty() ? "elected" : "switchover", 0);
     demotion_due_ = role_.engine() != nullptr;
     if (std::exchange(demotion_told_, done.error().message) != done.error().message) {
         note(NoteLevel::error, "cannot become a replica yet", {{"reason", done.error().message}});
@@ -315,10 +329,10 @@ void RoleChange::end_shipping_barrier() {
 
 // No process may write between the end of apply and the start of capture. The database stays marked
 // as a replica's until SQLite's write lock is held, and the lock until the engine watches.
-Status RoleChange::become_primary(Epoch next, std::optional<LogPoint> at, const VoterList* voters) {
+Status RoleChange::become_primary(Epoch next) {
     demotion_due_ = false;
-    Status done = role_.finish_replica(at);
-    if (done && voters == nullptr) done = nothing_higher_is_kept(next);
+    Status done = role_.finish_replica();
+    if (done) done = nothing_higher_is_kept(next);
     if (done) done = open_as_primary(next);
     if (done || role_.engine()) return done;
     // Serve the role in the node file: normally still replica.
@@ -331,7 +345,7 @@ Status RoleChange::become_primary(Epoch next, std::optional<LogPoint> at, const 
 // As a replica this node may have kept another operator's epoch. Requires: the replica has stopped.
 Status RoleChange::nothing_higher_is_kept(Epoch next) {
     TANIST_TRY(role_.read_again());
-    if (role_.file().epoch < next) return ok_status();
+    if (role_.file().epoch <= next) return ok_status();
     return Error{Errc::refused, "a primary of epoch " + std::to_string(role_.file().epoch.value) +
                                     " has been here meanwhile"};
 }

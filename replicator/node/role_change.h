@@ -35,9 +35,8 @@ class RoleChange {
     // Saves this replica's records that the primary lacks, and drops them from the log.
     void save_diverged(const Divergence& found);
 
-    // Makes the replica the primary of `next`. `at`: where its log must end; nothing: anywhere.
-    // `voters`: the list that elected it; null: nobody votes here.
-    Status become_primary(Epoch next, std::optional<LogPoint> at, const VoterList* voters);
+    // Makes the replica the primary of `next`.
+    Status become_primary(Epoch next);
     // Ships the barrier of `next` in place of the replica (primary/barrier_shipper.h).
     Status ship_barrier(Epoch next);
     // If the barrier is being shipped, the replica runs again. Without it the daemon ends.
@@ -49,16 +48,18 @@ class RoleChange {
     Status become_replica(std::optional<WriteHold> hold);
     // Becomes a replica because the elections have ended this node's epoch. Repeated by maintain()
     // until it succeeds.
-    void give_way(const std::string& why);
+    void give_way(const std::string& why, const std::string& successor = "");
+    // Notes durably that this node leads no more. After an error it still does.
+    Status give_up();
 
     // Stops new writers until resume() or give_way(). True: every visible commit is in the log and
     // synced.
     bool drain(Nanos patience);
     void resume() { drained_.reset(); }
-    // Requires: `hold` blocks writers. True if the log has all visible commits and no others.
-    Result<bool> log_is_even(WriteHold& hold);
 
   private:
+    // Requires: `hold` blocks writers. True if the log has all visible commits and no others.
+    Result<bool> log_is_even(WriteHold& hold);
     Status demote(const Superseded& news);
     Status finish_opening();
     Result<bool> is_untouched(WriteHold& hold) const;

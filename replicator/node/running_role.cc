@@ -51,8 +51,9 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch) 
     start.host = &site_.host;
     start.database_is_at_log_end = database_is_at_log_end;
     start.database_has_log = was_cut_short();
-    start.elected = votes;
-    start.holds_epoch = holds_epoch || !votes;
+    // A superseded primary only captures what is left. It must not begin an epoch, or ship.
+    start.elected = votes || file_.superseded_by.value != 0;
+    start.holds_epoch = holds_epoch || !start.elected;
     auto started = Engine::start(site_.api, std::move(start));
     if (!started) return std::move(started).error();
     // The engine begins a new epoch after a reboot.
@@ -102,13 +103,13 @@ Status RunningRole::start_witness() {
 
 // Both functions hide the role before they stop it: the elections look at the log again only when
 // the last records are in it.
-Status RunningRole::finish_replica(std::optional<LogPoint> at) {
+Status RunningRole::finish_replica() {
     std::unique_ptr<Replica> old;
     {
         std::lock_guard lock(mutex_);
         old = std::move(replica_);
     }
-    return old->finish(at);
+    return old->finish();
 }
 
 void RunningRole::stop(Nanos patience) {

@@ -45,14 +45,14 @@ class RunningRole {
     Replica* replica() const { return replica_.get(); }         // null: no replica runs
     BarrierShipper* shipper() const { return shipper_.get(); }  // runs in place of the replica
     // `database_is_at_log_end`: see EngineOptions. `holds_epoch`: the engine may ship at once;
-    // always true in a group without voters.
+    // always true for a primary with manual failover.
     Status start_engine(bool database_is_at_log_end, bool holds_epoch);
     // `log_is_whole`: records that the log lacks do not count any more.
     Status start_replica(bool log_is_whole);
     Status start_shipper();
     Status start_witness();
-    // Applies all records up to `at`, or all that there are, and ends the replica.
-    Status finish_replica(std::optional<LogPoint> at);
+    // Applies all records and ends the replica.
+    Status finish_replica();
     void stop(Nanos patience);
     // Ends the daemon. Its next start continues from the state on the disk.
     void end_daemon(const Error& why);

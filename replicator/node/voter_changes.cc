@@ -80,7 +80,7 @@ Result<VoterFacts> facts_of(const MemberList& keys, const Member& member,
 void Elections::tell(const std::string& problem, const Status& done) {
     const std::string why = done ? "" : problem + ": " + done.error().message;
     if (std::exchange(told_, why) == why) return;
-    if (host_) {
+    if (!manual()) {
         site_.control.set_notice(why);
     } else {
         site_.control.set_failover(founding_status(why));
@@ -137,7 +137,7 @@ Result<std::optional<VoterList>> Elections::gather_voters() {
 void Elections::found_voters_when_due() {
     const bool wanted = site_.settings.failover.automatic && !site_.host.epoch_guard().votes() &&
                         role_.engine() && role_.file().role == Role::primary;
-    if (!wanted && !host_) tell("", ok_status());
+    if (!wanted && manual()) tell("", ok_status());
     if (!wanted || (!inquiry_ && boot_now() - tried_ < kFoundEvery)) return;
     tried_ = boot_now();
     Status founded = ok_status();

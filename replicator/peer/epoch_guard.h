@@ -3,7 +3,8 @@
 // node. So no acknowledgement leaves after this node promised a higher epoch, and none counts after
 // the primary gave up its epoch.
 //
-// In a group without voters (manual failover) everything is allowed and nothing is locked.
+// With manual failover the failover node runs only during an election, and a primary shows no
+// token. Every epoch is allowed that is not below this node's promise.
 #pragma once
 
 #include <atomic>
@@ -21,13 +22,26 @@ class EpochGuard {
   public:
     using Admission = failover::Voter::Admission;
 
-    // From now on this node votes. While no failover node runs here, nothing is allowed.
+    // From now on failover is automatic. While no failover node runs here, nothing is allowed.
     void begin() { votes_.store(true, std::memory_order_release); }
     bool votes() const { return votes_.load(std::memory_order_acquire); }
 
+    // Manual failover: the promise in the hard state, and the primary of the replica's last
+    // session.
+    Epoch promised() const { return Epoch(promised_.load()); }
+    void promise(Epoch epoch) { promised_.store(std::max(epoch, promised()).value); }
+    failover::event::Greeted greeted() const {
+        std::lock_guard lock(mutex_);
+        return greeted_;
+    }
+    void greet(Epoch epoch, const NodeKey& primary) {
+        std::lock_guard lock(mutex_);
+        greeted_ = {epoch, primary};
+    }
+
     // Called by the replica before it takes a message that a primary sent under `epoch`.
     Admission admit(Epoch epoch, const NodeKey& from) const {
-        if (!votes()) return Admission::take;
+        if (!votes()) return epoch < promised() ? Admission::stale : Admission::take;
         std::lock_guard lock(mutex_);
         return node_ != nullptr ? node_->admit(epoch, from) : Admission::not_yet;
     }
@@ -41,9 +55,8 @@ class EpochGuard {
     // Called by the replica. Calls `send` if an acknowledgement for `epoch` may leave now.
     template <class Send>
     bool acknowledge(Epoch epoch, Send send) const {
-        if (!votes()) return send(), true;
         std::lock_guard lock(mutex_);
-        if (node_ == nullptr || !node_->may_ack(epoch)) return false;
+        if (votes() ? node_ == nullptr || !node_->may_ack(epoch) : epoch < promised()) return false;
         send();
         return true;
     }
@@ -57,10 +70,9 @@ class EpochGuard {
     // counts, and tells the failover node.
     template <class Count>
     void count(Epoch epoch, const std::string& endpoint, const AckPoint& point, Count count) {
-        if (!votes()) return count();
         std::lock_guard lock(mutex_);
-        if (node_ == nullptr || !holds(epoch)) return;
-        acked_[endpoint] = {epoch, point};
+        if (votes() ? node_ == nullptr || !holds(epoch) : epoch < promised()) return;
+        if (node_ != nullptr) acked_[endpoint] = {epoch, point};
         count();
         if (eager_ && wake_) wake_();
     }
@@ -79,8 +91,10 @@ class EpochGuard {
     };
 
     std::atomic<bool> votes_{false};
+    std::atomic<uint64_t> promised_{0};  // changes under the mutex, or before the threads start
     mutable std::mutex mutex_;  // guards all members below, and every step of the failover node
     failover::Node* node_ = nullptr;
+    failover::event::Greeted greeted_;
     std::map<std::string, Acked> acked_;  // by endpoint; not yet told to the node
     bool eager_ = false;  // the failover node waits for acknowledgements: wake it at once
     std::function<void()> wake_;

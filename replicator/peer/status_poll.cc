@@ -144,8 +144,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const Json list = json.value("member_list", Json());
     into.list = {Epoch(number(list, "epoch")), number(list, "version")};
     for (const Json& member : json.value("members", Json())) {
-        if (!flag(member, "witness") && !text(member, "endpoint").empty())
-            into.data_members.push_back(text(member, "name"));
+        if (!flag(member, "witness") && !text(member, "endpoint").empty()) ++into.data_members;
     }
     into.database = text(json, "database");
     const Json failover = json.value("failover", Json());
@@ -170,6 +169,7 @@ std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& sett
                                       const std::vector<Member>& members, Nanos patience) {
     std::vector<PolledStatus> answers(members.size());
     for (size_t i = 0; i < members.size(); ++i) answers[i].endpoint = members[i].endpoint;
+    if (members.empty()) return answers;
     auto link = Link::create();
     if (!link) return answers;
     PeerAuth peer_auth(layout, settings);

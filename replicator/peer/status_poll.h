@@ -30,8 +30,8 @@ struct PolledStatus {
     Lsn primary_end;     // as a replica last heard it
     std::string database;
     std::string key;  // hex; "": the node runs a version with member lists of format 1
-    std::pair<Epoch, uint64_t> list;        // epoch and version of its member list
-    std::vector<std::string> data_members;  // by that list
+    std::pair<Epoch, uint64_t> list;  // epoch and version of its member list
+    size_t data_members = 0;          // by that list
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;           // epoch of the newest token that the node knows

@@ -444,10 +444,6 @@ Status Engine::settle_under_write_lock() { return state_->capture->settle_under_
 
 void Engine::append_barrier() { state_->capture->request_epoch_record(); }
 
-void Engine::tell(const std::string& endpoint, Bytes vote) {
-    if (state_->ship) state_->ship->tell(endpoint, Vote{{}, std::move(vote)});
-}
-
 void Engine::verify(std::function<void(Result<std::string>)> answer) {
     state_->verifier->order({"", std::move(answer)});
 }

@@ -63,9 +63,6 @@ class Engine {
     Status sync_log();                 // syncs everything in the log now
     Status settle_under_write_lock();  // see Capturer
     void append_barrier();             // appends an EPOCH record of this epoch soon
-    // Sends a message of the failover protocol to a member. If there is no session with that
-    // member, the message is lost. Any thread.
-    void tell(const std::string& endpoint, Bytes vote);
     // Compares the replicas' databases with this one. `answer` gets the report as a JSON object, on
     // another thread, unless the engine stops before. See verifier.h. Any thread.
     void verify(std::function<void(Result<std::string> report)> answer);

@@ -149,7 +149,6 @@ Nanos ShipLoop::until_next_deadline() const {
 
 void ShipLoop::send_told() {
     for (auto& [endpoint, message] : told_.take()) {
-        if (auto* vote = std::get_if<Vote>(&message)) vote->from = options_.self.node;
         for (auto& peer : peers_) {
             if (peer->member.endpoint != endpoint || peer->main == 0) continue;
             if (const auto* order = std::get_if<NeedSync>(&message))

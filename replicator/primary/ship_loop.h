@@ -57,8 +57,7 @@ class ShipLoop {
     void stop(Nanos patience, bool rests = false);
     void log_grew() { wake_.signal(); }
     // Sends a message within the session with a member. If there is no session, the message is
-    // lost. A vote gets this node's key. NeedSync is not sent: it begins a delta sync. Any
-    // thread.
+    // lost. NeedSync is not sent: it begins a delta sync. Any thread.
     void tell(const std::string& endpoint, Body message) {
         told_.put({endpoint, std::move(message)});
     }

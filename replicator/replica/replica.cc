@@ -151,7 +151,7 @@ Result<Lsn> Replica::hold(bool held) {
     return Lsn(shared.control->applied_lsn.load());
 }
 
-Status Replica::finish(const std::optional<LogPoint>& wanted) {
+Status Replica::finish() {
     ReplicaShared& shared = state_->shared;
     if (shared.held.load()) {
         return Error{Errc::refused, shared.layout.db +
@@ -170,10 +170,6 @@ Status Replica::finish(const std::optional<LogPoint>& wanted) {
     const LogPoint end = shared.log->end();
     const LogPoint at = state_->apply.applied();
     stop(Nanos(0));
-    if (wanted && *wanted != end) {
-        return Error{Errc::refused, shared.layout.db + " ends at " + to_string(end.position) +
-                                        ", not at " + to_string(wanted->position)};
-    }
     if (at == end) return ok_status();
     return Error{Errc::refused, shared.layout.db + " is at " + to_string(at.position) +
                                     " and its log at " + to_string(end.position) +

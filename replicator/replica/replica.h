@@ -34,9 +34,8 @@ class Replica {
     static Result<std::unique_ptr<Replica>> start(const SqliteApi& api, ReplicaOptions options);
     ~Replica();
     // Stops after applying everything that was received, even if the primary did not report it as
-    // committed. refused: the log does not lead the database to the log's end, or does not end at
-    // `wanted`; nothing is lost.
-    Status finish(const std::optional<LogPoint>& wanted);
+    // committed. refused: the log does not lead the database to the log's end; nothing is lost.
+    Status finish();
     // Stops applying, or goes on. Lasts until the opposite order, also across restarts. Returns the
     // last record that readers see. busy: a commit is still being applied; nothing follows it.
     Result<Lsn> hold(bool held);

@@ -73,11 +73,6 @@ void ReplicaLoop::receive_all() {
             serve_status(*incoming, *envelope);
             continue;
         }
-        // Without voters, a release of the epoch counts only if it comes from the primary that this
-        // node follows.
-        if (envelope->type == MessageType::vote && !shared_.host->epoch_guard().votes() &&
-            incoming->from != receiver_->view().link)
-            continue;
         if (shared_.host->serve(*incoming, *envelope)) continue;
         auto body = decode_body(*envelope, incoming->body.bytes());
         if (!body) {
@@ -98,12 +93,16 @@ void ReplicaLoop::receive_all() {
         }
         // With voters, a new key of the primary comes with a new epoch.
         auto* hello = std::get_if<Hello>(&*body);
+        const NodeKey greets = hello != nullptr ? hello->node : NodeKey{};
         if (hello != nullptr && !shared_.host->epoch_guard().votes())
             hello->node = peer_auth_->first_key_of(hello->node);
         if (!admitted(*incoming, *envelope, *body)) continue;
         frame_ = incoming->body;
         perform_all(receiver_event::Received{incoming->from, *envelope, std::move(body).value()});
         frame_ = {};
+        if (!greets.is_zero() && receiver_->view().link == incoming->from &&
+            receiver_->view().session == envelope->session)
+            shared_.host->epoch_guard().greet(envelope->epoch, greets);
         if (to_store_.size() >= kCommandsTogether) store_.hand_over(to_store_);
     }
     // Records that arrive together are synced together.
@@ -160,18 +159,25 @@ void ReplicaLoop::send(LinkId to, const Message& message) {
 // Rule A1 of the failover protocol: only the holder of the epoch that this node promised is
 // admitted.
 bool ReplicaLoop::admitted(const Incoming& incoming, const Envelope& envelope, const Body& body) {
-    if (!shared_.host->epoch_guard().votes()) return true;
+    const EpochGuard& guard = shared_.host->epoch_guard();
+    if (!guard.votes() && envelope.epoch >= guard.promised()) return true;
     const auto* hello = std::get_if<Hello>(&body);
+    // The receiver refuses a stranger. Our epoch would end that one's role.
+    if (hello != nullptr &&
+        (hello->cluster != shared_.node.cluster || hello->group != shared_.node.group))
+        return true;
     const NodeKey from = hello != nullptr ? hello->node : receiver_->view().primary;
-    const auto admission = shared_.host->epoch_guard().admit(envelope.epoch, from);
+    const auto admission = guard.admit(envelope.epoch, from);
     if (admission == EpochGuard::Admission::take) return true;
     if (hello == nullptr) {
         perform_all(receiver_event::NotAdmitted{incoming.from, envelope});
         return false;
     }
     const bool stale = admission == EpochGuard::Admission::stale;
+    Envelope answer = envelope;
+    answer.epoch = std::max(envelope.epoch, guard.promised());
     peer_auth_->refuse(
-        *link_, incoming.from, envelope,
+        *link_, incoming.from, answer,
         stale ? RefuseCode::stale_epoch : RefuseCode::unknown_session,
         stale ? "a later epoch was granted here" : "the token of this epoch has not come here yet");
     return false;
@@ -329,7 +335,7 @@ void ReplicaLoop::serve_status(const Incoming& incoming, const Envelope& asked) 
     publish_view();
     Message answer;
     answer.envelope.session = asked.session;
-    answer.envelope.epoch = shared_.node.epoch;
+    answer.envelope.epoch = std::max(shared_.node.epoch, shared_.host->epoch_guard().promised());
     answer.body = StatusText{status_json(shared_.layout)};
     send(incoming.from, answer);
 }

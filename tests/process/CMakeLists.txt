@@ -27,7 +27,7 @@ endforeach()
 set_tests_properties(process_election_faults_test PROPERTIES COST 170)
 target_link_libraries(process_extension_test PRIVATE tanist_capture)
 target_link_libraries(process_replaced_file_test PRIVATE tanist_sqlite)
-foreach(name token_test voter_keys_test replay_test)
+foreach(name claim_test token_test voter_keys_test replay_test)
   target_link_libraries(process_${name} PRIVATE tanist_adapters)
 endforeach()
 # One for each promise of docs/architecture.md; `./tests/run` without arguments runs these alone.

@@ -1,13 +1,17 @@
-// A promotion where nobody votes: the members keep its epoch before it is used, and what they say
-// then decides. One of them is played by the test, to say it at the right moment.
+// A promotion with manual failover: the members promise its epoch before it is used, and what they
+// say then decides. One of them is played by the test, to say it at the right moment.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
 #include <atomic>
 #include <thread>
 
+#include "failover/adapters/hard_state_store.h"
 #include "failover/core/epoch_parts.h"
+#include "failover/core/message.h"
 #include "replicator/config/node_file.h"
+#include "replicator/members/identity.h"
+#include "replicator/members/member_list.h"
 #include "replicator/wire/link.h"
 #include "replicator/wire/message.h"
 #include "tests/support/trio.h"
@@ -22,6 +26,15 @@ NodeFile node_of(const TrioNode& node) {
     auto file = read_node_file(Layout(node.db).node());
     REQUIRE(file.ok());
     return *file;
+}
+
+NodeKey key_of(const TrioNode& node) { return Identity::load(Layout(node.db).identity())->key(); }
+
+Epoch promised_by(const TrioNode& node) {
+    const auto store =
+        failover::HardStateStore::open(Layout(node.db).directory, key_of(node), false, {});
+    const auto& hard_state = store->found().hard_state.hard_state;
+    return hard_state ? hard_state->promised : Epoch(0);
 }
 
 // SQLite's write lock, as another process would hold it.
@@ -55,15 +68,16 @@ class Played {
         trio.c.daemon.kill();
         link_ = std::move(Link::create()).value();
         REQUIRE(link_->bind(trio.c.endpoint).ok());
+        candidate_ = link_->connect(trio.b.endpoint).value();
+        self_ = Identity::load(Layout(trio.c.db).identity()).value();
     }
     ~Played() {
         stopping_ = true;
         if (thread_.joinable()) thread_.join();
     }
     std::function<void(Epoch)> before_answer = [](Epoch) {};
-    bool silent = false;    // says nothing to a claim
-    bool outranks = false;  // has kept a higher epoch since its status
-    uint64_t more = 0;      // so many records more than its status said
+    bool silent = false;                            // says nothing to a candidate
+    std::optional<failover::RefuseReason> refuses;  // the vote, after it said that it would grant
     void play() {
         thread_ = std::thread([this] {
             while (!stopping_) {
@@ -76,31 +90,29 @@ class Played {
   private:
     void take(const Incoming& incoming) {
         const Envelope asked = decode_envelope(incoming.envelope).value();
-        Message answer;
-        answer.envelope.session = asked.session;
-        answer.envelope.epoch = asked.epoch;
-        if (asked.type == MessageType::status_ask) {
-            answer.envelope.epoch = file_.epoch;
-            answer.body = StatusText{status_};
-        } else if (asked.type == MessageType::hello) {
-            before_answer(asked.epoch);
-            if (silent) return;
-            const auto status = nlohmann::json::parse(status_);
-            Welcome welcome;
-            welcome.cluster = file_.cluster;
-            welcome.group = file_.group;
-            welcome.state = ReplicaState::following;
-            welcome.end = parse_position(status["position"].get<std::string>()).value();
-            welcome.end.lsn = Lsn(welcome.end.lsn.value + more);
-            answer.body = welcome;
-            if (outranks) answer.body = Refuse{RefuseCode::stale_epoch, "another was here"};
-        } else {
-            return;
-        }
-        send(*link_, incoming.from, answer);
+        if (asked.type == MessageType::status_ask)
+            send_message(*link_, incoming.from, asked.session, file_.epoch, StatusText{status_});
+        if (asked.type != MessageType::vote || silent) return;
+        const Body body = decode_body(asked, incoming.body.bytes()).value();
+        const failover::Message message =
+            failover::decode_message(std::get<Vote>(body).message).value();
+        if (const auto* ask = std::get_if<failover::VoteAsk>(&message))
+            send_message(*link_, candidate_, 0, {}, Vote{self_->key(), encode(answer_to(*ask))});
+    }
+    failover::Message answer_to(const failover::VoteAsk& ask) {
+        const failover::GrantTerms& terms = ask.terms;
+        if (ask.pre) return failover::PreGrant{terms.epoch, terms.nonce, true, {}, file_.epoch};
+        before_answer(terms.epoch);
+        if (refuses)
+            return failover::Refuse{terms.epoch, terms.nonce, false, *refuses, {}, {}, {}, {}, {}};
+        failover::Grant grant{self_->key(), true, {}, {}};
+        grant.signature.bytes = self_->sign(signed_bytes(terms, grant)).bytes;
+        return failover::VoteGrant{terms.epoch, terms.nonce, grant};
     }
 
     NodeFile file_;
+    std::optional<Identity> self_;
+    LinkId candidate_ = 0;
     std::string status_;
     std::unique_ptr<Link> link_;
     std::atomic<bool> stopping_{false};
@@ -108,7 +120,7 @@ class Played {
 };
 
 // A primary of that epoch says HELLO to a replica, and it is on the replica's disk.
-void greet(const TrioNode& replica, Epoch epoch) {
+void greet(const TrioNode& replica, Epoch epoch, const MemberList* list = nullptr) {
     const NodeFile file = node_of(replica);
     auto link = std::move(Link::create()).value();
     Message message;
@@ -120,7 +132,9 @@ void greet(const TrioNode& replica, Epoch epoch) {
     hello.node.bytes[0] = 1;
     hello.name = "another";
     message.body = hello;
-    send(*link, link->connect(replica.endpoint).value(), message);
+    const LinkId to = link->connect(replica.endpoint).value();
+    send(*link, to, message);
+    if (list != nullptr) send_message(*link, to, 1, epoch, MembersList{encode_member_list(*list)});
     eventually([&] {
         link->wait({}, 5ms);
         return node_of(replica).epoch == epoch;
@@ -156,7 +170,7 @@ TEST_CASE("claim: a promotion that died before its gate opened has fenced the ol
     {
         const WriteLock keeps_the_gate_shut(trio.b.db);
         std::thread order([&] { trio.run("promote b.db --yes"); });
-        const bool kept = eventually([&] { return node_of(trio.c).epoch > before; });
+        const bool kept = eventually([&] { return promised_by(trio.c) > before; });
         trio.b.daemon.kill();
         order.join();
         REQUIRE(kept);
@@ -178,16 +192,20 @@ TEST_CASE("claim: a member that answered the plan and then no more is not counte
     promotion.played->silent = true;
     const Outcome refused = promotion.promote();
     CHECK(refused.code == 3);
-    CHECK_MESSAGE(refused.says("only 1 of the 2 nodes"), refused.text);
+    CHECK_MESSAGE(refused.says("the voters did not agree"), refused.text);
     CHECK(promotion.is_a_replica_still());
+    CHECK(promised_by(promotion.trio.b) == node_of(promotion.trio.a).epoch);
+    CHECK(promotion.trio.run("promote b.db --yes --force --accept-loss --assert-fenced a")
+              .says("NOT FENCED"));
+    CHECK(promotion.trio.b.writes());
 }
 
 TEST_CASE("claim: what a member confirmed after the plan is not given up") {
     Promotion promotion;
-    promotion.played->more = 1;
+    promotion.played->refuses = failover::RefuseReason::log;
     const Outcome refused = promotion.promote();
     CHECK(refused.code == 3);
-    CHECK_MESSAGE(refused.says("more of the history by now"), refused.text);
+    CHECK_MESSAGE(refused.says("c: its log goes further"), refused.text);
     CHECK(promotion.is_a_replica_still());
 }
 
@@ -200,7 +218,7 @@ TEST_CASE("claim: who kept a higher epoch meanwhile does not open a lower one") 
     };
     const Outcome refused = promotion.promote();
     CHECK(refused.code == 3);
-    CHECK_MESSAGE(refused.says("has been here meanwhile"), refused.text);
+    CHECK_MESSAGE(refused.says("another node was elected"), refused.text);
     CHECK(promotion.is_a_replica_still());
     CHECK(node_of(promotion.trio.b).epoch == higher);
 }
@@ -238,7 +256,7 @@ TEST_CASE("claim: a forced promotion that nobody heard of says so, and fences wh
 
 TEST_CASE("claim: no force opens an epoch below another operator's") {
     Promotion promotion;
-    promotion.played->outranks = true;
+    promotion.played->refuses = failover::RefuseReason::stale;
     promotion.played->play();
     CHECK(promotion.trio.run("promote b.db --yes --force --accept-loss --assert-fenced a").code ==
           3);
@@ -262,4 +280,41 @@ TEST_CASE("claim: of two operators at once, at most one is told that the node is
         CHECK_MESSAGE((at_b.code != 0 || at_c.code != 0), (at_b.text + at_c.text));
         CHECK_FALSE((trio.b.writes() && trio.c.writes()));
     }
+}
+
+TEST_CASE_FIXTURE(Trio, "claim: a manual promotion leaves a token with the votes of a quorum") {
+    a.daemon.kill();
+    must("promote b.db --yes");
+    const auto store = failover::HardStateStore::open(Layout(b.db).directory, key_of(b), true, {});
+    CHECK(store->found().token.value().grants.size() == 2);
+    CHECK(store->found().token->epoch() == node_of(b).epoch);
+    CHECK(run("token verify b.db").code == 0);
+}
+
+TEST_CASE_FIXTURE(Trio, "claim: a fenced primary votes, and its vote ends its role") {
+    c.daemon.kill();
+    must("fence a.db");
+    REQUIRE(eventually([&] { return run("promote b.db --yes").code == 0; }));
+    CHECK(run("unfence a.db").code == 3);
+    CHECK(b.writes());
+    CHECK(equal_soon(b, {&a}));
+}
+
+TEST_CASE_FIXTURE(Trio, "claim: a promoted node leads again after its restart, without any vote") {
+    a.daemon.kill();
+    must("promote b.db --yes");
+    for (TrioNode* node : {&b, &c}) node->daemon.kill();
+    b.start(dir);
+    CHECK(b.writes());
+}
+
+TEST_CASE_FIXTURE(Trio, "claim: a primary gives no key a right on a node that invited nobody") {
+    a.daemon.kill();
+    MemberList list = read_member_list(Layout(b.db)).value();
+    for (Member& member : list.nodes) member.plain = false;
+    list.node_of(key_of(a))->rights = kPrimaryRights;
+    sign_list(list, Identity::load(Layout(a.db).identity()).value());
+    greet(b, Epoch(9), &list);
+    CHECK(eventually([&] { return b.daemon.says("keys come only by an invitation"); }));
+    CHECK_FALSE(read_member_list(Layout(b.db))->has_keys());
 }

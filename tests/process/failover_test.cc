@@ -418,9 +418,8 @@ TEST_CASE("promote: the members know the primary by the address that it advertis
     Trio trio;
     const std::string alias = trio.dir.path("a.alias");
     std::filesystem::create_symlink(trio.dir.path("a.sock"), alias);
-    REQUIRE(trio.a.daemon.stop() == 0);
     write_text(trio.a.db + "-tanist/tanist.toml", "advertise = \"ipc://" + alias + "\"\n");
-    trio.a.start(trio.dir);
+    trio.restart();
     const auto roster = [&] { return file_text(Layout(trio.b.db).members()); };
     CHECK(eventually([&] { return roster().find(alias) != std::string::npos; }));
     CHECK(roster().find(trio.a.endpoint) == std::string::npos);
@@ -466,4 +465,36 @@ TEST_CASE("switchover: refused when the member does not follow, and writing goes
     REQUIRE(eventually([&] { return trio.run("switchover a.db --to b").code == 3; }));
     CHECK(trio.a.writes());
     CHECK(trio.role(trio.a) == "primary");
+}
+
+TEST_CASE_FIXTURE(Trio, "switchover: a primary that is asked to end hands over first") {
+    c.daemon.kill();
+    REQUIRE(a.writes());
+    CHECK(a.daemon.stop() == 0);
+    CHECK(eventually([&] { return b.writes(); }));
+    CHECK_FALSE(a.writes());
+    CHECK(b.ask("SELECT count(*) FROM t") == "2");
+}
+
+TEST_CASE_FIXTURE(Trio,
+                  "switchover: without hand_over_on_stop, a primary that ends keeps its role") {
+    a.daemon.kill();
+    write_text(a.db + "-tanist/tanist.toml", "hand_over_on_stop = false\n");
+    a.start(dir);
+    REQUIRE(eventually([&] { return all_stream(a); }));
+    CHECK(a.daemon.stop() == 0);
+    CHECK(a.writes());
+}
+
+TEST_CASE_FIXTURE(Trio, "members: a node that is asked over the network names the whole cluster") {
+    CHECK(run("status " + c.endpoint).says("b at " + b.endpoint));
+}
+
+TEST_CASE_FIXTURE(Trio, "switchover: a primary that ends chooses no replica with nofailover") {
+    for (const TrioNode* node : {&b, &c})
+        write_text(node->db + "-tanist/tanist.toml", "nofailover = true");
+    restart();
+    REQUIRE(eventually([&] { return all_stream(a); }));
+    CHECK(a.daemon.stop() == 0);
+    CHECK(a.writes());
 }

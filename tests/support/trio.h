@@ -80,6 +80,11 @@ struct Trio {
                members.find(b.endpoint) != std::string::npos &&
                members.find(c.endpoint) != std::string::npos;
     }
+    // The replicas first, so that none takes over.
+    void restart() {
+        for (TrioNode* node : {&c, &b, &a}) node->daemon.stop();
+        for (TrioNode* node : {&c, &b, &a}) node->start(dir);
+    }
     // The primary must be at rest.
     static bool equal_soon(const TrioNode& primary, std::vector<const TrioNode*> replicas) {
         const std::string wanted = image_of(primary.db);

@@ -108,6 +108,27 @@ TEST_CASE("voter list: k that a force lowered rises to the primary's ack, as the
     CHECK_FALSE(with_k_again(*raised, two).has_value());
 }
 
+TEST_CASE("voter list: a manual election meets every confirmed commit, and is a majority") {
+    const auto needed = [](uint8_t nodes, const char* ack, bool primary_listens = true) {
+        MemberList list;
+        list.author = key(nodes);
+        for (uint8_t i = 1; i <= nodes; ++i)
+            list.nodes.push_back({.endpoint = i < nodes || primary_listens ? "ipc://x" : "",
+                                  .key = key(i),
+                                  .plain = true});
+        const failover::Config config = manual_voters(list, {}, key(1), waits_for(ack)).config;
+        return config.members.size() - config.sync_k;
+    };
+    CHECK(needed(1, "async") == 1);
+    CHECK(needed(2, "durable:1") == 2);
+    CHECK(needed(3, "durable:2") == 2);
+    CHECK(needed(5, "async") == 4);
+    CHECK(needed(5, "durable:majority") == 3);
+    CHECK(needed(5, "durable:4") == 3);
+    CHECK(needed(2, "durable:1", false) == 1);
+    CHECK(needed(4, "durable:1", false) == 3);
+}
+
 TEST_CASE("promise file: what is noted is read again in this boot") {
     TempDir dir;
     auto file = PromiseFile::open(dir.path("promise"));
