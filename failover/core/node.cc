@@ -1,6 +1,8 @@
 #include "failover/core/node.h"
 
 #include <cassert>
+#include "failover/core/epoch_parts.h"
+#include "failover/core/mutation.h"
 
 namespace tanist::failover {
 
@@ -226,6 +228,14 @@ void Node::report(const Status& status, const char* what) {
 
 // ---- messages
 
+// The voters that a forced promotion left out may be a majority of their old config. If they knew
+// an epoch of the new generation, they could count past it and replace its history. So a node
+// learns such an epoch only after the config.
+bool Node::was_forced_since(const ConfigId& theirs) const {
+    return parts_of(theirs.epoch).generation > parts_of(config().id.epoch).generation &&
+           !mutant(Mutation::epoch_before_config);
+}
+
 void Node::receive(const NodeKey& from, const Message& message) {
     std::visit([&](const auto& m) { take(from, m); }, message);
 }
@@ -240,6 +250,7 @@ void Node::take(const NodeKey& from, const RenewAck& m) {
 }
 
 void Node::take(const NodeKey& from, const VoteAsk& m) {
+    if (was_forced_since(m.terms.config)) return;
     candidate_.on_end_seen(from, m.terms.base.position, now_);
     voter_.on_vote_ask(from, m, now_, out_);
 }
@@ -254,6 +265,11 @@ void Node::take(const NodeKey& from, const VoteGrant& m) {
 }
 
 void Node::take(const NodeKey& from, const Refuse& m) {
+    if (was_forced_since(m.config) && m.reason != RefuseReason::need_token) {
+        if (m.promised > leader_.epoch())
+            leader_.step_down("a later generation has other voters", out_);
+        return;
+    }
     candidate_.on_end_seen(from, m.end, now_);
     if (m.token) static_cast<void>(voter_.adopt(*m.token, out_));
     if (m.reason == RefuseReason::need_token) return leader_.on_need_token(from, out_);

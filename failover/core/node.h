@@ -172,6 +172,7 @@ class Node {
     bool deliver_to_self();
     void maintain();
     void repeat_release();
+    bool was_forced_since(const ConfigId& theirs) const;
     void report(const Status& status, const char* what);
     void check_invariants() const;
 

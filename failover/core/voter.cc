@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 
+#include "failover/core/epoch_parts.h"
 #include "failover/core/mutation.h"
 
 namespace tanist::failover {
@@ -207,7 +208,8 @@ void Voter::refuse(const NodeKey& to, Epoch epoch, uint64_t nonce, bool pre, con
 // ---- the epoch test, and requests of a leader
 
 bool Voter::same_epoch(const NodeKey& from, Epoch epoch, Actions& out) {
-    highest_seen_ = std::max(highest_seen_, epoch);
+    // The request names no config: see Node::was_forced_since().
+    if (parts_of(epoch).generation == parts_of(highest_seen_).generation) saw(epoch);
     if (hard_state_.lost) {
         refuse(from, epoch, 0, false, {RefuseReason::lost_hard_state}, out);
         return false;

@@ -29,7 +29,9 @@ void World::fault() {
         {swarm_.switchovers, [this] { switch_over(); }},
         {swarm_.app_exits, [this] { app_exit(); }},
         {swarm_.operator_pauses, [this] { operator_pause(chance_.permille(300)); }},
-        {swarm_.orders, [this] { order_promotion(VoteKind::ordered); }},
+        {swarm_.orders, [this] { order_promotion(VoteKind::ordered, any_node()); }},
+        {swarm_.forces, [this] { force(); }},
+        {swarm_.clones, [this] { start_clone(); }},
         {swarm_.lost_ballots, [this] { lose_a_hard_state(); }},
         {swarm_.drifts, [this] { redraw_clock(); }},
         {swarm_.restarts_of_others, [this] { restart_others(); }},
@@ -162,22 +164,6 @@ void World::app_exit() {
 
 void World::operator_pause(bool paused) {
     if (SimNode* node = primary()) node->step(event::Pause{paused});
-}
-
-void World::order_promotion(VoteKind kind) {
-    SimNode* node = any_node();
-    if (!node->usable() || node->is_witness()) return;
-    OperatorCert order;
-    order.cluster = swarm_.config.cluster;
-    order.group = swarm_.config.group;
-    order.kind = kind;
-    order.target = key_of(node->number());
-    order.nonce = chance_.raw();
-    const SimSigner operator_key(200);
-    order.by = operator_key.self();
-    order.signature = operator_key.sign(signed_bytes(order));
-    note(node->number(), "order", 0, 0);
-    node->step(event::Promote{order});
 }
 
 // One at a time: two that both forgot can learn nothing from each other, and wait for an operator.

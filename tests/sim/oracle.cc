@@ -1,6 +1,7 @@
 #include "tests/sim/oracle.h"
 
 #include <algorithm>
+#include "failover/core/epoch_parts.h"
 
 namespace tanist::sim {
 
@@ -30,7 +31,8 @@ bool Oracle::base_has(const KnownToken& token, Lsn lsn, const Chain& chain) cons
     return lsn.value <= token.base.size() && token.base[lsn.value - 1] == chain;
 }
 
-void Oracle::on_token(const Token& token, const SimLog& log, const Signer& signer) {
+void Oracle::on_token(const Token& token, const Config& config, const SimLog& log,
+                      const Signer& signer) {
     const int leader = number_of(token.leader());
     const auto known = tokens_.find(token.epoch());
     if (known != tokens_.end()) {
@@ -41,12 +43,17 @@ void Oracle::on_token(const Token& token, const SimLog& log, const Signer& signe
     // What a verifier without this process' memory would say.
     Bytes bytes = token_file(token);
     const Result<Token> read = read_token_file(bytes);
-    if (!read.ok() || !(*read == token) || !verify(*read, swarm_.config, signer).ok()) {
+    if (!read.ok() || !(*read == token) || !verify(*read, config, signer).ok()) {
         fail("T1 TokenVerifies", "epoch " + text(token.epoch()));
     }
-    KnownToken entry{leader, token.terms.kind, {}};
+    // An operator who cut the voters accepted a loss, whichever of them is elected first.
+    const bool first_forced =
+        config.id.epoch != Epoch(0) &&
+        std::none_of(committed_.begin(), committed_.end(),
+                     [&](const Committed& c) { return parts_of(c.by).generation > 0; });
+    KnownToken entry{leader, first_forced ? VoteKind::forced : token.terms.kind, {}};
     for (const Entry& record : log.entries()) entry.base.push_back(record.point.chain);
-    if (may_lose(token.terms.kind)) {
+    if (may_lose(entry.kind)) {
         lossy_token_ = true;
         // What it does not continue is given up, knowingly: LOSS-KNOWN is checked at the end. (One
         // that a newer token has overtaken gives nothing up, and owes nothing to S7 either: it may
@@ -60,7 +67,7 @@ void Oracle::on_token(const Token& token, const SimLog& log, const Signer& signe
             }
         }
     }
-    for (size_t i = 0; !may_lose(token.terms.kind) && i < committed_.size(); ++i) {
+    for (size_t i = 0; !may_lose(entry.kind) && i < committed_.size(); ++i) {
         if (committed_[i].by >= token.epoch()) continue;
         if (!base_has(entry, Lsn(i + 1), committed_[i].chain)) {
             fail("S7 LeaderCompleteness", "the token of epoch " + text(token.epoch()) + " at " +
@@ -129,11 +136,12 @@ void Oracle::on_append(int node, const Entry& entry) {
     points_[index].push_back(entry.point);
 }
 
-void Oracle::on_cut(int node, const SimLog& log, Lsn keep) {
+void Oracle::on_cut(int node, Epoch by, const SimLog& log, Lsn keep) {
     for (uint64_t i = keep.value + 1; i <= log.end().position.lsn.value; ++i) {
         const Chain& chain = log.entry(Lsn(i)).point.chain;
         ++saved_[{i, half(chain)}];
-        if (i <= committed_.size() && committed_[i - 1].chain == chain) {
+        if (i <= committed_.size() && committed_[i - 1].chain == chain &&
+            !(swarm_.forces > 0 && lossy_after(by))) {
             fail("S8 CommittedForever", text(node) + " cuts the committed record " + text(Lsn(i)));
         }
     }
@@ -215,7 +223,8 @@ void Oracle::on_leader_act(int node, Epoch epoch, const char* act) {
     }
 }
 
-void Oracle::on_weak_policy_used(int node, Epoch epoch, const Policy& policy) {
+void Oracle::on_weak_policy_used(int node, Epoch epoch, const Policy& policy,
+                                 const Config& config) {
     std::vector<NodeKey> stored;
     for (size_t voter = 0; voter < swarm_.config.members.size(); ++voter) {
         const auto weakest = weakest_.find({static_cast<int>(voter), epoch.value});
@@ -223,7 +232,7 @@ void Oracle::on_weak_policy_used(int node, Epoch epoch, const Policy& policy) {
             stored.push_back(swarm_.config.members[voter].node);
         }
     }
-    if (!is_majority(swarm_.config, stored)) {
+    if (!is_majority(config, stored)) {
         fail("S13 PolicyRestamp", text(node) + " commits with k=" + std::to_string(policy.k) +
                                       " in epoch " + text(epoch) +
                                       ", which no majority has stored in it");
@@ -232,6 +241,7 @@ void Oracle::on_weak_policy_used(int node, Epoch epoch, const Policy& policy) {
 
 void Oracle::on_stronger_policy_sent(int node, const Policy& policy, Lsn committed,
                                      const std::vector<NodeFacts>& nodes) {
+    if (swarm_.forces > 0 && lossy_after(policy.id.epoch)) return;
     size_t copies = 0;
     for (const NodeFacts& facts : nodes) {
         if (facts.log == nullptr || facts.log->durable() < committed) continue;
@@ -264,7 +274,7 @@ void Oracle::check_gates(const std::vector<NodeFacts>& nodes) {
         if (passing != nullptr) {
             ++lease_overlaps_;
             const bool excused = lease_excused_ || swarm_.beyond_bound ||
-                                 swarm_.config.lease_mode == LeaseMode::writes_only || lossy_token_;
+                                 swarm_.config.lease_mode != LeaseMode::full || lossy_token_;
             if (!excused) {
                 fail("LEASE", text(passing->number) + " (epoch " + text(passing->gate.epoch) +
                                   ") and " + text(facts.number) + " (epoch " +

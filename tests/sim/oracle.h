@@ -31,7 +31,8 @@ class Oracle {
     const std::optional<std::string>& breach() const { return breach_; }
 
     // S1, S7, S16, T1: a token is used; `log` is its leader's, before the barrier.
-    void on_token(const failover::Token& token, const SimLog& log, const failover::Signer& signer);
+    void on_token(const failover::Token& token, const failover::Config& config, const SimLog& log,
+                  const failover::Signer& signer);
     // S3, S14, S15: a voter's signed grant leaves it. `lacks`: its log lost records that it had
     // acknowledged and has not got back.
     void on_grant(int voter, const failover::VoteGrant& grant, bool lacks);
@@ -43,7 +44,7 @@ class Oracle {
     // S5, S6: a record is in some log.
     void on_append(int node, const Entry& entry);
     // S8, R1: a log is cut behind `keep`; the rest was saved.
-    void on_cut(int node, const SimLog& log, Lsn keep);
+    void on_cut(int node, Epoch by, const SimLog& log, Lsn keep);
     // S8, S10, S7: the leader of `epoch` moved its watermark over these records.
     void on_commit(int node, Epoch epoch, const SimLog& log, Lsn from, Lsn to);
     // PREFIX: a node shows records up to there.
@@ -54,7 +55,8 @@ class Oracle {
     void on_release_sent(int node, Epoch epoch);
     void on_leader_act(int node, Epoch epoch, const char* act);
     // S12, S13.
-    void on_weak_policy_used(int node, Epoch epoch, const failover::Policy& policy);
+    void on_weak_policy_used(int node, Epoch epoch, const failover::Policy& policy,
+                             const failover::Config& config);
     void on_stronger_policy_sent(int node, const failover::Policy& policy, Lsn committed,
                                  const std::vector<NodeFacts>& nodes);
     // L6.

@@ -40,6 +40,8 @@ const std::map<std::string, Mutation>& mutations() {
         {"forget_promise", Mutation::forget_promise},
         {"response_time", Mutation::response_time},
         {"handover_no_release", Mutation::handover_no_release},
+        {"same_generation", Mutation::same_generation},
+        {"epoch_before_config", Mutation::epoch_before_config},
         {"vm_pause", Mutation::none}};  // of the world, not of the code
     return kAll;
 }
@@ -81,7 +83,7 @@ double wall_seconds() {
 Swarm focused(Swarm swarm, const std::string& mutation) {
     failover::Config& config = swarm.config;
     const auto& members = config.members;
-    if (mutation == "strengthen_early" && members.size() >= 3) {
+    if (mutation == "strengthen_early" && !config.manual() && members.size() >= 3) {
         config.sync_k = 1;
         config.lag_max_on_failover = 0;
         config.level = failover::AckLevel::durable;
@@ -91,6 +93,9 @@ Swarm focused(Swarm swarm, const std::string& mutation) {
         swarm.fault_every_ns = 400'000'000;
     } else if (mutation == "forget_promise") {
         swarm.restarts_of_others = 20;
+    } else if (mutation == "epoch_before_config") {
+        swarm.forces = swarm.partitions = 10;
+        swarm.clones = 0;
     } else if (mutation == "no_margin") {
         swarm.drift_ppm = config.timing.drift_permille * 1000;
         swarm.partitions = swarm.drifts = 10;

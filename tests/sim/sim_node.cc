@@ -12,6 +12,8 @@ using namespace failover;
 
 SimNode::SimNode(World& world, int number) : world_(world), number_(number), signer_(number) {
     disk_.boot.bytes[0] = static_cast<uint8_t>(number + 1);
+    disk_.config = world.swarm().config;
+    if (number == 0 && disk_.config.manual()) disk_.leads = Epoch(1);
 }
 
 bool SimNode::is_witness() const {
@@ -32,11 +34,13 @@ LogState SimNode::log_state() const {
 void SimNode::start() {
     ++incarnation_;
     NodeStart start;
-    start.config = world_.swarm().config;
+    start.config = disk_.config;
+    start.leads = disk_.leads;
+    const bool manual = start.config.manual();
     const PastEvidence past{disk_.member_before, disk_.log.end().position.epoch,
                             disk_.token ? disk_.token->epoch() : Epoch(0)};
     const Result<LoadedHardState> loaded =
-        judge_hard_state_file(disk_.hard_state, signer_.self(), past);
+        judge_hard_state_file(disk_.hard_state, signer_.self(), manual ? PastEvidence{} : past);
     assert(loaded.ok());
     start.voter.condition = loaded->condition;
     if (loaded->hard_state) start.voter.hard_state = *loaded->hard_state;
@@ -44,6 +48,9 @@ void SimNode::start() {
     if (loaded->condition == HardStateCondition::lost) {
         start.voter.hard_state.promised = std::max(past.log_epoch, past.token_epoch);
     }
+    if (manual && !loaded->hard_state) start.voter.condition = HardStateCondition::fresh;
+    Epoch& promised = start.voter.hard_state.promised;
+    promised = std::max({promised, disk_.forced, manual ? past.log_epoch : Epoch(0)});
     start.voter.boot = disk_.boot;
     start.voter.token = disk_.token;
     start.voter.promise = disk_.promise;
@@ -57,6 +64,7 @@ void SimNode::start() {
     world_.oracle().on_start(number_, node_->voter().hard_state(),
                              loaded->condition == HardStateCondition::lost);
     world_.note(number_, "start", incarnation_, node_->voter().promised().value);
+    if (node_->leader().active()) hold(disk_.leads);
     perform(std::move(actions));
     if (!is_witness()) begin_log_sync();
     schedule_tick();
@@ -84,6 +92,7 @@ void SimNode::crash(bool reboot) {
         if (disk_.log.end().position.lsn < disk_.acked_end) disk_.lacks = true;
         disk_.applied = std::min(disk_.applied, disk_.log.end().position.lsn);
         disk_.promise.reset();
+        if (disk_.leads != Epoch(0)) disk_.leads = disk_.leads.next();
         ++disk_.boots;
         std::memcpy(disk_.boot.bytes.data() + 8, &disk_.boots, sizeof disk_.boots);
     }
@@ -184,12 +193,14 @@ void SimNode::deliver(int from, const SimMessage& message) {
 void SimNode::on_append(int from, const Append& append) {
     world_.note(number_, "append", append.epoch.value, append.previous.position.lsn.value);
     const NodeKey key = key_of(from);
+    if (disk_.config.manual()) step(event::Greeted{append.epoch, key});
     const Voter::Admission admission = node_->admit(append.epoch, key);
     if (admission == Voter::Admission::not_yet) return;
     if (admission != Voter::Admission::take) {
         // A1: the sender learns of the higher epoch, or sends its token.
         Refuse refuse;
         refuse.epoch = append.epoch;
+        refuse.config = node_->config().id;
         refuse.reason =
             admission == Voter::Admission::stale ? RefuseReason::stale : RefuseReason::need_token;
         refuse.promised = node_->voter().promised();
@@ -198,10 +209,14 @@ void SimNode::on_append(int from, const Append& append) {
         world_.send(number_, from, Message{refuse});
         return;
     }
+    if (following_ != append.epoch) follow_leader(append.epoch, from);
+    // Only a token tells a replica that a loss was accepted. The oracle checks every cut.
+    const bool may_miss_loss = world_.swarm().forces > 0;
     std::vector<LogPoint> points;
     for (const Entry& entry : append.entries) points.push_back(entry.point);
-    const FollowDecision decision = follow(append.previous, points, disk_.log,
-                                           binding(disk_.watermark, node_->voter().loss_epoch()));
+    const FollowDecision decision =
+        follow(append.previous, points, disk_.log,
+               may_miss_loss ? Lsn(0) : binding(disk_.watermark, node_->voter().loss_epoch()));
     switch (decision.kind) {
         case FollowDecision::Kind::take:
             return take(from, append, decision);
@@ -220,7 +235,7 @@ void SimNode::on_append(int from, const Append& append) {
 void SimNode::take(int from, const Append& append, const FollowDecision& decision) {
     bool moved = false;
     if (decision.keep) {
-        world_.oracle().on_cut(number_, disk_.log, *decision.keep);
+        world_.oracle().on_cut(number_, append.epoch, disk_.log, *decision.keep);
         disk_.log.keep(*decision.keep);
         disk_.applied = std::min(disk_.applied, *decision.keep);
         disk_.acked_end = std::min(disk_.acked_end, *decision.keep);
@@ -362,8 +377,8 @@ void SimNode::ship_all() {
 void SimNode::ship_again() {
     const int64_t every = world_.swarm().config.timing.heartbeat.count() / 2;
     for (auto& [peer, ship] : ships_) {
-        const bool behind =
-            ship.acked < disk_.log.end().position.lsn || ship.told_committed < committed_.lsn;
+        const bool behind = disk_.config.manual() || ship.acked < disk_.log.end().position.lsn ||
+                            ship.told_committed < committed_.lsn;
         if (!behind || world_.now() < ship.sent_at + every) continue;
         ship.next = std::min(ship.next, ship.acked.next());
         this->ship(peer);

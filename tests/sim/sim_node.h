@@ -40,6 +40,9 @@ using SimMessage = std::variant<failover::Message, Append, AppendAck, AppendNack
 // What survives. `hard state` is the very file; half of a slot may be written when a crash comes.
 struct SimDisk {
     Bytes hard_state;
+    failover::Config config;  // of the member list
+    Epoch leads;              // of the node file; see NodeStart
+    Epoch forced;             // that a forced promotion wrote into the hard state
     std::optional<failover::Token> token;
     SimLog log;
     std::optional<failover::Promise> promise;  // a mapped file: survives the process, not the boot
@@ -115,6 +118,8 @@ class SimNode {
     void on_append_nack(int from, const AppendNack& nack);
     void append(const Entry& entry);
     void append_barrier();
+    void hold(Epoch epoch);
+    void follow_leader(Epoch epoch, int leader);
     void begin_log_sync();
     void log_moved();
     void apply();

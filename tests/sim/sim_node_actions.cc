@@ -117,12 +117,18 @@ void SimNode::perform(const action::Report& a) {
 // ---- roles
 
 void SimNode::perform(const action::BeginEpoch& a) {
-    world_.oracle().on_token(a.token, disk_.log, signer_);
+    world_.oracle().on_token(a.token, node_->config(), disk_.log, signer_);
     if (disk_.log.end() != a.token.terms.base) {
         world_.oracle().fail("base", describe() + ": its log is not what its token says");
     }
-    holding_ = a.token.epoch();
-    policy_sent_k_ = newest_policy(a.token, world_.swarm().config).k;
+    policy_sent_k_ = newest_policy(a.token, node_->config()).k;
+    if (disk_.config.manual()) disk_.leads = a.token.epoch();
+    hold(a.token.epoch());
+    append_barrier();
+}
+
+void SimNode::hold(Epoch epoch) {
+    holding_ = epoch;
     draining_ = false;
     leader_ = -1;
     matched_ = Lsn(0);
@@ -136,7 +142,6 @@ void SimNode::perform(const action::BeginEpoch& a) {
         }
     }
     world_.note(number_, "begin", holding_.value, disk_.log.end().position.lsn.value);
-    append_barrier();
 }
 
 void SimNode::perform(const action::AppendBarrier&) {
@@ -149,8 +154,8 @@ void SimNode::perform(const action::Committed& a) {
     oracle.on_leader_act(number_, holding_, "commits");
     oracle.on_commit(number_, holding_, disk_.log, committed_.lsn.next(), a.watermark.lsn);
     const Policy& policy = node_->leader().policy();
-    if (policy.k < world_.swarm().config.sync_k) {
-        oracle.on_weak_policy_used(number_, holding_, policy);
+    if (policy.k < node_->config().sync_k) {
+        oracle.on_weak_policy_used(number_, holding_, policy, node_->config());
     }
     committed_ = a.watermark;
     disk_.watermark = committed_;
@@ -167,7 +172,7 @@ void SimNode::perform(const action::Committed& a) {
 
 void SimNode::perform(const action::StepDown& a) {
     world_.note(number_, "step_down", a.epoch.value, 0);
-    holding_ = Epoch(0);
+    holding_ = disk_.leads = Epoch(0);
     draining_ = false;
     committed_ = {};
     // Clients that still wait are told that the outcome is unknown.
@@ -176,9 +181,13 @@ void SimNode::perform(const action::StepDown& a) {
 }
 
 void SimNode::perform(const action::Follow& a) {
-    world_.note(number_, "follow", a.token.epoch().value, 0);
-    following_ = a.token.epoch();
-    leader_ = number_of(a.token.leader());
+    if (following_ != a.token.epoch()) follow_leader(a.token.epoch(), number_of(a.token.leader()));
+}
+
+void SimNode::follow_leader(Epoch epoch, int leader) {
+    world_.note(number_, "follow", epoch.value, 0);
+    following_ = epoch;
+    leader_ = leader;
     matched_ = Lsn(0);
     committed_ = {};
 }

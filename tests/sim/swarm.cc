@@ -45,6 +45,23 @@ void draw_config(Swarm& swarm, const Shape& shape, Chance& chance) {
                                             : TimingProfile::wan);
 }
 
+// As manual_voters() of the daemon. Node 0 founds the group.
+void make_manual(Swarm& swarm, Chance& chance) {
+    Config& config = swarm.config;
+    swarm.witnesses = 0;
+    config.members.resize(static_cast<size_t>(swarm.data));
+    config.sync_k =
+        static_cast<uint8_t>(std::min(std::max<int>(config.sync_k, 1), (swarm.data - 1) / 2));
+    config.level = AckLevel::durable;
+    config.lease_mode = LeaseMode::none;
+    config.on_unavailable = OnUnavailable::block;
+    config.on_app_exit = OnAppExit::keep;
+    config.lag_max_on_failover = 0;
+    config.timing.round = timing_of(TimingProfile::wan).round;
+    swarm.operator_pauses = swarm.lost_ballots = 0;
+    swarm.orders = static_cast<uint32_t>(chance.between(5, 30));
+}
+
 void draw_faults(Swarm& swarm, Chance& chance) {
     swarm.fault_every_ns = chance.between(200, 5000) * kMs;
     for (uint32_t* weight : {&swarm.partitions, &swarm.one_way, &swarm.crashes, &swarm.reboots,
@@ -91,6 +108,8 @@ Swarm draw_swarm(uint64_t seed) {
     }
     swarm.seconds = chance.between(20, 60);
     if (wan) swarm.seconds *= 3;
+    if (chance.permille(250)) make_manual(swarm, chance);
+    if (chance.permille(300)) (chance.permille(500) ? swarm.forces : swarm.clones) = 3;
     return swarm;
 }
 
@@ -105,6 +124,9 @@ std::string describe(const Swarm& swarm) {
     text += " lease=" + std::to_string(config.timing.lease / 1ms) + "ms";
     text += " loss=" + std::to_string(swarm.loss_permille);
     text += " drift=" + std::to_string(swarm.drift_ppm);
+    if (config.manual()) text += " manual";
+    if (swarm.forces > 0) text += " forces";
+    if (swarm.clones > 0) text += " clones";
     if (swarm.beyond_bound) text += " beyond_bound";
     if (swarm.only_minorities) text += " only_minorities";
     return text + " seconds=" + std::to_string(swarm.seconds);

@@ -197,7 +197,9 @@ void World::heal() {
     }
     // A paused cluster elects nobody by itself: an operator resumes it, or names a primary.
     const int64_t promise = swarm_.config.timing.promise.count();
-    const int64_t end = now_ + 10 * promise + 5 * kSecond;
+    // Each voter that a forced promotion left out comes back with an election.
+    const auto elections = static_cast<int64_t>(1 + nodes_.size() - newest_.members.size());
+    const int64_t end = now_ + elections * (10 * promise + 5 * kSecond);
     const uint64_t acks = oracle_.client_acks();
     while (now_ < end && !oracle_.breach()) {
         step_until(std::min(end, now_ + promise / 2));
@@ -210,6 +212,11 @@ void World::heal() {
 }
 
 void World::resume_cluster() {
+    if (swarm_.config.manual()) {
+        const bool asks = longest_log()->core()->view().candidate != CandidatePhase::idle;
+        if (primary() == nullptr && !asks) order_promotion(VoteKind::ordered, longest_log());
+        return;
+    }
     bool paused = false;
     for (auto& node : nodes_) {
         paused = paused || (node->up() && node->core()->view().policy.paused);
@@ -219,15 +226,16 @@ void World::resume_cluster() {
         primary()->step(event::Pause{false});
     } else {
         // As the daemon does: where nobody waited for replicas, a promotion accepts what it lacks.
-        const bool gives_up = swarm_.config.sync_k == 0;
-        order_promotion(gives_up ? VoteKind::accept_loss : VoteKind::ordered);
+        const bool gives_up = newest_.sync_k == 0;
+        order_promotion(gives_up ? VoteKind::accept_loss : VoteKind::ordered, longest_log());
     }
 }
 
 bool World::converged() {
     SimNode* one = primary();
     if (one == nullptr || !one->passes_gate()) return false;
-    if (one->core()->view().policy.paused || !quiet_) return false;
+    if (one->core()->view().policy.paused || !quiet_ || newest_.members.size() < nodes_.size())
+        return false;
     for (auto& node : nodes_) {
         if (node->is_witness()) continue;
         if (node->log().end() != one->log().end()) return false;
@@ -239,17 +247,19 @@ bool World::converged() {
 // Is there a node that could be elected: not suspect, and with a quorum of voters whose hard states
 // are known and whose logs do not go further than its own?
 bool World::quorum_possible() {
-    uint8_t k = swarm_.config.sync_k;
+    uint8_t k = newest_.sync_k;
     PolicyId newest;
     for (auto& node : nodes_) {
         const HardState& hard_state = node->core()->voter().hard_state();
-        if (hard_state.policy.id <= newest) continue;
+        if (hard_state.policy.id <= newest || node->disk().config != newest_) continue;
         newest = hard_state.policy.id;
         k = hard_state.policy.k;
     }
     const bool lossy = swarm_.config.lag_max_on_failover > 0;
     for (auto& candidate_rank : nodes_) {
-        if (!candidate_rank->core()->voter().electable()) continue;
+        if (!candidate_rank->core()->voter().electable() ||
+            candidate_rank->disk().config != newest_)
+            continue;
         std::vector<NodeKey> all, data;
         for (auto& node : nodes_) {
             const HardState& hard_state = node->core()->voter().hard_state();
@@ -259,8 +269,8 @@ bool World::quorum_possible() {
             all.push_back(key_of(node->number()));
             if (!hard_state.suspect && !node->is_witness()) data.push_back(key_of(node->number()));
         }
-        const bool enough = lossy || meets_every_ack_set(swarm_.config, data, k);
-        if (is_majority(swarm_.config, all) && enough) return true;
+        const bool enough = lossy || meets_every_ack_set(newest_, data, k);
+        if (is_majority(newest_, all) && enough) return true;
     }
     return false;
 }

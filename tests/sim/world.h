@@ -77,7 +77,7 @@ class World {
     void slow_one(bool hang);
     void switch_over();
     void operator_pause(bool paused);
-    void order_promotion(failover::VoteKind kind);
+    void order_promotion(failover::VoteKind kind, SimNode* node);
     void lose_a_hard_state();
     void redraw_clock();
     void isolate_minority();
@@ -85,6 +85,16 @@ class World {
     void app_exit();
     SimNode* any_node();
     SimNode* primary();
+    // operators.cc
+    void force();
+    void hand_lists_on();
+    void give_a_vote_back();
+    void restart_with(SimNode& node, const failover::Config& config);
+    bool reaches(const SimNode& from, const SimNode& to) const;
+    void start_clone();
+    void run_clone(int number, failover::Actions actions);
+    SimNode* longest_log();
+
     // The end.
     void heal();
     bool converged();
@@ -105,6 +115,8 @@ class World {
     std::vector<uint32_t> free_slots_;
     std::vector<std::unique_ptr<SimNode>> nodes_;
     std::vector<std::vector<bool>> blocked_;
+    failover::Config newest_ = swarm_.config;  // the voters, as a forced promotion left them
+    std::unique_ptr<failover::Node> clone_;
     bool healing_ = false;
     bool quiet_ = false;  // clients have stopped
     uint64_t loss_permille_, repeat_permille_, late_permille_;
