@@ -105,7 +105,9 @@ bool has_quorum(const Token& token, const Config& config) {
     if (!is_majority(config, all)) return false;
     if (may_lose(token.terms.kind) || mutant(Mutation::majority_only)) return true;
     if (token.terms.kind == VoteKind::handover) return true;
-    return meets_every_ack_set(config, data, newest_policy(token, config).k);
+    // Voters that return after a forced promotion bring a policy from before it lowered k.
+    const uint8_t k = std::min(newest_policy(token, config).k, config.sync_k);
+    return meets_every_ack_set(config, data, k);
 }
 
 Status verify(const OperatorCert& cert, const Config& config, const Signer& signer) {

@@ -253,7 +253,7 @@ bool World::quorum_possible() {
         const HardState& hard_state = node->core()->voter().hard_state();
         if (hard_state.policy.id <= newest || node->disk().config != newest_) continue;
         newest = hard_state.policy.id;
-        k = hard_state.policy.k;
+        k = std::min(hard_state.policy.k, newest_.sync_k);
     }
     const bool lossy = swarm_.config.lag_max_on_failover > 0;
     for (auto& candidate_rank : nodes_) {
