@@ -13,6 +13,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/ship_lock.h"
 #include "replicator/wire/heap_guard.h"
 
@@ -122,7 +123,8 @@ Status Node::Parts::open() {
             give_way(kShippingGivesWay);
         else if (stays_on_this_machine(options.settings.listen))
             give_way(kReplicaGivesWay);
-        listening = bind();
+        listening = refuse_second_instance(layout, options.settings, *key);
+        if (listening) listening = bind();
     }).join();
     TANIST_TRY(std::move(listening));
     auto block = Control::open(layout.control(), true, false);

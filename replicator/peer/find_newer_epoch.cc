@@ -42,4 +42,15 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     return highest;
 }
 
+Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self) {
+    const Result<MemberList> list = read_member_list(layout);
+    const Member* own = list ? list->node_of(self) : nullptr;
+    if (own == nullptr || own->endpoint.empty()) return ok_status();
+    if (poll_status(layout, settings, {*own}, patience_of(settings))[0].key != to_string(self))
+        return ok_status();
+    return Error{Errc::refused, layout.db + " is a copy of the member " + own->name +
+                                    ", which runs at " + own->endpoint +
+                                    "; to use the copy, remove " + layout.directory};
+}
+
 }  // namespace tanist

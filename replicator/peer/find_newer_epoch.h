@@ -17,4 +17,8 @@ namespace tanist {
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
                                                    const NodeFile& self);
 
+// Call this before the node listens. refused: a node with the key `self` answers at this node's
+// address in the member list, so this one is a copy.
+Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self);
+
 }  // namespace tanist

@@ -98,7 +98,8 @@ void ReplicaLoop::receive_all() {
             hello->node = peer_auth_->first_key_of(hello->node);
         if (!admitted(*incoming, *envelope, *body)) continue;
         frame_ = incoming->body;
-        perform_all(receiver_event::Received{incoming->from, *envelope, std::move(body).value()});
+        perform_all(receiver_event::Received{incoming->from, *envelope, std::move(body).value(),
+                                             shared_.host->epoch_guard().votes()});
         frame_ = {};
         if (!greets.is_zero() && receiver_->view().link == incoming->from &&
             receiver_->view().session == envelope->session)

@@ -9,6 +9,7 @@
 #include "replicator/config/node_file.h"
 #include "replicator/os/file.h"
 #include "tests/support/daemons.h"
+#include "tests/support/trio.h"
 
 using namespace tanist;
 using namespace tanist::testing;
@@ -210,6 +211,13 @@ TEST_CASE("trust: the clone of a primary does not get its replica while both liv
     fs::create_directory(pair.dir.path("clone"));
     REQUIRE(shell(pair.dir, "cp -r app.db app.db-wal app.db-tanist clone").code == 0);
     REQUIRE(shell(pair.dir, kTanist + " init --keep clone/app.db").code == 0);
+    SUBCASE("in the same boot") {}
+    SUBCASE("after a boot, which begins an epoch") {
+        const std::string path = Layout(pair.dir.path("clone/app.db")).node();
+        NodeFile node = read_node_file(path).value();
+        node.boot = "another";
+        REQUIRE(write_node_file(path, node).ok());
+    }
     const Daemon clone(pair.dir, {"--db", pair.dir.path("clone/app.db"), "--replicas",
                                   pair.replica_daemon.endpoint()});
     REQUIRE(clone.ready());
@@ -217,6 +225,16 @@ TEST_CASE("trust: the clone of a primary does not get its replica while both liv
         eventually([&] { return shell(pair.dir, kTanist + " status replica.db").says("a copy"); }));
     CHECK(pair.ask("INSERT INTO t VALUES(2) RETURNING x") == "2");
     CHECK(pair.equal_soon());
+}
+
+TEST_CASE_FIXTURE(Trio, "trust: the clone of a member does not start while the member lives") {
+    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r b.db* clone'").code == 0);
+    must("init --keep clone/b.db");
+    const std::vector<std::string> arguments = {"--db", dir.path("clone/b.db"), "--listen",
+                                                b.endpoint + "2"};
+    CHECK(Daemon(dir, arguments).says("is a copy of the member b"));
+    b.daemon.kill();
+    CHECK(Daemon(dir, arguments).ready());
 }
 
 // A loopback port is free for every local user while its daemon is down.

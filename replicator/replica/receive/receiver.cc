@@ -39,10 +39,13 @@ void Receiver::State::break_session(RefuseCode code, const std::string& why) {
 }
 
 // A second process has the primary's identity. Either the first one was killed and has started
-// again, or one of the two is a clone. While the first is heard, the replica stays with it.
-bool Receiver::State::is_second_process(const Envelope& envelope) {
+// again, or one of the two is a clone. While the first is heard, the replica stays with it. A clone
+// has booted, so a higher epoch proves nothing without a token.
+bool Receiver::State::is_second_process(const ev::Received& event) {
+    const Envelope& envelope = event.envelope;
     const auto from = static_cast<uint32_t>(envelope.session >> 32);
-    if (!session || envelope.epoch != epoch_seen || from == process) return false;
+    if (!session || (event.has_token && envelope.epoch != epoch_seen) || from == process)
+        return false;
     if (now - heard > kKilledAfter) return false;
     if (second_since.ns == 0) second_since = now;
     if (!second_told && now - second_since > limits::kPeerSilentAfter) {
@@ -88,7 +91,7 @@ bool Receiver::State::acceptable(const ev::Received& event, const Hello& hello) 
         return no(RefuseCode::superseded, primary_name + " is the primary of epoch " +
                                               std::to_string(epoch_seen.value) + " here");
     }
-    if (hello.node == primary && is_second_process(event.envelope)) {
+    if (hello.node == primary && is_second_process(event)) {
         return no(RefuseCode::shutting_down,
                   "another program is heard as the primary " + primary_name +
                       "; if this goes on, one of the two is a copy: stop the copy, and remove its "

@@ -40,6 +40,7 @@ struct Received {
     LinkId from;
     Envelope envelope;
     Body body;
+    bool has_token = false;  // the voters have given the sender this epoch
 };
 // The election rules did not admit this message. Its content is lost, so the session ends.
 // Otherwise nothing would show the loss before the next record arrives.

@@ -87,7 +87,7 @@ struct Receiver::State {
     void ask_for_sync(const std::string& why);
     void drop_sync();
     void abort_sync(const std::string& why);
-    bool is_second_process(const Envelope& envelope);
+    bool is_second_process(const receiver_event::Received& event);
     bool acceptable(const receiver_event::Received& event, const Hello& hello);
     void hello(const receiver_event::Received& event, const Hello& hello);
     void proceed();
