@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "replicator/base/ack_rule.h"
+#include "replicator/config/node_file.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/member_list.h"
 #include "replicator/peer/status_poll.h"
@@ -120,7 +121,8 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
     }
     if (members.empty()) missing.push_back("the primary");
     for (const Asked& node : answering) {
-        if (node.said.role == "fenced" && !node.said.votes)
+        if (node.said.role == "fenced" && !node.said.votes &&
+            node.said.log_end >= best_of(answering)->said.log_end)
             return way("the primary is fenced", node, "unfence", "");
     }
     Json chosen = choose_way(answering, missing);
@@ -158,6 +160,8 @@ Json find_way_on(const Layout& layout, const Json& status) {
     read_status(status.dump(), Epoch{}, self.said);
     const Json failover = status.value("failover", Json());
     if (self.said.open) return way_of_primary(status, self);
+    const Result<NodeFile> node = read_node_file(layout.node());
+    if (node && node->behind) return way_without_primary(layout, failover, *keys, self);
     if (self.said.role == "fenced") return way("the primary is fenced", self, "unfence", "");
     const bool leaderless =
         self.said.votes ? failover.value("leaderless", false)

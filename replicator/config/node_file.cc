@@ -16,6 +16,8 @@ struct NodeFields {
     int64_t epoch = 0;
     int64_t superseded_by = 0;
     int64_t mark_pending = 0;
+    int64_t moved = 0;
+    int64_t behind = 0;
     int64_t version = 0;
 };
 
@@ -30,6 +32,8 @@ Status take_entry(const std::string& path, const TomlEntry& entry, NodeFields& f
     int64_t* number = entry.key == "epoch"           ? &fields.epoch
                       : entry.key == "superseded_by" ? &fields.superseded_by
                       : entry.key == "mark_pending"  ? &fields.mark_pending
+                      : entry.key == "moved"         ? &fields.moved
+                      : entry.key == "behind"        ? &fields.behind
                       : entry.key == "version"       ? &fields.version
                                                      : nullptr;
     if (!entry.table.empty() || (text == nullptr && number == nullptr)) {
@@ -94,6 +98,8 @@ Result<NodeFile> read_node_file(const std::string& path) {
     node.epoch = Epoch(static_cast<uint64_t>(fields.epoch));
     node.superseded_by = Epoch(static_cast<uint64_t>(fields.superseded_by));
     node.mark_pending = fields.mark_pending != 0;
+    node.moved = fields.moved != 0;
+    node.behind = fields.behind != 0;
     node.place = fields.place;
     node.boot = fields.boot;
     return node;
@@ -111,6 +117,8 @@ Status write_node_file(const std::string& path, const NodeFile& node) {
         text += "superseded_by = " + std::to_string(node.superseded_by.value) + "\n";
     }
     if (node.mark_pending) text += "mark_pending = 1\n";
+    if (node.moved) text += "moved = 1\n";
+    if (node.behind) text += "behind = 1\n";
     text += "place = " + toml_quote(node.place) + "\n";
     text += "boot = " + toml_quote(node.boot) + "\n";
     return replace_file(path, view_of(text));

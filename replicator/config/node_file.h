@@ -26,6 +26,10 @@ struct NodeFile {
     Epoch superseded_by;
     // primary: a promotion was interrupted, and page 1 may still mark the database as read-only.
     bool mark_pending = false;
+    // primary: the directory was moved or restored, and no engine has run since.
+    bool moved = false;
+    // fenced: a replica has records of this primary that its own log lacks. Nothing is shipped.
+    bool behind = false;
     std::string place;  // where the directory was created or last served; see config/trust.h
     std::string boot;   // boot id of the engine's last run, in hex; "": never
     bool operator==(const NodeFile&) const = default;

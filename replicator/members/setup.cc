@@ -48,6 +48,7 @@ Result<NodeFile> settle(const Layout& layout, NodeFile node) {
         const std::string place = place_of(layout.directory, node.place);
         if (node.place == place) break;
         node.place = place;
+        node.moved = node.role == Role::primary && !node.boot.empty();
         TANIST_TRY(write_node_file(layout.node(), node));
     }
     return node;

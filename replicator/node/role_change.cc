@@ -31,11 +31,12 @@ Error replica_has_no_fence(const Layout& layout) {
 Status RoleChange::start() {
     if (role_.file().role == Role::replica) return role_.start_replica(false);
     if (role_.file().role == Role::witness) return role_.start_witness();
+    Position furthest;
     // If this node votes, the elections decide whether it leads. Else another node may have been
     // promoted meanwhile.
     if (!site_.host.epoch_guard().votes() && role_.file().superseded_by.value == 0 &&
         !role_.file().boot.empty()) {
-        auto news = find_newer_epoch(site_.layout, site_.settings, role_.file());
+        auto news = find_newer_epoch(site_.layout, site_.settings, role_.file(), &furthest);
         if (!news) return std::move(news).error();
         if (*news) return demote(**news);
     }
@@ -45,7 +46,7 @@ Status RoleChange::start() {
         return ok_status();
     }
     if (role_.file().role == Role::primary && role_.file().mark_pending) return finish_opening();
-    TANIST_TRY(role_.start_engine(false, false));
+    TANIST_TRY(role_.start_engine(false, false, furthest));
     if (role_.file().role == Role::fenced && !mark_read_only(site_.api, site_.layout.db, 0s))
         mark_pending_ = true;
     return ok_status();
@@ -121,6 +122,7 @@ Result<bool> RoleChange::unfence(const std::string& who) {
                                         "; this node becomes its replica"};
     }
     TANIST_TRY(audit(site_.layout, {who, "unfence", site_.layout.db, "begun"}));
+    if (role_.file().behind) TANIST_TRY(remain_primary(role_.file().epoch));  // now it ships
     auto hold = site_.hold_writers(kRoleChangePatience);
     if (!hold) return std::move(hold).error();
     TANIST_TRY(hold->set_writable(true));
@@ -299,6 +301,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     next.role = Role::replica;
     next.epoch = std::max(next.epoch, next.superseded_by);
     next.superseded_by = {};
+    next.behind = false;
     TANIST_TRY(role_.write(next));
     role_.show(Role::replica);
     return role_.start_replica(false);
@@ -384,6 +387,7 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
     }
     next.epoch = next_epoch;
     next.superseded_by = {};
+    next.behind = false;
     next.boot = to_string(boot_id());
     TANIST_TRY(role_.write(next));
     // If not everything was captured, the engine finds its position by itself, as after a crash.

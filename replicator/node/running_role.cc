@@ -37,7 +37,7 @@ bool RunningRole::was_cut_short() const {
 
 // -- begin and end
 
-Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch) {
+Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch, Position furthest) {
     const bool votes = site_.host.epoch_guard().votes();
     EngineOptions start;
     start.db_path = site_.layout.db;
@@ -54,6 +54,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch) 
     // A superseded primary only captures what is left. It must not begin an epoch, or ship.
     start.elected = votes || file_.superseded_by.value != 0;
     start.holds_epoch = holds_epoch || !start.elected;
+    start.furthest = furthest;
     auto started = Engine::start(site_.api, std::move(start));
     if (!started) return std::move(started).error();
     // The engine begins a new epoch after a reboot.

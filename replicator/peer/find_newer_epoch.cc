@@ -18,7 +18,7 @@ Nanos patience_of(const Settings& settings) {
 }  // namespace
 
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
-                                                   const NodeFile& self) {
+                                                   const NodeFile& self, Position* furthest) {
     auto members = read_other_members(layout);
     if (!members) return std::move(members).error();
     for (const std::string& endpoint : settings.replicas) {
@@ -32,9 +32,11 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     for (const PolledStatus& answer :
          poll_status(layout, settings, *members, patience_of(settings))) {
         if (!answer.reached || answer.cluster != to_string(self.cluster) ||
-            answer.group != to_string(self.group) || answer.epoch <= self.epoch) {
+            answer.group != to_string(self.group)) {
             continue;
         }
+        if (furthest != nullptr) *furthest = std::max(*furthest, answer.log_end);
+        if (answer.epoch <= self.epoch) continue;
         if (!highest || answer.epoch > highest->epoch) {
             highest = Superseded{answer.epoch, answer.endpoint};
         }

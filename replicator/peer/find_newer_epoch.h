@@ -13,9 +13,10 @@
 
 namespace tanist {
 
-// Errors: those of reading the members file or the member list.
+// `furthest` gets the end of the longest log among them. Errors: those of reading the member list.
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
-                                                   const NodeFile& self);
+                                                   const NodeFile& self,
+                                                   Position* furthest = nullptr);
 
 // Call this before the node listens. refused: a node with the key `self` answers at this node's
 // address in the member list, so this one is a copy.

@@ -75,7 +75,8 @@ struct Engine::State {
     Instant in_line_since{0};  // since when another engine waits in line; 0: none
 
     Status open();
-    Status enter(NodeFile file);
+    Status enter();
+    bool was_restored() const;
     Status run(const SqliteApi& api);
     void begin_acks();
     void publish_rule();
@@ -89,19 +90,41 @@ struct Engine::State {
     void fence(const Superseded& news);
 };
 
+// Replicas are also ahead after a power cut, or if the log failed in this boot. This node then
+// lacks no commit that waited for them, and goes on.
+bool Engine::State::was_restored() const {
+    const Position end = log->end().position;
+    if (options.furthest <= end) return false;
+    const Position noted = control.captured().position;
+    return node.moved || (node.boot == to_string(boot_id()) && noted.lsn.value != 0 &&
+                          noted.lsn <= end.lsn && noted < options.furthest);
+}
+
 // Was this node superseded while it was away? This is asked before a new boot begins an epoch,
 // whose number may be the new primary's, and before the application may write. If it was, the
 // engine only runs until all writes here are refused, as if it heard of it later. With a host, the
 // host has asked already.
-Status Engine::State::enter(NodeFile file) {
-    node = std::move(file);
+Status Engine::State::enter() {
     if (options.host == nullptr && !node.boot.empty()) {
-        auto news = find_newer_epoch(layout, options.settings, node);
+        auto news = find_newer_epoch(layout, options.settings, node, &options.furthest);
         if (!news) return std::move(news).error();
         if (*news) {
             fence(**news);
             return ok_status();
         }
+    }
+    if (const bool behind = was_restored(); behind || node.moved) {
+        node.moved = false;
+        node.behind |= behind;
+        if (behind) node.role = Role::fenced;
+        TANIST_TRY(write_node_file(layout.node(), node));
+    }
+    if (node.behind) {
+        note(NoteLevel::error,
+             "fenced: a replica has commits that this primary lacks; see `tanist status`",
+             {{"database", layout.db}});
+        options.holds_epoch = false;
+        return ok_status();
     }
     auto entered = enter_epoch(layout, std::move(node), options.elected);
     if (!entered) return std::move(entered).error();
@@ -137,14 +160,13 @@ Status Engine::State::open() {
     auto block = Control::open(layout.control(), true, false);
     if (!block) return std::move(block).error();
     control = std::move(block).value();
-    TANIST_TRY(enter(std::move(made).value()));
+    node = std::move(made).value();
     life.post(control->engine_life);
     control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
     control->engine_pid.store(static_cast<uint32_t>(process_id()));
     control->engine_beat_ns.store(boot_now().ns);
     control->engine_writes.store(0);
     control->hears_wake_pipe.store(0);
-    control->epoch.store(node.epoch.value);
     auto log_wanted = log_options(layout, options.settings);
     if (!log_wanted) return std::move(log_wanted).error();
     log_wanted->sync_later = true;
@@ -155,6 +177,8 @@ Status Engine::State::open() {
         note(NoteLevel::warning, "the log's tail was torn and has been cut",
              {{"bytes", std::to_string(log->recovery().torn_bytes)},
               {"reason", log->recovery().torn_reason}});
+    TANIST_TRY(enter());
+    control->epoch.store(node.epoch.value);
     log_was_cut = Lsn(control->durable_lsn.load()) > log->end().position.lsn;
     begin_acks();
     return ok_status();
@@ -209,7 +233,7 @@ void Engine::State::begin_acks() {
 // there the log only keeps what a tanistd must archive.
 void Engine::State::open_archive_command() {
     control.set_archive(ArchiveKind::command, {});
-    const bool holds = !options.elected || options.holds_epoch;
+    const bool holds = options.holds_epoch;
     if (options.settings.archive.command.empty() || !holds) return;
     archive = std::make_unique<ArchiveCommandLoop>(
         ArchiveCommandLoopOptions{layout, options.settings.archive, node.epoch,

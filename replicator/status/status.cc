@@ -418,6 +418,12 @@ std::string status_json(const Layout& layout) {
                                                                   : control.error().message;
     else
         add_live(json, *control, layout, node->role);
+    if (node->behind) {
+        json["problem"] =
+            "fenced: a replica has commits that this primary lacks, as after a restore; to keep "
+            "them, run `tanist promote` on that replica; to set them aside: tanist unfence " +
+            layout.db;
+    }
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
     if (!listed && json["problem"] == "") json["problem"] = listed.error().message;
     json.erase("operators");  // the status may be open to strangers

@@ -266,10 +266,14 @@ struct Restored : Pair {
         start_engine();
         REQUIRE(equal_soon());
     }
-    void restore() {
+    void start_from_backup() {
         REQUIRE(engine.stop() == 0);
         REQUIRE(shell(dir, "sh -c 'rm -r app.db*; cp -a backup/app.db* .'").code == 0);
         start_engine();
+    }
+    void restore() {
+        start_from_backup();
+        REQUIRE(shell(dir, kTanist + " unfence app.db").code == 0);
         REQUIRE_MESSAGE(equal_soon(), replica_daemon.said());
     }
     // The values that the replica has saved; a semicolon ends each tail.
@@ -320,12 +324,22 @@ TEST_CASE_FIXTURE(Restored, "restored primary: a sync that cuts nothing saves no
 TEST_CASE_FIXTURE(Restored, "restored primary: a replica that cannot save replaces nothing") {
     commit_by_sync("kept");
     write_text(Layout(replica).diverged(), "not a directory");
-    REQUIRE(engine.stop() == 0);
-    REQUIRE(shell(dir, "sh -c 'rm -r app.db*; cp -a backup/app.db* .'").code == 0);
-    start_engine();
+    start_from_backup();
+    REQUIRE(shell(dir, kTanist + " unfence app.db").code == 0);
     CHECK(eventually([&] { return shell(dir, kTanist + " status replica.db").says("be saved"); }));
     CHECK(ask_replica("SELECT x FROM t") == "kept");
     fs::remove(Layout(replica).diverged());
     REQUIRE(equal_soon());
     CHECK(saved() == "kept;");
+}
+
+TEST_CASE_FIXTURE(Restored, "restored primary: it asks before it replaces what a replica has") {
+    commit_by_log("t", "kept");
+    start_from_backup();
+    engine.kill();
+    start_engine();
+    CHECK(ask("INSERT INTO t VALUES('no')").starts_with("error"));
+    CHECK(shell(dir, kTanist + " status app.db").says("has commits that this primary lacks"));
+    CHECK(shell(dir, kTanist + " promote replica.db --yes").code == 0);
+    CHECK(ask_replica("SELECT x FROM t") == "kept");
 }

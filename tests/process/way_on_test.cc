@@ -86,6 +86,19 @@ TEST_CASE_FIXTURE(Trio, "way on: manual, the last replica is released and forced
     CHECK(b.writes());
 }
 
+TEST_CASE_FIXTURE(Trio, "way on: a restored primary follows the replica that has its commits") {
+    a.daemon.kill();
+    REQUIRE(shell(dir, "sh -c 'mkdir backup; cp -a a.db* backup'").code == 0);
+    a.start(dir);
+    for (int i = 0; i < 10; ++i) REQUIRE(a.writes());
+    REQUIRE(equal_soon(a, {&b, &c}));
+    a.daemon.kill();
+    REQUIRE(shell(dir, "sh -c 'rm -r a.db*; cp -a backup/* .'").code == 0);
+    a.start(dir);
+    must(advice(*this, a.db, "promote") + " --yes");
+    CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "10"; }));
+}
+
 TEST_CASE_FIXTURE(Trio, "way on: a fenced primary is unfenced") {
     must("fence a.db");
     must(advice(*this, a.db, "unfence"));
