@@ -2,7 +2,7 @@
 // a big node. Numbers for docs/benchmarks.md; see docs/testing.md, "failover".
 //
 //   failover_bench --build DIR [--runs N]
-//                  --part switchover|promote|automatic|app_killed|disk_full|rejoin|busy
+//                  --part switchover|stop|promote|automatic|app_killed|disk_full|rejoin|busy
 //                  [--ack RULE] [--settings 'failover_profile = "lan"'] [--votes 1] [--keep FILE]
 //
 // --votes: voters elect in `switchover`, `promote` and `rejoin`, too. The last needs --ack
@@ -101,16 +101,24 @@ struct Bench {
         return primary;
     }
 
-    void switchovers() {
+    // `by_signal`: the primary is asked to end, and chooses its successor.
+    void switchovers(bool by_signal) {
         Sample pause(kept);
         for (int64_t run = 0; run < runs; ++run) {
             const int old = begin_run();
             const int next = (old + 1) % Cluster::kNodes;
             const int64_t began = boot_ns() - static_cast<int64_t>(50 * kMs);
-            const CommandEnd end = cluster.tanist(
-                old, "switchover " + cluster.path(old) + " --to " + Network::endpoint(next));
-            must(end.code == 0, end.text);
-            must(cluster.writes_soon(next), "the new primary acknowledges nothing");
+            if (by_signal) {
+                cluster.signal_daemon(old, SIGTERM);
+                must(soon([&] { return !cluster.daemon_runs(old); }), "the daemon does not end");
+                must(cluster.any_writes_soon(), "nobody took over");
+                cluster.start_daemon(old);
+            } else {
+                const CommandEnd end = cluster.tanist(
+                    old, "switchover " + cluster.path(old) + " --to " + Network::endpoint(next));
+                must(end.code == 0, end.text);
+                must(cluster.writes_soon(next), "the new primary acknowledges nothing");
+            }
             cluster.stop_clients();
             pause.add(static_cast<double>(
                           silence_after(cluster.history(), Cluster::name(old), began).ns()) /
@@ -320,8 +328,8 @@ int play(Arguments& arguments, const std::string& directory) {
     }
     cluster.found();
     Bench bench{cluster, runs, elects, options.automatic, kept};
-    if (part == "switchover") {
-        bench.switchovers();
+    if (part == "switchover" || part == "stop") {
+        bench.switchovers(part == "stop");
     } else if (part == "promote" || part == "automatic") {
         bench.losses();
     } else if (part == "app_killed" || part == "disk_full") {

@@ -16,10 +16,10 @@ endfunction()
 if(TARGET manual)
   script_test(install)
   script_test(readme)
-  foreach(name page terminal package portable witness)
+  foreach(name page terminal package portable upgrade witness)
     script_test(${name})
   endforeach()
-  set_tests_properties(script_portable PROPERTIES TIMEOUT 3600)  # compiles everything again
+  set_tests_properties(script_portable script_upgrade PROPERTIES TIMEOUT 3600)  # compile everything again
   add_test(NAME script_errors COMMAND ${CMAKE_SOURCE_DIR}/tests/tidy/errors --check)
   set_tests_properties(script_errors PROPERTIES LABELS script)
   foreach(name two-machines deploy three-nodes)
