@@ -421,7 +421,7 @@ const Row kRows[] = {
     {"priority", Role::unknown, false,
      "Of this node: among equals, the higher is elected; 0 to 1000.", "\"100\"", set_priority},
     {"hand_over_on_stop", Role::unknown, false,
-     "A primary whose tanistd is asked to end passes its role to a replica first.", "true",
+     "With manual failover, too, a primary hands over when its tanistd is stopped.", "false",
      [](Settings& s, const std::string& text) {
          return set_parsed(s.failover.hand_over_on_stop, parse_flag, text);
      }},

@@ -247,9 +247,9 @@ Node::Node(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Node::~Node() { stop(Nanos(0)); }
 
 void Node::hand_over(Nanos patience) {
-    if (!parts_->options.settings.failover.hand_over_on_stop || parts_->options.leave_when_idle ||
-        endpoints().empty() || role() != Role::primary)
-        return;
+    const bool told_to =
+        parts_->options.settings.failover.hand_over_on_stop && !parts_->options.leave_when_idle;
+    if (!(parts_->votes.votes() || told_to) || role() != Role::primary) return;
     for (const Instant give_up = boot_now() + patience; boot_now() < give_up;) {
         const auto told = std::make_shared<std::promise<bool>>();
         std::future<bool> again = told->get_future();

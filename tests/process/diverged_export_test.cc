@@ -27,9 +27,10 @@ struct Discarded {
     Discarded(const std::string& by_a, const std::string& by_b, bool encrypted = false) {
         StockSqlite(trio.a.db).must(kRows);
         if (encrypted) {
+            REQUIRE(trio.a.daemon.stop() == 0);
             std::ofstream(Layout(trio.a.db).settings(), std::ios::app)
                 << "\nencrypt_at_rest = true\n";
-            trio.restart();
+            trio.a.start(trio.dir);
         }
         REQUIRE(Trio::equal_soon(trio.a, {&trio.b, &trio.c}));
         trio.b.daemon.kill();

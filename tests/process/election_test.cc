@@ -452,7 +452,8 @@ TEST_CASE("elections: paused, a member that is added waits for its vote, and the
     CHECK(group.failover(group.a)["voters"].size() == 3);
     group.must("resume a.db");
     CHECK(eventually([&] { return group.failover(group.a)["voters"].size() == 4; }));
-    CHECK(eventually([&] { return group.is_primary(group.a) && group.votes(d); }));
+    CHECK_MESSAGE(eventually([&] { return group.is_primary(group.a) && group.votes(d); }),
+                  (group.story() + d.daemon.said()));
 }
 
 // The primary dies after the new member's vote is recorded, before everybody has heard of it.

@@ -467,7 +467,10 @@ TEST_CASE("switchover: refused when the member does not follow, and writing goes
     CHECK(trio.role(trio.a) == "primary");
 }
 
-TEST_CASE_FIXTURE(Trio, "switchover: a primary that is asked to end hands over first") {
+TEST_CASE_FIXTURE(Trio, "switchover: a primary that is asked to end hands over if it may") {
+    write_text(a.db + "-tanist/tanist.toml", "hand_over_on_stop = true");
+    restart();
+    REQUIRE(eventually([&] { return all_stream(a); }));
     c.daemon.kill();
     REQUIRE(a.writes());
     CHECK(a.daemon.stop() == 0);
@@ -478,10 +481,6 @@ TEST_CASE_FIXTURE(Trio, "switchover: a primary that is asked to end hands over f
 
 TEST_CASE_FIXTURE(Trio,
                   "switchover: without hand_over_on_stop, a primary that ends keeps its role") {
-    a.daemon.kill();
-    write_text(a.db + "-tanist/tanist.toml", "hand_over_on_stop = false\n");
-    a.start(dir);
-    REQUIRE(eventually([&] { return all_stream(a); }));
     CHECK(a.daemon.stop() == 0);
     CHECK(a.writes());
 }
@@ -491,6 +490,7 @@ TEST_CASE_FIXTURE(Trio, "members: a node that is asked over the network names th
 }
 
 TEST_CASE_FIXTURE(Trio, "switchover: a primary that ends chooses no replica with nofailover") {
+    write_text(a.db + "-tanist/tanist.toml", "hand_over_on_stop = true");
     for (const TrioNode* node : {&b, &c})
         write_text(node->db + "-tanist/tanist.toml", "nofailover = true");
     restart();

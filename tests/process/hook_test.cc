@@ -23,7 +23,10 @@ void give_hooks(Trio& trio, const std::string& command) {
 }
 
 void start_again(Trio& trio) {
-    trio.restart();
+    for (TrioNode* node : {&trio.a, &trio.b, &trio.c}) {
+        node->daemon.stop();
+        node->start(trio.dir);
+    }
     REQUIRE(trio.a.writes());
     REQUIRE(Trio::equal_soon(trio.a, {&trio.b, &trio.c}));
 }
@@ -48,7 +51,6 @@ TEST_CASE("hooks: a switchover tells the new primary and the old one, each once"
     CHECK(said_soon(trio, "promote b.db switchover " + epoch + " primary\n"));
     CHECK(said_soon(trio, "demote a.db switchover " + epoch + " replica\n"));
     trio.b.daemon.stop();
-    trio.c.daemon.stop();
     trio.a.daemon.stop();
     const std::string all = file_text(trio.dir.path("hooks.log"));
     CHECK_MESSAGE(std::count(all.begin(), all.end(), '\n') == 2, all);

@@ -161,7 +161,7 @@ TEST_CASE_FIXTURE(Operated, "operator: a node's key commands nobody, and trying 
 }
 
 TEST_CASE_FIXTURE(Operated, "operator: an endpoint without keys takes no command") {
-    engine.kill();
+    REQUIRE(engine.stop() == 0);
     start_engine({"--listen", kAnyPort});
     auto link = std::move(Link::create()).value();
     auto to = link->connect(engine.endpoint());

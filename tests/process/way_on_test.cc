@@ -79,8 +79,8 @@ TEST_CASE_FIXTURE(Trio, "way on: manual, the replica with the longest log is pro
 
 TEST_CASE_FIXTURE(Trio, "way on: manual, the last replica is released and forced") {
     must("hold b.db");
-    c.daemon.kill();
     a.daemon.stop();
+    c.daemon.kill();
     must(advice(*this, b.db, "hold --release"));
     must(advice(*this, b.db, "--force") + " --yes");
     CHECK(b.writes());
