@@ -43,10 +43,16 @@ bool Candidate::may_campaign(Instant now) const {
            now < node_context_.progress + node_context_.config.timing.lease;
 }
 
+// A manual hand-over asks nobody, so hearsay must neither raise its epoch nor prevent it.
+Epoch Candidate::newest_epoch() const {
+    if (node_context_.config.manual() && !ask_.order) return voter_.promised();
+    return std::max(voter_.promised(), voter_.highest_seen());
+}
+
 // The certificate that frees the voters from their promise to the newest leader known here.
 std::optional<ReleaseCert> Candidate::current_release() const {
     const auto& release = voter_.release();
-    const Epoch newest = std::max(voter_.promised(), voter_.highest_seen());
+    const Epoch newest = newest_epoch();
     if (!release || release->epoch != newest) return std::nullopt;
     return release;
 }
@@ -113,7 +119,7 @@ void Candidate::on_tick(Instant now, Actions& out) {
 // With manual failover a leader and its successors count on without a quorum. So an election must
 // begin a generation.
 std::optional<Epoch> Candidate::wanted_epoch() const {
-    const Epoch newest = std::max(voter_.promised(), voter_.highest_seen());
+    const Epoch newest = newest_epoch();
     if (!node_context_.config.manual() || !ask_.order || mutant(Mutation::same_generation))
         return next_epoch(newest);
     return forced_epoch(newest, static_cast<uint16_t>(ask_.order->nonce));

@@ -50,6 +50,7 @@ class Candidate {
     Instant deadline(Instant now) const;
 
   private:
+    Epoch newest_epoch() const;
     std::optional<Epoch> wanted_epoch() const;
     VoteKind wanted_kind() const { return ask_.order ? ask_.order->kind : automatic_kind(); }
     GrantTerms terms_for(Epoch epoch);

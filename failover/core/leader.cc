@@ -108,6 +108,16 @@ void Leader::step_down(const std::string& reason, Actions& out) {
     token_.reset();
 }
 
+// A member that may not lead must not depose a leader that works. If its promise is real, the
+// candidate has it, too. If that one is gone and the member is needed, the leader stands still.
+bool Leader::believes(const NodeKey& voter, Instant now) const {
+    const Config& config = node_context_.config;
+    const Member* member = config.find(voter);
+    if (member != nullptr && !member->witness && !member->nofailover) return true;
+    return !config.manual() &&
+           now - std::min(without_lease_since_, blocked_since_) > config.timing.lease;
+}
+
 void Leader::on_need_token(const NodeKey& from, Actions& out) {
     if (active() && token_) out.push_back(action::Send{from, Announce{*token_}});
 }
@@ -132,6 +142,7 @@ void Leader::renew(Instant now, Actions& out) {
 void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack, Instant now, Actions& out) {
     if (!active()) return;
     if (ack.promised > epoch()) {
+        if (!believes(from, now)) return;
         voter_.saw(ack.promised);
         step_down("epoch " + std::to_string(ack.promised.value) + " was promised", out);
         return;

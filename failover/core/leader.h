@@ -55,6 +55,9 @@ class Leader {
     void on_app_gone(Actions& out);
     Status set_paused(bool paused, Instant now, Actions& out);
 
+    // Whether the bare word of `voter`, that it promised a higher epoch, ends this primacy.
+    bool believes(const NodeKey& voter, Instant now) const;
+
     bool active() const { return phase_ != LeaderPhase::none; }
     LeaderPhase phase() const { return phase_; }
     Epoch epoch() const { return active() ? epoch_ : Epoch(0); }

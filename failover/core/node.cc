@@ -265,13 +265,14 @@ void Node::take(const NodeKey& from, const VoteGrant& m) {
 }
 
 void Node::take(const NodeKey& from, const Refuse& m) {
+    if (m.token) static_cast<void>(voter_.adopt(*m.token, out_));
+    if (leader_.active() && m.promised > leader_.epoch() && !leader_.believes(from, now_)) return;
     if (was_forced_since(m.config) && m.reason != RefuseReason::need_token) {
         if (m.promised > leader_.epoch())
             leader_.step_down("a later generation has other voters", out_);
         return;
     }
     candidate_.on_end_seen(from, m.end, now_);
-    if (m.token) static_cast<void>(voter_.adopt(*m.token, out_));
     if (m.reason == RefuseReason::need_token) return leader_.on_need_token(from, out_);
     voter_.saw(m.promised);
     if (leader_.active() && m.promised > leader_.epoch()) {

@@ -116,6 +116,9 @@ Status verify(const OperatorCert& cert, const Config& config, const Signer& sign
     }
     if (!by_operator(cert.kind)) return refused("the order is of no kind that an operator gives");
     if (!is_operator(config, cert.by)) return refused("the order is not by an operator's key");
+    const Member* member = config.find(cert.by);
+    if (cert.kind == VoteKind::forced && member != nullptr && member->nofailover)
+        return refused("the order is forced by a member that may not lead");
     if (!signer.verify(cert.by, signed_bytes(cert), cert.signature)) {
         return refused("the order's signature is wrong");
     }

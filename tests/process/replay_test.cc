@@ -74,6 +74,16 @@ TEST_CASE_FIXTURE(Replay, "replay: a token of an earlier epoch makes nobody foll
     still_follows_b(epoch);
 }
 
+TEST_CASE_FIXTURE(Replay, "replay: a member that may not lead deposes nobody by its word") {
+    hand_over_to_b();
+    const uint64_t epoch = epoch_of("b");
+    failover::Refuse refuse;
+    refuse.promised = Epoch(epoch + 1);
+    say("w", "b", refuse);
+    say("w", "b", failover::RenewAck{Epoch(epoch), 1, refuse.promised});
+    still_follows_b(epoch);
+}
+
 // A majority that signed twice in one epoch, for two leaders: the second token is as good as the
 // first, and a node that knows one of them does not follow the other.
 TEST_CASE_FIXTURE(Replay, "replay: a second token of one epoch is an alarm, and moves nobody") {
