@@ -38,11 +38,19 @@ Json way(const std::string& why, const Asked& on, const std::string& verb,
             {"command", "tanist " + verb + " " + shell_word(on.said.database) + rest}};
 }
 
+// As the plan of a manual promotion judges it.
+bool knows_members(const Asked& node, const std::vector<Asked>& answering) {
+    return node.said.votes ||
+           std::none_of(answering.begin(), answering.end(), [&](const Asked& other) {
+               return other.said.list > node.said.list && other.said.members != node.said.members;
+           });
+}
+
 // Every node that is asked comes to the same choice.
 const Asked* best_of(const std::vector<Asked>& answering) {
-    const auto rank = [](const Asked& node) {
+    const auto rank = [&](const Asked& node) {
         return std::tuple(node.said.whole && node.may_lead, node.said.log_end, node.said.leads,
-                          !node.said.late, !node.said.suspect);
+                          knows_members(node, answering), !node.said.late, !node.said.suspect);
     };
     return &*std::min_element(answering.begin(), answering.end(),
                               [&](const auto& a, const auto& b) {
@@ -77,6 +85,7 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     }
     if (best.said.held) return way(why + ", first", best, "hold --release", "");
     const bool safe = answering.size() * 2 > all && data >= data_needed &&
+                      knows_members(best, answering) &&
                       best.said.primary_end <= best.said.log_end.lsn;
     if (safe) return best.said.leads ? Json() : way(why, best, "promote", "");
     return way(why + ", at the risk of losing commits", best, "promote",

@@ -89,8 +89,20 @@ void Elections::adopt(const node_order::NewVoters& news) {
     // This node's address may belong to a voter that lost its disk. Until this node is a voter
     // itself, it follows without a token.
     if (manual() && !config.votes(self_)) return;
-    if (auto adopted = adopt(voters_of(config, news.list, voters_), news.from, &news.list);
-        !adopted) {
+    // Only the primary changes keys and rights. Of another node's list only the voters count.
+    MemberList next = news.list;
+    const NodeKey leader = site_.host.epoch_guard().leader();
+    const Member* primary = list_.node_of(leader.is_zero() ? list_.author : leader);
+    const bool of_primary = primary != nullptr && primary->holds(next.signer) &&
+                            why_list_refused(list_, next, {}).empty();
+    if (list_.binds(self_) && !of_primary) {
+        const Result<Identity> identity = Identity::load(site_.layout.identity());
+        if (!identity) return;
+        next = list_;
+        next.voters = news.list.voters;
+        sign_copy(next, *identity);
+    }
+    if (auto adopted = adopt(voters_of(config, next, voters_), news.from, &next); !adopted) {
         note(NoteLevel::error, "list of voters not adopted", {{"reason", adopted.error().message}});
     }
 }

@@ -9,6 +9,7 @@
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
 #include "replicator/peer/status_poll.h"
+#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -24,8 +25,7 @@ struct PromotionPlan {
     bool behind = false;              // one of `unsafe`: an answering node has more of the history
     bool can_open = false;            // the answering members can elect it and confirm its barrier
     std::vector<Member> answering;
-    size_t needed = 0;                // data members that must answer, this node included
-    std::pair<Epoch, uint64_t> list;  // of this node, as in PolledStatus
+    size_t needed = 0;  // data members that must answer, this node included
     Epoch next;
 };
 
@@ -53,6 +53,8 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
         poll_status(site.layout, site.settings, members, kPollPatience);
     const failover::Config& config = host.list().config;
     Epoch highest = std::max(role.file().epoch, host.view().promised);
+    PolledStatus own;
+    read_status(status_json(site.layout), Epoch{}, own);
     Json list = Json::array();
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
@@ -65,11 +67,10 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
         } else {
             plan.answering.push_back(members[i]);
         }
-        if (config.manual() && answer.list > plan.list &&
-            answer.data_members > config.members.size()) {
+        if (config.manual() && answer.list > own.list && answer.members != own.members) {
             plan.unsafe.push_back(
                 answer.endpoint +
-                " knows members that this node does not, and they may have more of the history");
+                " knows a later change of the members, which this node would undo");
         }
         highest = std::max(highest, answer.epoch);
         // Where voters decide, a node may have the role and no epoch, after a pause for example.
@@ -129,7 +130,6 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Election
     std::erase_if(members, [&](const Member& member) {
         return (host->manual() && member.witness) || member.endpoint == site.host.own_endpoint();
     });
-    plan.list = {elections.list().epoch, elections.list().version};
     const Epoch highest = ask_members(plan, members, site, role, *host);
     if (elections.list().version == 0) {
         plan.unsafe.push_back(

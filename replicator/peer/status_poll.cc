@@ -143,9 +143,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.key = text(json, "key");
     const Json list = json.value("member_list", Json());
     into.list = {Epoch(number(list, "epoch")), number(list, "version")};
-    for (const Json& member : json.value("members", Json())) {
-        if (!flag(member, "witness") && !text(member, "endpoint").empty()) ++into.data_members;
-    }
+    into.members = text(list, "digest");
     into.database = text(json, "database");
     const Json failover = json.value("failover", Json());
     into.votes = failover.is_object();

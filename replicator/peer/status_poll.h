@@ -31,7 +31,7 @@ struct PolledStatus {
     std::string database;
     std::string key;  // hex; "": the node runs a version with member lists of format 1
     std::pair<Epoch, uint64_t> list;  // epoch and version of its member list
-    size_t data_members = 0;          // by that list
+    std::string members;              // digest of the names, keys and rights in that list
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;           // epoch of the newest token that the node knows

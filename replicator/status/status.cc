@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
+#include "replicator/base/hash.h"
 #include "replicator/config/alarm.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/node_file.h"
@@ -301,7 +302,10 @@ Status add_members(Json& json, const Layout& layout, Role role, const Control* c
     if (primary == nullptr) primary = list->node_of(list->author);
     Json members = Json::array();
     Json operators = Json::array();
+    uint64_t who = 0;  // equal for lists with the same names, keys and rights
     for (const Member& member : list->nodes) {
+        who ^= hash64(view_of(member.name + to_string(member.server_key()) +
+                              std::to_string(member.rights.bits)));
         if (is_operator(member.rights)) {
             operators.push_back({{"name", member.name}, {"key", to_string(member.key)}});
             continue;
@@ -320,7 +324,8 @@ Status add_members(Json& json, const Layout& layout, Role role, const Control* c
                             {"state", state}});
     }
     json["key"] = to_string(self->key());
-    json["member_list"] = {{"epoch", list->epoch.value}, {"version", list->version}};
+    json["member_list"] = {
+        {"epoch", list->epoch.value}, {"version", list->version}, {"digest", std::to_string(who)}};
     json["members"] = members;
     json["operators"] = operators;
     return ok_status();

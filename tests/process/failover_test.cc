@@ -498,3 +498,19 @@ TEST_CASE_FIXTURE(Trio, "switchover: a primary that ends chooses no replica with
     CHECK(a.daemon.stop() == 0);
     CHECK(a.writes());
 }
+
+TEST_CASE_FIXTURE(Trio, "promote: a replica that missed a removal does not bring the member back") {
+    const auto names_w = [&](const TrioNode& node) {
+        return run("members list " + node.db).says("w.sock");
+    };
+    must("members add a.db ipc://" + dir.path("w.sock") + " --witness --name w");
+    REQUIRE(eventually([&] { return names_w(b) && names_w(c); }));
+    b.daemon.kill();
+    must("members remove a.db w");
+    REQUIRE(eventually([&] { return !names_w(c); }));
+    a.daemon.kill();
+    b.start(dir);
+    CHECK(run("promote b.db --yes").says("a later change of the members"));
+    must("promote c.db --yes");
+    CHECK(eventually([&] { return !names_w(b); }));
+}
