@@ -122,7 +122,8 @@ Result<bool> RoleChange::unfence(const std::string& who) {
                                         "; this node becomes its replica"};
     }
     TANIST_TRY(audit(site_.layout, {who, "unfence", site_.layout.db, "begun"}));
-    if (role_.file().behind) TANIST_TRY(remain_primary(role_.file().epoch));  // now it ships
+    // The replicas know the next positions of this epoch with other contents.
+    if (role_.file().behind) TANIST_TRY(remain_primary(role_.file().epoch.next()));
     auto hold = site_.hold_writers(kRoleChangePatience);
     if (!hold) return std::move(hold).error();
     TANIST_TRY(hold->set_writable(true));

@@ -271,9 +271,11 @@ struct Restored : Pair {
         REQUIRE(shell(dir, "sh -c 'rm -r app.db*; cp -a backup/app.db* .'").code == 0);
         start_engine();
     }
+    // The replica does not answer at the start, so the primary goes on unasked.
     void restore() {
+        REQUIRE(replica_daemon.stop() == 0);
         start_from_backup();
-        REQUIRE(shell(dir, kTanist + " unfence app.db").code == 0);
+        start_replica(std::string(replica_daemon.endpoint()));
         REQUIRE_MESSAGE(equal_soon(), replica_daemon.said());
     }
     // The values that the replica has saved; a semicolon ends each tail.
@@ -342,4 +344,14 @@ TEST_CASE_FIXTURE(Restored, "restored primary: it asks before it replaces what a
     CHECK(shell(dir, kTanist + " status app.db").says("has commits that this primary lacks"));
     CHECK(shell(dir, kTanist + " promote replica.db --yes").code == 0);
     CHECK(ask_replica("SELECT x FROM t") == "kept");
+}
+
+TEST_CASE_FIXTURE(Restored,
+                  "restored primary: unfenced, it begins an epoch and the rest is saved") {
+    commit_by_log("t", "aside");
+    start_from_backup();
+    REQUIRE(shell(dir, kTanist + " unfence app.db").code == 0);
+    CHECK(shell(dir, kTanist + " status app.db").says("primary, epoch 2"));
+    commit_by_log("other", "new");
+    CHECK(saved() == "aside;");
 }
