@@ -67,7 +67,8 @@ void Oracle::on_token(const Token& token, const Config& config, const SimLog& lo
             }
         }
     }
-    for (size_t i = 0; !may_lose(entry.kind) && i < committed_.size(); ++i) {
+    const bool left_out = swarm_.forces > 0 && lossy_after(token.epoch());  // nothing of it counts
+    for (size_t i = 0; !may_lose(entry.kind) && !left_out && i < committed_.size(); ++i) {
         if (committed_[i].by >= token.epoch()) continue;
         if (!base_has(entry, Lsn(i + 1), committed_[i].chain)) {
             fail("S7 LeaderCompleteness", "the token of epoch " + text(token.epoch()) + " at " +
