@@ -241,7 +241,12 @@ bool CaptureLoop::begin_sync(bool here) {
     auto begun = log_.begin_sync(true);
     sync_fails_ = !begun;
     if (!begun) return false;
-    if (!*begun) return true;  // all is durable
+    if (!*begun) {
+        // All is durable. The capturer may have synced the log itself, as it does before a rest.
+        if (control_->durable_lsn.load() >= log_.end().position.lsn.value) return true;
+        if (const auto synced = log_.sync()) durable_through(synced->position.lsn);
+        return true;
+    }
     synced_ = boot_now();
     if (here && sync_took_ < kQuickSync) return sync_here(**begun);
     syncing_ = true;

@@ -514,3 +514,9 @@ TEST_CASE_FIXTURE(Trio, "promote: a replica that missed a removal does not bring
     must("promote c.db --yes");
     CHECK(eventually([&] { return !names_w(b); }));
 }
+
+TEST_CASE_FIXTURE(Trio, "switchover: a primary whose database has come to rest hands over") {
+    for (int i = 0; i < 3; ++i) REQUIRE(a.writes());
+    REQUIRE(eventually([&] { return !path_exists(a.db + "-wal"); }));
+    must("switchover a.db --to b");
+}
