@@ -84,6 +84,25 @@ TEST_CASE_FIXTURE(Replay, "replay: a member that may not lead deposes nobody by 
     still_follows_b(epoch);
 }
 
+TEST_CASE_FIXTURE(Replay, "replay: voters from a member that is not the primary bring no keys") {
+    MemberList list = read_member_list(Layout(db("c"))).value();
+    ByteReader in(list.voters);
+    failover::Config config = failover::decode_config(in).value();
+    ++config.id.version;
+    list.voters.clear();
+    ByteWriter out(list.voters);
+    encode(config, out);
+    REQUIRE(add_member(
+                list, {.name = "spare", .key = Identity::create()->key(), .rights = kPrimaryRights})
+                .ok());
+    sign_list(list, identity_of("c"));
+    Visitor visitor(identity_of("c"), address_of("b"));
+    visitor.say(Voters{identity_of("c").key(), encode_member_list(list)});
+    REQUIRE(visitor.hear());
+    REQUIRE(eventually([&] { return read_member_list(Layout(db("b")))->voters == list.voters; }));
+    CHECK(read_member_list(Layout(db("b")))->named("spare") == nullptr);
+}
+
 // A majority that signed twice in one epoch, for two leaders: the second token is as good as the
 // first, and a node that knows one of them does not follow the other.
 TEST_CASE_FIXTURE(Replay, "replay: a second token of one epoch is an alarm, and moves nobody") {
