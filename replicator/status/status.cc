@@ -42,7 +42,10 @@ Json lag(uint64_t end, uint64_t reached, uint64_t bytes, uint64_t ns) {
 // The lag of a replica that applies late on purpose is that of its log.
 Json peer_json(const PeerReport& peer, bool late, uint64_t end, Instant now, bool live) {
     const Lsn reached = late ? peer.durable : peer.applied;
-    const bool known = live && peer.heard_ns != 0;
+    // A member that has only refused was heard, and has told no position.
+    const bool told = peer.received.value != 0 || peer.state == PeerState::streaming ||
+                      peer.state == PeerState::syncing;
+    const bool known = live && told;
     Json json{{"endpoint", peer.endpoint},
               {"state", live ? to_string(peer.state) : "unknown"},
               {"reason", live ? peer.reason : ""},

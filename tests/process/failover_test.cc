@@ -244,6 +244,7 @@ TEST_CASE("promote: a higher epoch of another database means nothing") {
         CHECK(eventually(
             [&] { return trio.json("status x.db")["replicas"][replica]["state"] == "refused"; }));
     }
+    CHECK(trio.json("status x.db")["replicas"][0]["lag"].is_null());
     CHECK(trio.role(other) == "primary");
     CHECK(other.writes());
 }
