@@ -47,10 +47,11 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask, Instant now
         return {RefuseReason::stale};
     }
 
-    // A hand-over relies on the former leader's release. The released epoch must be the newest that
-    // this voter promised, and the candidate must have all of that leader's log.
+    // A hand-over relies on the former leader's release. This voter must have promised nothing
+    // newer; it may have missed the released epoch. The candidate must have all of that leader's
+    // log.
     if (terms.kind == VoteKind::handover && !again) {
-        const bool good = ask.release && ask.release->epoch == hard_state_.promised &&
+        const bool good = ask.release && ask.release->epoch >= hard_state_.promised &&
                           is_covered(*ask.release, terms) &&
                           verify(*ask.release, config, node_context_.signer).ok();
         if (!good) return {RefuseReason::stale};

@@ -112,6 +112,15 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: G4, after the handover window anybody") 
     CHECK(granted());
 }
 
+TEST_CASE_FIXTURE(VoterFixture, "voter: it grants a hand-over of an epoch that it missed") {
+    adopt(1, 1);
+    VoteAsk handover = ask_for(3, 2);
+    handover.terms.kind = VoteKind::handover;
+    handover.release = release_of(config, 2, 1, 2);
+    ask(handover);
+    CHECK(granted());
+}
+
 TEST_CASE_FIXTURE(VoterFixture, "voter: G4, a release that the holder did not sign is none") {
     adopt(1, 1);
     renew(1, 1);
