@@ -273,7 +273,14 @@ void FailoverHost::act(failover::action::BeginEpoch& action) {
     owner_.ordered(election::Begin{std::move(action.token)});
 }
 
+// A commit is in the log before it is confirmed. So once the writers know the stronger policy, the
+// next record follows all commits of the weaker one. The order makes sure that such a record comes.
 void FailoverHost::act(failover::action::AppendBarrier&) {
+    publish_policy(node_->view());
+    const std::optional<failover::LogState> log = owner_.log_state();
+    if (!log) return;
+    const Position end = log->end.position;
+    tell(failover::event::BarrierAppended{{{end.epoch, end.lsn.next()}, {}}});
     owner_.ordered(election::AppendBarrier{});
 }
 
@@ -332,7 +339,7 @@ void FailoverHost::show_gate(Instant now) {
 // On a primary whose commits wait, the policy decides how many confirmations a commit needs.
 void FailoverHost::publish_policy(const failover::NodeView& view) {
     const bool decides = view.role == failover::NodeRole::primary && start_.list.config.sync_k > 0;
-    control_->confirmations.store(decides ? view.policy.k + 1u : 0u, std::memory_order_release);
+    control_->confirmations.store(decides ? view.policy.k + 1u : 0u);
 }
 
 std::vector<NodeKey> FailoverHost::following(Instant now) const {

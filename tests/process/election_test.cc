@@ -216,6 +216,10 @@ TEST_CASE("elections: two data nodes and a witness survive the loss of any one")
     group.start(group.a);
     CHECK(group.writes_soon(group.b, "with the old one back"));
     CHECK(group.equal_soon(group.b, {&group.a}));
+    // The voters must learn that the degrade is over, or they elect nobody.
+    REQUIRE(eventually([&] { return group.failover(group.c)["policy"]["k"] == 1; }));
+    group.b.daemon.kill();
+    CHECK_MESSAGE(group.elected({&group.a}) == &group.a, group.story());
 }
 
 TEST_CASE("elections: switchover hands over without loss, there and back") {
