@@ -90,10 +90,14 @@ invitation() { eventually grep invite= "$work/$1.log" && grep -om1 "tanist://[^'
 get() { curl --silent --show-error --fail-with-body --max-time 10 "$@"; }
 is_primary() { get "$1:7480/primary"; }
 leads() { is_primary "$1" && prints '"k":1' get "$1:7480/status" && get "$2:7480/replica"; }
+has_status() { # MACHINE TEXT...
+    local status text
+    status=$(get "$1:7480/status") && echo "$status" || return
+    for text in "${@:2}"; do [[ $status = *"$text"* ]] || return; done
+}
 can_fail_over() {
     for name in a b w; do
-        prints '"automatic_possible":true.*"suspect":false.*"withholds_seconds":null' \
-            get "$name:7480/status" || return
+        has_status $name '"automatic_possible":true' '"suspect":false' '"withholds_seconds":null' || return
     done
     leads a b || leads b a
 }
