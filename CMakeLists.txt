@@ -97,7 +97,7 @@ tanist_layer(layer_roles
   USES layer_services)
 tanist_layer(layer_services
   FOLDERS replicator/process replicator/store replicator/archive failover/core failover/adapters
-          replicator/peer
+          replicator/authority replicator/peer
   USES layer_data layer_settings PkgConfig::PUGIXML PkgConfig::ZSTD ${CMAKE_DL_LIBS})
 tanist_layer(layer_data
   FOLDERS replicator/log replicator/wire replicator/apply replicator/sync

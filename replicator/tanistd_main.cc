@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "replicator/archive/restore.h"
+#include "replicator/authority/address.h"
 #include "replicator/base/exit_code.h"
 #include "replicator/base/printable.h"
 #include "replicator/config/commit_settings.h"
@@ -98,6 +99,7 @@ constexpr auto kSettingOptions = std::to_array<SettingOption>({
     {"--verify-every", "verify_every", "compare the replicas with the primary: 24h, or off"},
     {"--apply-delay", "apply_delay", "apply each commit so much later (replica): 1h"},
     {"--failover", "failover", "manual or automatic"},
+    {"--authority", "authority", "one more vote: s3://..., kubernetes://..., etcd://..., or off"},
     {"--failover-profile", "failover_profile", "default, lan or wan"},
     {"--lease-mode", "lease_mode", "full or writes_only"},
     {"--on-app-exit", "on_app_exit", "keep or release"},
@@ -222,6 +224,14 @@ Status apply_options(const Arguments& arguments, Settings& settings) {
 }
 
 // Order of precedence: the files beside the database < --config < environment < options.
+Status check_authority(const FailoverSettings& failover) {
+    if (failover.authority.empty() || failover.authority == "off") return ok_status();
+    Result<AuthorityAddress> address = parse_authority_address(failover.authority);
+    if (!address) return std::move(address).error().in("authority");
+    if (failover.automatic) return ok_status();
+    return invalid("an authority votes only with failover = \"automatic\"; set that, too");
+}
+
 Result<Settings> apply_given(Result<Settings> settings, Arguments& arguments) {
     if (!settings) return settings;
     if (!arguments.config.empty()) {
@@ -237,6 +247,8 @@ Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arg
     const Result<Settings> given = apply_given(Settings(), arguments);
     if (given && given->archive.location)
         allow_environment_keys(given->archive.location_for(layout.db));
+    if (const auto authority = parse_authority_address(given ? given->failover.authority : ""))
+        allow_environment_keys(authority->bucket);
     Result<Settings> kept = apply_given(read_settings_with_rule(layout, role), arguments);
     if (arguments.engine) return kept;
     Result<Settings> own = apply_given(read_settings(layout.settings(), role), arguments);
@@ -487,6 +499,8 @@ int serve(Arguments& arguments) {
         const bool unsafe = settings.error().code == Errc::refused;
         return fail(settings.error(), unsafe ? kExitRefused : kExitUsage);
     }
+    if (const Status good = check_authority(settings->failover); !good)
+        return fail(good.error(), kExitUsage);
     set_note_level(settings->log_level);
     if (!arguments.restore_only.empty()) {
         return restore_for_extension(layout, *settings, arguments.restore_only == "path");

@@ -107,6 +107,22 @@ std::string render_members(const Json& status) {
     return out;
 }
 
+std::string render_authority(const Json& authority) {
+    if (!authority.is_object()) return "";
+    const std::string address = text(authority, "address");
+    std::string out = "\n  authority  " + address.substr(0, address.find('?'));
+    if (!get(authority, "votes", false)) return out + ", without a vote";
+    out += ", heard " + say_heard(authority, "heard_seconds_ago");
+    if (const Json record = child(authority, "record"); record.is_object()) {
+        out += ", has epoch " + std::to_string(number(record, "epoch")) + " for " +
+               text(record, "holder");
+    }
+    if (text(authority, "answer").empty()) return out;
+    return out + "\n             last answer, after " +
+           say_seconds(get<double>(authority, "answer_seconds", 0)) + ": " +
+           text(authority, "answer");
+}
+
 // The state of the elections; only the members if an operator decides instead of voters.
 std::string render_failover(const Json& status) {
     const Json failover = child(status, "failover");
@@ -126,6 +142,7 @@ std::string render_failover(const Json& status) {
                (get(voter, "self", false) ? ", this node"
                                           : ", heard " + say_heard(voter, "heard_seconds_ago"));
     }
+    out += render_authority(child(failover, "authority"));
     if (get<double>(failover, "withholds_seconds", -1) >= 0) {
         out += "\n  withholds  its vote for " + say_left(failover, "withholds_seconds") +
                ": an earlier promise of this node may still bind it";

@@ -59,8 +59,9 @@ const Asked* best_of(const std::vector<Asked>& answering) {
 }
 
 // Pure. Requires: `answering` has this node. `missing`: the names of the other members.
-Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing) {
-    const size_t all = answering.size() + missing.size();
+Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing,
+                bool has_authority, bool authority_elects) {
+    const size_t all = answering.size() + missing.size() + has_authority;
     size_t data = 0;
     size_t data_needed = 0;
     std::vector<const Asked*> without_ballot;
@@ -75,7 +76,8 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
         why += (&name == &missing.front() ? "; start " : ", ") + name;
     if (!missing.empty()) why += ", or if that cannot be done";
     if (!without_ballot.empty()) {
-        if (missing.empty() && without_ballot.size() * 2 < all) return {};
+        if (missing.empty() && has_authority == authority_elects && without_ballot.size() * 2 < all)
+            return {};
         return way(why, *without_ballot.front(), "recover", " --accept-suspect");
     }
     const Asked& best = *best_of(answering);
@@ -84,7 +86,7 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
         return way(why + ", begin a new cluster with a copy", best, "backup", " new.db");
     }
     if (best.said.held) return way(why + ", first", best, "hold --release", "");
-    const bool safe = answering.size() * 2 > all && data >= data_needed &&
+    const bool safe = (answering.size() + authority_elects) * 2 > all && data >= data_needed &&
                       knows_members(best, answering) &&
                       best.said.primary_end <= best.said.log_end.lsn;
     if (safe) return best.said.leads ? Json() : way(why, best, "promote", "");
@@ -134,7 +136,10 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
             node.said.log_end >= best_of(answering)->said.log_end)
             return way("the primary is fenced", node, "unfence", "");
     }
-    Json chosen = choose_way(answering, missing);
+    const Json authority = failover.is_object() ? failover.value("authority", Json()) : Json();
+    const bool votes = authority.is_object() && authority.value("votes", false);
+    Json chosen =
+        choose_way(answering, missing, votes, votes && authority.value("would_elect", false));
     // A primary that does not listen cannot be asked.
     if (chosen.is_object() && !self.said.votes && missing.empty()) {
         chosen["why"] = "the primary is not heard; start it, or if it is lost";

@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "failover/core/authority_record.h"
 #include "failover/core/hard_state.h"
 #include "failover/core/message.h"
 
@@ -79,6 +80,11 @@ struct Follow {
 // event::Drained. Resume cancels this.
 struct Drain {};
 struct Resume {};
+// Read the authority's record. With `write`: replace it, if it still is the one that was last read
+// or written. Then give event::AuthorityAnswered, also after a failure.
+struct AskAuthority {
+    std::optional<AuthorityRecord> write;
+};
 // For status, log, metrics and hooks.
 struct Report {
     std::string what;
@@ -89,7 +95,8 @@ struct Report {
 using Action =
     std::variant<action::Persist, action::Send, action::SendAfterPersist, action::NotePromise,
                  action::SetGate, action::BeginEpoch, action::AppendBarrier, action::Committed,
-                 action::StepDown, action::Follow, action::Drain, action::Resume, action::Report>;
+                 action::StepDown, action::Follow, action::Drain, action::Resume,
+                 action::AskAuthority, action::Report>;
 using Actions = std::vector<Action>;
 
 }  // namespace tanist::failover

@@ -12,6 +12,19 @@ constexpr int kRestDoublings = 5;
 // Without a quorum after this many rounds, a vote has failed.
 constexpr int kVoteRounds = 10;
 
+// An authority may forget a vote. So in its group no two members ask for the same epoch.
+std::optional<Epoch> own_epoch_after(Epoch newest, const NodeContext& node_context) {
+    std::optional<Epoch> epoch = next_epoch(newest);
+    if (!node_context.config.authority() || mutant(Mutation::shared_epochs)) return epoch;
+    uint32_t all = 0, before = 0;
+    for (const Member& member : node_context.config.members) {
+        all += member.syncs();
+        before += member.syncs() && member.node < node_context.self();
+    }
+    while (epoch && parts_of(*epoch).counter % all != before % all) epoch = next_epoch(*epoch);
+    return epoch;
+}
+
 }  // namespace
 
 const char* to_string(CandidatePhase phase) {
@@ -63,7 +76,13 @@ VoteKind Candidate::automatic_kind() const {
         return VoteKind::handover;
     }
     const Config& config = node_context_.config;
-    return config.lag_max_on_failover > 0 ? VoteKind::lossy : VoteKind::automatic;
+    if (config.lag_max_on_failover > 0) return VoteKind::lossy;
+    // Earlier versions do not know the kind `again`. None of them is in a group with an authority.
+    const std::optional<Token>& last = voter_.token();
+    const Position end = node_context_.log.end.position;
+    const bool led = last && last->leader() == node_context_.self() &&
+                     end >= last->terms.base.position && end.epoch <= last->epoch();
+    return led && config.authority() ? VoteKind::again : VoteKind::automatic;
 }
 
 // One round for each electable member that ranks better. The silent leader does not count. A member
@@ -121,7 +140,7 @@ void Candidate::on_tick(Instant now, Actions& out) {
 std::optional<Epoch> Candidate::wanted_epoch() const {
     const Epoch newest = newest_epoch();
     if (!node_context_.config.manual() || !ask_.order || mutant(Mutation::same_generation))
-        return next_epoch(newest);
+        return own_epoch_after(newest, node_context_);
     return forced_epoch(newest, static_cast<uint16_t>(ask_.order->nonce));
 }
 
@@ -183,6 +202,8 @@ void Candidate::begin_vote(Instant now, Actions& out) {
     phase_ = CandidatePhase::promising;
     give_up_ = now + kVoteRounds * node_context_.config.timing.round +
                node_context_.config.timing.heartbeat;
+    // An authority's grant takes up to three requests, and these may take a lease.
+    if (node_context_.config.authority()) give_up_ = give_up_ + node_context_.config.timing.lease;
     out.push_back(action::Send{node_context_.self(), ask_});
 }
 
@@ -196,6 +217,13 @@ void Candidate::ask_all(Actions& out) {
 bool Candidate::would_have_quorum() const {
     Token token{ask_.terms, {}, {}, {}};
     for (const auto& [voter, grant] : would_) token.grants.push_back(grant);
+    return has_quorum(token, node_context_.config);
+}
+
+bool Candidate::would_win_with(const Grant& grant) const {
+    Token token{ask_.terms, ask_.pre ? std::vector<Grant>() : token_.grants, {}, {}};
+    for (const auto& [voter, pre_grant] : would_) token.grants.push_back(pre_grant);
+    token.grants.push_back(grant);
     return has_quorum(token, node_context_.config);
 }
 
@@ -235,8 +263,7 @@ void Candidate::on_grant(const NodeKey& from, const VoteGrant& grant, Instant no
         for (const Grant& known : token_.grants) {
             if (known.voter == from) return;
         }
-        const Bytes bytes = signed_bytes(ask_.terms, grant.grant);
-        if (!node_context_.signer.verify(from, bytes, grant.grant.signature)) return;
+        if (!is_signed(ask_.terms, grant.grant, node_context_.signer)) return;
         token_.grants.push_back(grant.grant);
     } else {
         return;

@@ -45,6 +45,8 @@ class Candidate {
     // Returns the won token, once. The candidate is idle then.
     std::optional<Token> take_token();
     CandidatePhase phase() const { return phase_; }
+    // Whether this grant would complete the present vote or pre-vote.
+    bool would_win_with(const Grant& grant) const;
     // Refusals in the last round, by voter; for status.
     const std::map<NodeKey, RefuseReason>& refusals() const { return refusals_; }
     Instant deadline(Instant now) const;

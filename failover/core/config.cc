@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "replicator/base/hash.h"
+
 namespace tanist::failover {
 
 using namespace std::chrono_literals;
@@ -96,6 +98,9 @@ std::string why_invalid_side(const std::vector<Member>& side, const Config& conf
         if (side[i].node.is_zero()) return "a member has no key";
         if (i > 0 && !(side[i - 1].node < side[i].node)) return "members are not sorted by key";
         if (side[i].witness && side[i].nosync) return "a witness has no data to sync";
+        if (is_authority(side[i].node) && (!side[i].witness || i + 1 != side.size())) {
+            return "a group has at most one authority, and that holds no data";
+        }
         if (side[i].syncs()) ++syncing;
     }
     if (syncing == 0) return "a group needs a member that holds data and syncs";
@@ -107,6 +112,24 @@ std::string why_invalid_side(const std::vector<Member>& side, const Config& conf
 }
 
 }  // namespace
+
+NodeKey authority_key(std::string_view place) {
+    NodeKey key;
+    key.bytes.fill(0xff);
+    const Hash128 hash = hash128(view_of(place));
+    std::copy_backward(hash.bytes.begin(), hash.bytes.end(), key.bytes.end());
+    return key;
+}
+
+bool is_authority(const NodeKey& node) {
+    return std::all_of(node.bytes.begin(), node.bytes.end() - sizeof(Hash128),
+                       [](uint8_t byte) { return byte == 0xff; });
+}
+
+// The authority's key sorts last.
+const Member* Config::authority() const {
+    return !members.empty() && is_authority(members.back().node) ? &members.back() : nullptr;
+}
 
 const Member* Config::find(const NodeKey& node) const {
     const Member* member = find_in(members, node);

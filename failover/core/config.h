@@ -37,6 +37,11 @@ struct Member {
     bool syncs() const { return !witness && !nosync; }
 };
 
+// An authority is a witness without a key pair (authority_voter.h). Its key is a fixed prefix and
+// a hash of `place`, so that two places never count as one voter.
+NodeKey authority_key(std::string_view place);
+bool is_authority(const NodeKey& node);
+
 // On the wire and in the hard state; zero is never valid. Ordered: a higher level includes the
 // lower.
 enum class AckLevel : uint8_t { received = 1, durable = 2, applied = 3 };
@@ -92,6 +97,7 @@ struct Config {
     const Member* find(const NodeKey& node) const;  // searches both sides; null: no member
     bool votes(const NodeKey& node) const { return find(node) != nullptr; }
     bool manual() const { return lease_mode == LeaseMode::none; }
+    const Member* authority() const;  // null: none
     bool joint() const { return !leaving.empty(); }
     std::vector<NodeKey> voters() const;  // both sides, each once
 };

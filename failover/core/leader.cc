@@ -72,7 +72,9 @@ void Leader::begin(const Token& token, Instant now, Actions& out) {
     if (mutant(Mutation::inherit_policy) && stored_.k < policy_.k) policy_.k = stored_.k;
     change_ = Change::none;
     storing_at_.clear();
-    blocked_since_ = now;
+    // If only the authority voted, the replica has been missed for more than a promise already.
+    const bool alone = token.grants.size() == 2 && is_authority(token.grants.back().voter);
+    blocked_since_ = alone ? now + -node_context_.config.timing.degrade_after : now;
     target_ = {};
     next_renew_ = now;
     send_to_all(Announce{token}, out);

@@ -27,6 +27,10 @@ enum class Mutation : uint8_t {
     handover_no_release,   // a switchover certificate leaves before the leader stopped
     same_generation,       // a manual election takes an epoch that the old leader can count up to
     epoch_before_config,   // voters that a forced promotion left out learn its epoch
+    shared_epochs,         // two candidates may ask an authority for the same epoch
+    series_no_wait,        // a node takes the authority's vote without waiting a promise
+    series_gap,            // a series of writes goes on after a gap
+    write_unconfirmed,     // a write to the authority counts before the next one succeeded
 };
 
 #ifdef TANIST_MUTATIONS

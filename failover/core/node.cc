@@ -39,6 +39,9 @@ Node::Node(const NodeStart& start, const Signer& signer, Instant now, Actions& o
       candidate_(node_context_, voter_, start.seed + 1),
       leader_(node_context_, voter_, start.seed + 2),
       now_(now) {
+    if (node_context_.config.authority()) {
+        authority_.emplace(node_context_, voter_, candidate_, leader_, start.seed + 3);
+    }
     // With leases, a restart never restores the primary's role. Only a new grant gives it.
     out_.push_back(action::SetGate{Gate{GateState::closed, voter_.promised(), Instant{0}}});
     if (config().manual() && start.leads != Epoch(0) && start.leads >= voter_.promised()) {
@@ -111,7 +114,7 @@ void Node::settle() {
                 out_.push_back(action::Follow{*token});
             }
         }
-    } while (deliver_to_self());
+    } while (deliver_to_self() || deliver_to_authority());
 }
 
 // Moves the messages to this node out of the actions, and delivers those that need not wait.
@@ -144,13 +147,34 @@ bool Node::deliver_to_self() {
     return heard;
 }
 
+// The same for the authority. It needs none of the messages that wait for a hard state.
+bool Node::deliver_to_authority() {
+    if (!authority_) return false;
+    for (Action& action : std::exchange(out_, {})) {
+        const auto* send = std::get_if<action::Send>(&action);
+        const auto* after = std::get_if<action::SendAfterPersist>(&action);
+        if (send != nullptr && is_authority(send->to)) {
+            authority_->on_message(send->message, now_);
+        } else if (after == nullptr || !is_authority(after->to)) {
+            out_.push_back(std::move(action));
+        }
+    }
+    std::vector<Message> replies = authority_->take_replies();
+    if (replies.empty()) {
+        authority_->on_tick(now_, out_);
+        replies = authority_->take_replies();
+    }
+    for (const Message& reply : replies) receive(authority_->key(), reply);
+    return !replies.empty();
+}
+
 // ---- events
 
 void Node::on(const event::Tick&) {}
 
 void Node::on(const event::Received& event) {
     if (event.from == node_context_.self() || !node_context_.config.votes(event.from)) return;
-    receive(event.from, event.message);
+    if (!is_authority(event.from)) receive(event.from, event.message);
 }
 
 void Node::on(const event::Persisted& event) {
@@ -330,7 +354,7 @@ Instant Node::deadline() const {
     if (stopped_) return Instant{INT64_MAX};
     Instant due = std::min({voter_.deadline(), leader_.deadline(now_), release_again_});
     if (!leader_.active() && !won_) due = std::min(due, candidate_.deadline(now_));
-    return due;
+    return authority_ ? std::min(due, authority_->deadline()) : due;
 }
 
 NodeView Node::view() const {
@@ -352,7 +376,8 @@ NodeView Node::view() const {
     view.withholds_until = voter_.withholds_until();
     view.suspect = voter_.hard_state().suspect;
     view.lost_hard_state = voter_.hard_state().lost;
-    view.refusals = candidate_.refusals();
+    if (!leader_.active()) view.refusals = candidate_.refusals();
+    if (authority_) view.authority = authority_->view(now_);
     return view;
 }
 

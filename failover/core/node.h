@@ -15,6 +15,7 @@
 #include <variant>
 
 #include "failover/core/action.h"
+#include "failover/core/authority_voter.h"
 #include "failover/core/candidate.h"
 #include "failover/core/leader.h"
 #include "failover/core/node_context.h"
@@ -63,6 +64,7 @@ struct Greeted {
     NodeKey leader;
     bool operator==(const Greeted&) const = default;
 };
+using AuthorityAnswered = AuthorityAnswer;
 struct Drained {};
 struct AppGone {};    // the application or its engine is gone for good, the machine lives
 struct CleanStop {};  // everything is synced, the process ends
@@ -80,11 +82,11 @@ struct Recover {
     OperatorWord word;
 };
 }  // namespace event
-using Event =
-    std::variant<event::Tick, event::Received, event::Persisted, event::PersistFailed,
-                 event::LogMoved, event::Progress, event::Acknowledged, event::BarrierAppended,
-                 event::MayStand, event::Greeted, event::Drained, event::AppGone, event::CleanStop,
-                 event::SwitchOver, event::Promote, event::Pause, event::Recover>;
+using Event = std::variant<event::Tick, event::Received, event::Persisted, event::PersistFailed,
+                           event::LogMoved, event::Progress, event::Acknowledged,
+                           event::BarrierAppended, event::MayStand, event::Greeted, event::Drained,
+                           event::AppGone, event::CleanStop, event::SwitchOver, event::Promote,
+                           event::Pause, event::Recover, event::AuthorityAnswered>;
 
 enum class NodeRole : uint8_t { replica, candidate, primary, witness, stopped };
 const char* to_string(NodeRole role);
@@ -105,6 +107,7 @@ struct NodeView {
     bool suspect = false;
     bool lost_hard_state = false;
     std::map<NodeKey, RefuseReason> refusals;
+    std::optional<AuthorityView> authority;
 };
 
 struct NodeStart {
@@ -153,6 +156,7 @@ class Node {
     void on(const event::Promote& event);
     void on(const event::Pause& event);
     void on(const event::Recover& event);
+    void on(const event::AuthorityAnswered& event) { authority_->on_answer(event, now_); }
     void receive(const NodeKey& from, const Message& message);
     void take(const NodeKey& from, const Renew& m);
     void take(const NodeKey& from, const RenewAck& m);
@@ -170,6 +174,7 @@ class Node {
     void take(const NodeKey& from, const EndTold& m);
     void settle();
     bool deliver_to_self();
+    bool deliver_to_authority();
     void maintain();
     void repeat_release();
     bool was_forced_since(const ConfigId& theirs) const;
@@ -181,6 +186,7 @@ class Node {
     Voter voter_;
     Candidate candidate_;
     Leader leader_;
+    std::optional<AuthorityVoter> authority_;
     Instant now_{0};
     bool stopped_ = false;
     // Messages of this node to itself. With a serial, a message waits for that hard state.

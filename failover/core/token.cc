@@ -41,6 +41,8 @@ const char* to_string(VoteKind kind) {
             return "accept_loss";
         case VoteKind::forced:
             return "forced";
+        case VoteKind::again:
+            return "again";
     }
     return "?";
 }
@@ -71,6 +73,11 @@ Bytes signed_bytes(const OperatorCert& cert) {
     return bytes;
 }
 
+bool is_signed(const GrantTerms& terms, const Grant& grant, const Signer& signer) {
+    const NodeKey& by = is_authority(grant.voter) ? terms.candidate : grant.voter;
+    return signer.verify(by, signed_bytes(terms, grant), grant.signature);
+}
+
 Grant make_grant(const GrantTerms& terms, bool is_data, const Policy& policy,
                  const Signer& signer) {
     Grant grant{signer.self(), is_data, policy, {}};
@@ -94,20 +101,31 @@ bool has_quorum(const Token& token, const Config& config) {
     if (token.terms.kind == VoteKind::forced) return true;
     // Without leases the successor only continues its leader's generation, as that leader could.
     if (config.manual() && token.terms.kind == VoteKind::handover) return true;
+    // A member that may not lead could sign both an order and the authority's grant by itself.
+    const Member* candidate = config.find(token.leader());
+    const bool may_lead = candidate != nullptr && !candidate->nofailover;
     std::vector<NodeKey> all, data;
     for (const Grant& grant : token.grants) {
         const Member* member = config.find(grant.voter);
-        if (member == nullptr) continue;
+        if (member == nullptr || (is_authority(grant.voter) && !may_lead)) continue;
         if (std::find(all.begin(), all.end(), grant.voter) != all.end()) continue;
         all.push_back(grant.voter);
         if (grant.is_data && member->syncs()) data.push_back(grant.voter);
     }
     if (!is_majority(config, all)) return false;
     if (may_lose(token.terms.kind) || mutant(Mutation::majority_only)) return true;
-    if (token.terms.kind == VoteKind::handover) return true;
+    if (token.terms.kind == VoteKind::handover) {
+        // An authority may have forgotten an epoch after the released one.
+        std::erase_if(all, is_authority);
+        return is_majority(config, all) || config.sync_k == 0 ||
+               meets_every_ack_set(config, data, config.sync_k);
+    }
+    const Policy policy = newest_policy(token, config);
+    const bool own =
+        token.terms.kind == VoteKind::again && policy.id.epoch <= token.terms.base.position.epoch;
     // Voters that return after a forced promotion bring a policy from before it lowered k.
-    const uint8_t k = std::min(newest_policy(token, config).k, config.sync_k);
-    return meets_every_ack_set(config, data, k);
+    return meets_every_ack_set(config, data,
+                               own ? config.sync_k : std::min(policy.k, config.sync_k));
 }
 
 Status verify(const OperatorCert& cert, const Config& config, const Signer& signer) {
@@ -189,7 +207,7 @@ Status verify(const Token& token, const Config& config, const Signer& signer) {
     TANIST_TRY(verify_order(token, config, signer));
     TANIST_TRY(verify_handover(token, config, signer));
     for (const Grant& grant : token.grants) {
-        if (!signer.verify(grant.voter, signed_bytes(terms, grant), grant.signature)) {
+        if (!is_signed(terms, grant, signer)) {
             return refused("a grant's signature is wrong");
         }
     }

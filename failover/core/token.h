@@ -41,9 +41,16 @@ enum class VoteKind : uint8_t {
     ordered = 4,      // an operator named the candidate; all rules hold
     accept_loss = 5,  // like ordered, without the data rule
     forced = 6,       // no majority can be asked: the operator's order replaces it
+    // Like automatic. The candidate held the last token, so it has the degraded commits up to its
+    // base's epoch itself
+    again = 7,
 };
 const char* to_string(VoteKind kind);
-inline bool by_operator(VoteKind kind) { return kind >= VoteKind::ordered; }
+inline bool by_operator(VoteKind kind) {
+    return kind >= VoteKind::ordered && kind <= VoteKind::forced;
+}
+// True for the elections that a pause stops.
+inline bool is_unasked(VoteKind kind) { return !by_operator(kind) && kind != VoteKind::handover; }
 // True if the data rule is given up: acknowledged commits may be lost.
 inline bool may_lose(VoteKind kind) {
     return kind == VoteKind::lossy || kind == VoteKind::accept_loss || kind == VoteKind::forced;
@@ -73,6 +80,8 @@ struct Grant {
     bool operator==(const Grant&) const = default;
 };
 Bytes signed_bytes(const GrantTerms& terms, const Grant& grant);
+// An authority cannot sign. The candidate signs for it, as the node that wrote its record.
+bool is_signed(const GrantTerms& terms, const Grant& grant, const Signer& signer);
 Grant make_grant(const GrantTerms& terms, bool is_data, const Policy& policy, const Signer& signer);
 
 // The leader of `epoch` has stopped for good, and persisted that first: it never ships or commits

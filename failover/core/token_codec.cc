@@ -11,7 +11,7 @@ constexpr size_t kTokenPrefixBytes = 16;
 
 VoteKind decode_kind(ByteReader& in) {
     const uint8_t kind = in.u8();
-    if (kind < 1 || kind > static_cast<uint8_t>(VoteKind::forced)) in.raw(in.left() + 1);
+    if (kind < 1 || kind > static_cast<uint8_t>(VoteKind::again)) in.raw(in.left() + 1);
     return static_cast<VoteKind>(kind);
 }
 

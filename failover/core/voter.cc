@@ -68,8 +68,7 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask, Instant now
     }
 
     // A pause stops automatic elections, not a hand-over or an operator's order.
-    const bool unasked = terms.kind == VoteKind::automatic || terms.kind == VoteKind::lossy;
-    if (unasked && pause_excludes(from)) return {RefuseReason::paused};
+    if (is_unasked(terms.kind) && pause_excludes(from)) return {RefuseReason::paused};
 
     // G5  After a start, wait until every possible earlier promise has run out.
     if (now < withhold_until_) return {RefuseReason::restarted, withhold_until_ - now};

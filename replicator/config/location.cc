@@ -12,13 +12,6 @@ std::string without_end_slashes(std::string text) {
     return text;
 }
 
-// Returns the text before the first `separator`, and leaves what follows it in `text`.
-std::string take_until(std::string& text, char separator) {
-    std::string front = text.substr(0, text.find(separator));
-    text.erase(0, front.size() + 1);
-    return front;
-}
-
 bool is_s3_name(const std::string& name) {
     return !name.empty() && std::all_of(name.begin(), name.end(), [](unsigned char c) {
         return std::isalnum(c) != 0 || c == '-' || c == '.' || c == '_';
@@ -39,6 +32,12 @@ Status set_parameter(Location& location, const std::string& name, const std::str
 }
 
 }  // namespace
+
+std::string take_until(std::string& text, char separator) {
+    std::string front = text.substr(0, text.find(separator));
+    text.erase(0, front.size() + 1);
+    return front;
+}
 
 Location Location::child(const std::string& name) const {
     Location below = *this;

@@ -24,4 +24,7 @@ Result<Location> parse_location(const std::string& text);
 // Returns text that parse_location() accepts. It never holds a secret.
 std::string to_string(const Location& location);
 
+// Returns the text before the first `separator`, and leaves what follows it in `text`.
+std::string take_until(std::string& text, char separator);
+
 }  // namespace tanist

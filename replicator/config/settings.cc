@@ -396,6 +396,15 @@ const Row kRows[] = {
      [](Settings& s, const std::string& text) {
          return set_choice(s.failover.automatic, "manual", "automatic", text);
      }},
+    {"authority", Role::unknown, false,
+     "One more vote: \"s3://BUCKET/KEY\", \"kubernetes://LEASE\" or \"etcd://HOST:PORT/KEY\". Give "
+     "all\n"
+     "# nodes the same one. \"off\" takes the vote away.",
+     "\"\"",
+     [](Settings& s, const std::string& text) {
+         s.failover.authority = text;
+         return ok_status();
+     }},
     {"failover_profile", Role::unknown, false,
      "How fast: \"default\" (lease 2 s), \"lan\" (600 ms), \"wan\" (8 s).", "\"default\"",
      set_profile},

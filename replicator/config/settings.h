@@ -44,7 +44,7 @@ struct ArchiveSettings {
 // By default, an election in an asynchronous group may lose at most this many commits.
 constexpr uint64_t kLagOnFailover = 1000;
 
-// What happens when a group loses its primary. The last two are this node's. The others are the
+// What happens when a group loses its primary. The last four are this node's. The others are the
 // group's and take effect when its list of voters is created (election/voter_list.h).
 struct FailoverSettings {
     bool automatic = false;  // true: voters and leases; false: an operator promotes
@@ -57,6 +57,8 @@ struct FailoverSettings {
     uint16_t priority = 100;         // of this node: the higher, the sooner it asks for votes
     bool nofailover = false;         // this node is never elected without an operator
     bool hand_over_on_stop = false;  // with manual failover
+    // An address (authority/address.h), which only tanistd and tanist parse; "off"; or "": not set.
+    std::string authority;
 };
 
 struct Settings {

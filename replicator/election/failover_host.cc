@@ -93,6 +93,10 @@ Status FailoverHost::open() {
     if (start_.was_primary) hopeful_until_ = now + timing.promise + timing.lease;
     if (start_.was_away) asks_until_ = now + kAskListsFor + kAskRounds * timing.round;
     node_ = std::make_unique<failover::Node>(start, *signer_, now, first_);
+    if (node_->config().authority() != nullptr) {
+        authority_.emplace(start_.settings.failover.authority, node_->config(),
+                           [this](const failover::AuthorityAnswer& answer) { tell(answer); });
+    }
     keeper_ = std::make_unique<HardStateKeeper>(
         std::move(store).value(), manual() ? "" : start_.layout.canary(), timing.lease / 3,
         HardStateKeeper::Tell{
@@ -177,6 +181,7 @@ void FailoverHost::take_inbox() {
 
 bool FailoverHost::step(const failover::Event& event) {
     const bool needs_log = std::holds_alternative<failover::event::Received>(event) ||
+                           std::holds_alternative<failover::event::AuthorityAnswered>(event) ||
                            std::holds_alternative<failover::event::Tick>(event);
     if (steps_down_.load() && std::holds_alternative<failover::event::Persisted>(event))
         return false;
@@ -351,6 +356,7 @@ std::vector<NodeKey> FailoverHost::following(Instant now) const {
         const std::optional<PeerReport> report = control_.peer_at(address->endpoint);
         return !report || report->state != PeerState::streaming;
     });
+    if (authority_) voters.push_back(node_->config().authority()->node);  // see its own problem
     return voters;
 }
 
@@ -360,6 +366,7 @@ void FailoverHost::publish(Instant now) {
     const bool promises = seen.promise_until > now;
     const bool leads = seen.role == failover::NodeRole::primary;
     if (leads ? gate_.state == failover::GateState::open : promises) led_ = now;
+    if (!leads && seen.authority && seen.authority->serves_another) led_ = now;
     const auto shape = std::make_tuple(seen.role, seen.promised, seen.gate.state, seen.leader,
                                        seen.candidate, seen.policy, promises);
     if (shape == shape_ && now - published_ < kPublishEvery) return;
@@ -368,7 +375,8 @@ void FailoverHost::publish(Instant now) {
     if (gate_.state != failover::GateState::open) show_gate(now);
     control_.set_failover(failover_status(
         {start_.list, seen, self(), gate_, log_.value_or(failover::LogState{}), start_.endpoint,
-         now - led_ > start_.list.config.timing.lease, following(now)},
+         now - led_ > start_.list.config.timing.lease, following(now),
+         start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{}},
         [this](const NodeKey& voter) { return link_.heard_at(voter); }));
 }
 

@@ -17,6 +17,7 @@
 #include <tuple>
 #include <variant>
 
+#include "replicator/authority/authority_link.h"
 #include "replicator/election/hard_state_keeper.h"
 #include "replicator/election/promise_file.h"
 #include "replicator/election/vote_link.h"
@@ -136,6 +137,7 @@ class FailoverHost {
     void act(failover::action::Follow& action);
     void act(failover::action::Drain&) { owner_.ordered(election::Drain{}); }
     void act(failover::action::Resume&) { owner_.ordered(election::Resume{}); }
+    void act(failover::action::AskAuthority& action) { authority_->ask(action); }
     void act(failover::action::Report& action);
     void set_gate(const failover::Gate& gate);
     void show_gate(Instant now);
@@ -159,7 +161,8 @@ class FailoverHost {
     std::deque<failover::action::SendAfterPersist> waiting_;  // until their hard state is durable
     std::optional<failover::LogState> log_;                   // the log state that the node knows
     Mailbox<Input> inbox_;
-    std::deque<Input> deferred_;  // events that wait while a role changes
+    std::optional<AuthorityLink> authority_;  // puts its answers into inbox_
+    std::deque<Input> deferred_;              // events that wait while a role changes
     failover::Gate gate_;
     Instant hopeful_until_{0};  // until then, writers wait although the gate is closed
     Instant asks_until_{0};     // until then, this node waits for the other voters' lists

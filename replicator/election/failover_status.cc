@@ -56,7 +56,7 @@ std::string note_on(const failover::Config& config) {
     }
     if (config.members.size() < 3) {
         return "manual promotion only: fewer than three voters have no majority when one is gone; "
-               "add a replica or a witness";
+               "add a replica, a witness or an authority";
     }
     if (electable < 2) {
         return "nobody can take over: only " + std::to_string(electable) +
@@ -105,12 +105,57 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
     return "too few replicas would be left to confirm commits; add one";
 }
 
+bool names_authority(const FailoverFacts& facts) {
+    return !facts.authority.empty() && facts.authority != "off";
+}
+
+// Returns why the authority would not vote for this node or its successor, or "".
+std::string authority_problem(const FailoverFacts& facts) {
+    const std::optional<failover::AuthorityView>& view = facts.view.authority;
+    std::string why = facts.authority_report.problem;
+    if (!view && names_authority(facts)) {
+        why = "it has no vote yet; see the notice on the primary, or run `tanist doctor`";
+    } else if (view && why.empty() && view->lost) {
+        why =
+            "its record is gone or too old; if that lasts, check that the primary writes to the "
+            "same server";
+    } else if (view && view->serves_another && facts.view.promise_until < boot_now()) {
+        why = "it votes for a node that this one does not hear; check the network between them";
+    }
+    const std::string place = facts.authority.substr(0, facts.authority.find('?'));
+    return why.empty() ? ""
+                       : "the authority" + (names_authority(facts) ? " " + place : "") + ": " + why;
+}
+
+Json authority_json(const FailoverFacts& facts) {
+    const std::optional<failover::AuthorityView>& view = facts.view.authority;
+    if (!view && !names_authority(facts)) return Json();
+    const AuthorityReport& report = facts.authority_report;
+    Json record;
+    if (view && view->record) {
+        const VoterAddress* holder = facts.list.find(view->record->holder);
+        record = {{"epoch", view->record->promised.value},
+                  {"holder", holder != nullptr ? holder->name : to_string(view->record->holder)},
+                  {"base", to_string(view->record->base)}};
+    }
+    return {{"address", facts.authority},
+            {"votes", view.has_value()},
+            {"would_elect", view && view->would_elect},
+            {"answer", report.answer},
+            {"answer_seconds", std::chrono::duration<double>(report.took).count()},
+            {"lease_ms", facts.list.config.timing.lease / std::chrono::milliseconds(1)},
+            {"heard_ns", report.heard.ns},
+            {"requests", report.requests},
+            {"record", record}};
+}
+
 // Returns why the loss of the primary would stop writes now, or "".
 std::string problem_of(const FailoverFacts& facts) {
     if (facts.leaderless)
         return "no primary is known to take writes; `tanist status` on this machine names the way "
                "on";
-    std::string why = note_on(facts.list.config);
+    std::string why = authority_problem(facts);
+    if (why.empty()) why = note_on(facts.list.config);
     if (why.empty() && facts.view.policy.paused) why = "it is paused; `tanist resume` ends that";
     if (why.empty() && facts.view.leader == failover::LeaderPhase::open)
         why = why_irreplaceable(facts);
@@ -121,6 +166,7 @@ Json voters_json(const FailoverFacts& facts,
                  const std::function<Instant(const NodeKey&)>& heard_at) {
     Json voters = Json::array();
     for (const failover::Member& member : facts.list.config.members) {
+        if (failover::is_authority(member.node)) continue;
         const VoterAddress* address = facts.list.find(member.node);
         const Instant heard = heard_at(member.node);
         voters.push_back({{"name", address->name},
@@ -193,6 +239,7 @@ std::string failover_status(const FailoverFacts& facts,
         {"endpoint", facts.endpoint},
         {"config", std::to_string(config.id.epoch.value) + "." + std::to_string(config.id.version)},
         {"voters", voters_json(facts, heard_at)},
+        {"authority", authority_json(facts)},
         {"refusals", refusals}};
     return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "failover/core/node.h"
+#include "replicator/authority/authority_link.h"
 #include "replicator/election/voter_list.h"
 
 namespace tanist {
@@ -19,6 +20,8 @@ struct FailoverFacts {
     std::string endpoint;            // where this node listens now
     bool leaderless = false;         // no primary was known to take writes for a whole lease
     std::vector<NodeKey> following;  // leader: the voters that renew its lease and take its records
+    std::string authority;           // this node's setting
+    AuthorityReport authority_report;
 };
 
 std::string failover_status(const FailoverFacts& facts,

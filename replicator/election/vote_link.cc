@@ -38,7 +38,8 @@ Status VoteLink::open(const VoterList& list) {
     TANIST_TRY(peer_auth_.open(*link_));
     list_id_ = list.config.id;
     for (const VoterAddress& address : list.addresses) {
-        if (address.node == peer_auth_.identity().key()) continue;
+        if (address.node == peer_auth_.identity().key() || failover::is_authority(address.node))
+            continue;
         Peer& peer = peers_[address.node];
         peer.address = address;
         peer.patience = kSilentAfter;

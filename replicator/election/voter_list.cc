@@ -62,6 +62,7 @@ VoterList voters_of(const failover::Config& config, const MemberList& list,
     VoterList voters{config, {}};
     for (const failover::Member& voter : config.members) {
         VoterAddress address{voter.node, false, to_string(voter.node), ""};
+        if (failover::is_authority(voter.node)) address.name = "the authority";
         if (const VoterAddress* known = older.find(voter.node)) address = *known;
         if (const Member* member = list.node_of(voter.node))
             address = {voter.node, !member->plain, member->name, member->endpoint};

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "replicator/election/authority_change.h"
 #include "replicator/election/vote_link.h"
 #include "replicator/node/node_order.h"
 #include "replicator/node/running_role.h"
@@ -103,6 +104,7 @@ class Elections final : FailoverOwner {
     Bytes file_;        // of list_
     VoterList voters_;  // of the last host
     std::string missing_;
+    AuthorityChange authority_;
     bool was_away_ = false;        // this node voted before its start, and no host has run since
     failover::ConfigId at_least_;  // older lists are not accepted
     failover::ConfigId own_;       // the last list that this process made

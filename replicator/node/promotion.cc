@@ -85,8 +85,13 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
                                   to_string(answer.log_end) + "; promote that one");
         }
     }
-    const size_t all = members.size() + 1;
-    const size_t reached = plan.answering.size() + 1;  // with this node
+    const std::optional<failover::AuthorityView> authority = host.view().authority;
+    if (authority && authority->serves_another) {
+        plan.impossible =
+            "another node writes to the authority, so it lives; stop its daemon first";
+    }
+    const size_t all = members.size() + 1 + authority.has_value();  // with this node
+    const size_t reached = plan.answering.size() + 1 + (authority && authority->would_elect);
     plan.needed = config.manual() ? all - config.sync_k : all / 2 + 1;
     plan.json["members"] = list;
     plan.json["reached"] = reached;

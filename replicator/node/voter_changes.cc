@@ -164,16 +164,20 @@ Result<std::optional<VoterList>> Elections::next_voters(const VoterList& now) {
     const std::vector<Member> members = other_members();
     auto rotated = rotated_voters(list_, now, role_.engine()->members_kept());
     if (rotated && *rotated) return rotated;
-    VoterList next = now;
-    for (const VoterAddress& address : now.addresses) {
-        if (address.node == self_ || list_.node_of(address.node) != nullptr) continue;
-        remove_voter(next, address.node);
-        return std::optional<VoterList>(next);
-    }
     std::vector<Member> missing;
     for (const Member& member : members) {
         if (!now.config.votes(member.key) && !now.config.votes(member.old_key))
             missing.push_back(member);
+    }
+    VoterList next = now;
+    for (const VoterAddress& address : now.addresses) {
+        if (failover::is_authority(address.node)) continue;
+        if (address.node == self_ || list_.node_of(address.node) != nullptr) continue;
+        remove_voter(next, address.node);
+        // If commits need this replica, its successor gets a vote first.
+        if (failover::why_invalid(next.config).empty() || missing.empty())
+            return std::optional<VoterList>(next);
+        next = now;
     }
     if (missing.empty()) {
         if (boot_now() - compared_ >= kCompareEvery && answers_of(members)) compared_ = boot_now();
@@ -238,6 +242,11 @@ void Elections::change_voters_when_due() {
     auto next = next_voters(now);
     if (next && !*next && inquiry_) return;
     inquiry_.reset();
+    if (!next || !*next) {
+        auto other =
+            authority_.next(now, site_.settings.failover.authority, all_follow(now, Lsn(0)));
+        if (!other || *other) next = std::move(other);
+    }
     Status changed = ok_status();
     if (!next) {
         changed = std::move(next).error();

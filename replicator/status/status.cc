@@ -268,11 +268,13 @@ Json failover_json(Json json, Instant now) {
         json[std::string(what) + "_seconds"] = seconds_left(json, until.c_str(), now);
         json.erase(until);
     }
-    for (Json& voter : json["voters"]) {
+    const auto set_heard = [&](Json& voter) {
         const int64_t heard_ns = voter.value("heard_ns", int64_t{0});
         voter["heard_seconds_ago"] = heard_ns == 0 ? Json() : Json(seconds_since(heard_ns, now));
         voter.erase("heard_ns");
-    }
+    };
+    for (Json& voter : json["voters"]) set_heard(voter);
+    if (json["authority"].is_object()) set_heard(json["authority"]);
     return json;
 }
 

@@ -30,6 +30,7 @@ struct Libcurl {
     TANIST_CURL(easy_init);
     TANIST_CURL(easy_setopt);
     TANIST_CURL(easy_getinfo);
+    TANIST_CURL(easy_header);
     TANIST_CURL(easy_strerror);
     TANIST_CURL(easy_cleanup);
     TANIST_CURL(slist_append);
@@ -55,7 +56,8 @@ const Libcurl& curl() {
 
 class Transfer {
   public:
-    Transfer(const ClientRequest& request, const AwsAccount& account)
+    Transfer(const ClientRequest& request, const TlsFiles& tls, const AwsAccount* signer,
+             Nanos patience)
         : reply_bytes_max_(request.reply_bytes_max) {
         for (const std::string& header : request.headers) {
             headers_ = curl().slist_append(headers_, header.c_str());
@@ -68,13 +70,31 @@ class Transfer {
             set(CURLOPT_POSTFIELDS, request.body.data());
             set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request.body.size()));
         }
-        set(CURLOPT_AWS_SIGV4, ("aws:amz:" + account.region + ":s3").c_str());
-        set(CURLOPT_USERNAME, account.key_id.c_str());
-        set(CURLOPT_PASSWORD, account.secret.c_str());
-        if (!account.ca_file.empty()) set(CURLOPT_CAINFO, account.ca_file.c_str());
+        if (signer != nullptr) {
+            set(CURLOPT_AWS_SIGV4, ("aws:amz:" + signer->region + ":s3").c_str());
+            set(CURLOPT_USERNAME, signer->key_id.c_str());
+            set(CURLOPT_PASSWORD, signer->secret.c_str());
+        }
+        if (!tls.ca.empty()) {
+            set(CURLOPT_CAINFO, tls.ca.c_str());
+            // Else Debian's libcurl trusts the system's certificates as well.
+            curl().easy_setopt(easy_, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+        }
+        if (!tls.key.empty()) {
+            set(CURLOPT_SSLCERT, tls.certificate.c_str());
+            set(CURLOPT_SSLKEY, tls.key.c_str());
+        }
+        set(CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
+        if (patience > Nanos(0)) {
+            constexpr std::chrono::milliseconds kUnit(1);
+            set(CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(patience / kUnit));
+            set(CURLOPT_TIMEOUT_MS, static_cast<long>((patience + request.more_patience) / kUnit));
+            // With HTTP/2 the next request would use the connection that just timed out.
+            set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
+            set(CURLOPT_QUICK_EXIT, 1L);
+        }
         if (exceeds_caller()) set(CURLOPT_PROXY, "");  // libcurl would ask the environment
         set(CURLOPT_NOSIGNAL, 1L);
-        set(CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
         set(CURLOPT_LOW_SPEED_LIMIT, kStalledBytes);
         set(CURLOPT_LOW_SPEED_TIME, kStalledSeconds);
         set(CURLOPT_ERRORBUFFER, reason_);
@@ -97,6 +117,10 @@ class Transfer {
                          reason_[0] != 0 ? reason_ : curl().easy_strerror(code_)};
         }
         curl().easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &reply_.status);
+        curl_header* etag = nullptr;
+        if (curl().easy_header(easy_, "etag", 0, CURLH_HEADER, -1, &etag) == CURLHE_OK) {
+            reply_.etag = etag->value;
+        }
         return std::move(reply_);
     }
 
@@ -154,13 +178,15 @@ void* HttpClient::take_connection() {
     return multi;
 }
 
-Result<ClientReply> HttpClient::send(const ClientRequest& request, const AwsAccount& account) {
+Result<ClientReply> HttpClient::send(const ClientRequest& request, const TlsFiles& tls,
+                                     const AwsAccount* signer) {
     if (!curl().usable) {
         return invalid(
-            "S3 needs libcurl.so.4, version 7.87 or later; install the package libcurl4");
+            "a bucket or an authority needs libcurl.so.4, version 7.87 or later; install the "
+            "package libcurl4");
     }
     void* multi = take_connection();
-    Result<ClientReply> reply = Transfer(request, account).run(multi, stop_fd_);
+    Result<ClientReply> reply = Transfer(request, tls, signer, patience_).run(multi, stop_fd_);
     const std::lock_guard lock(mutex_);
     if (multi != nullptr) idle_.push_back(multi);
     return reply;

@@ -5,7 +5,6 @@
 
 #include "replicator/base/printable.h"
 #include "replicator/os/event.h"
-#include "replicator/store/http_client.h"
 #include "replicator/store/sha256.h"
 
 namespace tanist {
@@ -35,29 +34,20 @@ std::string encoded(std::string_view text, std::string_view also) {
     return out;
 }
 
-// Only NoSuchKey means that an object is absent. Another 404 is a wrong bucket or a wrong server.
-Error error_of(const ClientReply& reply) {
-    pugi::xml_document xml;
-    xml.load_buffer(reply.body.data(), reply.body.size());
-    const std::string code = xml.child("Error").child_value("Code");
-    const std::string said = code + " (" + xml.child("Error").child_value("Message") + ")";
-    const std::string text = "the server answers " + std::to_string(reply.status) +
-                             (code.empty() ? "" : " " + printable(said.substr(0, kReasonBytesMax)));
-    if (code == "NoSuchKey") return {Errc::not_found, text};
-    const bool passing = reply.status >= 500 || reply.status == 408 || reply.status == 429 ||
-                         code == "RequestTimeout" || code == "IncompleteBody" ||
-                         code == "XAmzContentSHA256Mismatch";
-    if (passing) return {Errc::unreachable, text};
-    if (reply.status == 401 || reply.status == 403) {
-        return {Errc::invalid, text + "; check the credentials and this machine's clock"};
-    }
-    return {Errc::io, text + "; check the bucket's name, the endpoint and the region"};
+// Amazon's certificates do not cover host names of buckets with a dot.
+std::string bucket_url(const Location& location, const AwsAccount& account) {
+    std::string server = account.endpoint;
+    if (server.ends_with('/')) server.pop_back();
+    if (!server.empty()) return server + "/" + location.bucket;
+    server = "s3." + account.region + ".amazonaws.com";
+    const bool dotted = location.bucket.find('.') != std::string::npos;
+    return "https://" + (dotted ? server + "/" + location.bucket : location.bucket + "." + server);
 }
 
 class S3Store final : public Store {
   public:
     S3Store(Location location, int stop_fd)
-        : location_(std::move(location)), stop_fd_(stop_fd), http_(stop_fd) {}
+        : location_(std::move(location)), stop_fd_(stop_fd), http_(stop_fd, Nanos(0)) {}
 
     Status put(const std::string& name, ByteView content) override {
         TANIST_TRY(send("PUT", path_of(name), content, 0));
@@ -99,7 +89,7 @@ class S3Store final : public Store {
 
   private:
     std::string path_of(const std::string& name) const {
-        return "/" + encoded(location_.child(name).path, "/");
+        return s3_target(location_.child(name).path);
     }
 
     // Sets `token` for the next page; "": this one is the last. False: the page is not valid.
@@ -125,35 +115,14 @@ class S3Store final : public Store {
         return true;
     }
 
-    // Amazon's certificates do not cover host names of buckets with a dot.
-    std::string bucket_url(const AwsAccount& account) const {
-        std::string server = account.endpoint;
-        if (server.ends_with('/')) server.pop_back();
-        if (!server.empty()) return server + "/" + location_.bucket;
-        server = "s3." + account.region + ".amazonaws.com";
-        const bool dotted = location_.bucket.find('.') != std::string::npos;
-        return "https://" +
-               (dotted ? server + "/" + location_.bucket : location_.bucket + "." + server);
-    }
-
     Result<Bytes> send(const char* method, const std::string& target, ByteView body,
                        size_t bytes_max) {
-        const Result<AwsAccount> account = find_aws_account(location_);
-        if (!account) return account.error();
-        ClientRequest request{.method = method,
-                              .url = bucket_url(*account) + target,
-                              .headers = {"x-amz-content-sha256: " + sha256_hex(body)},
-                              .body = body,
-                              .reply_bytes_max = std::max(bytes_max, kXmlBytesMax)};
-        if (!body.empty()) request.headers.push_back("content-type: application/octet-stream");
-        if (!account->session_token.empty()) {
-            request.headers.push_back("x-amz-security-token: " + account->session_token);
-        }
+        const ClientRequest request{method, target, {}, body, std::max(bytes_max, kXmlBytesMax)};
         std::vector<Readable> stop{{stop_fd_}};
         for (int tries = 1;; ++tries) {
-            Result<ClientReply> reply = http_.send(request, *account);
+            Result<ClientReply> reply = send_to_s3(http_, location_, request);
             if (reply && reply->status / 100 == 2) return std::move(reply->body);
-            Error error = reply ? error_of(*reply) : reply.error();
+            Error error = reply ? s3_error(*reply) : reply.error();
             const bool again = error.code == Errc::unreachable && tries < kTries;
             if (again) wait_readable(stop, kFirstPause * (1 << (tries - 1)));
             if (!again || stop[0].is) return std::move(error).in(to_string(location_));
@@ -166,6 +135,39 @@ class S3Store final : public Store {
 };
 
 }  // namespace
+
+// Only NoSuchKey means that an object is absent. Another 404 is a wrong bucket or a wrong server.
+Error s3_error(const ClientReply& reply) {
+    pugi::xml_document xml;
+    xml.load_buffer(reply.body.data(), reply.body.size());
+    const std::string code = xml.child("Error").child_value("Code");
+    const std::string said = code + " (" + xml.child("Error").child_value("Message") + ")";
+    const std::string text = "the server answers " + std::to_string(reply.status) +
+                             (code.empty() ? "" : " " + printable(said.substr(0, kReasonBytesMax)));
+    if (code == "NoSuchKey") return {Errc::not_found, text};
+    const bool passing = reply.status >= 500 || reply.status == 408 || reply.status == 429 ||
+                         code == "RequestTimeout" || code == "IncompleteBody" ||
+                         code == "XAmzContentSHA256Mismatch";
+    if (passing) return {Errc::unreachable, text};
+    if (reply.status == 401 || reply.status == 403) {
+        return {Errc::invalid, text + "; check the credentials and this machine's clock"};
+    }
+    return {Errc::io, text + "; check the bucket's name, the endpoint and the region"};
+}
+
+std::string s3_target(const std::string& key) { return "/" + encoded(key, "/"); }
+
+Result<ClientReply> send_to_s3(HttpClient& http, const Location& bucket, ClientRequest request) {
+    const Result<AwsAccount> account = find_aws_account(bucket);
+    if (!account) return account.error();
+    request.url = bucket_url(bucket, *account) + request.url;
+    request.headers.push_back("x-amz-content-sha256: " + sha256_hex(request.body));
+    if (!request.body.empty()) request.headers.push_back("content-type: application/octet-stream");
+    if (!account->session_token.empty()) {
+        request.headers.push_back("x-amz-security-token: " + account->session_token);
+    }
+    return http.send(request, {account->ca_file, "", ""}, &*account);
+}
 
 std::unique_ptr<Store> open_s3_store(const Location& location, int stop_fd) {
     return std::make_unique<S3Store>(location, stop_fd);

@@ -3,10 +3,17 @@
 // upload. A request is repeated a few times if it fails for a passing reason.
 #pragma once
 
+#include "replicator/store/http_client.h"
 #include "replicator/store/store.h"
 
 namespace tanist {
 
 std::unique_ptr<Store> open_s3_store(const Location& location, int stop_fd);
+
+// Sends one request, once. Its `url` is what follows the bucket: s3_target() of a key, or a query.
+Result<ClientReply> send_to_s3(HttpClient& http, const Location& bucket, ClientRequest request);
+std::string s3_target(const std::string& key);
+// not_found: the object is absent. unreachable: the reason may pass.
+Error s3_error(const ClientReply& reply);
 
 }  // namespace tanist

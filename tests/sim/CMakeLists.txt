@@ -19,6 +19,10 @@ foreach(mutation no_log_check lsn_only majority_only ack_late vote_amnesia reuse
   add_test(NAME sim_notices_${mutation} COMMAND sim --mutation ${mutation} --quiet --seconds 60)
   list(APPEND sim_mutation_tests sim_notices_${mutation})
 endforeach()
+foreach(mutation shared_epochs series_no_wait series_gap write_unconfirmed)
+  add_test(NAME sim_notices_${mutation} COMMAND sim --authority --mutation ${mutation} --quiet)
+  list(APPEND sim_mutation_tests sim_notices_${mutation})
+endforeach()
 set_property(GLOBAL APPEND PROPERTY TANIST_QUICK sim)
 set_tests_properties(sim_seeds sim_returning_policy sim_repeats ${sim_mutation_tests}
                      PROPERTIES LABELS sim TIMEOUT 180)

@@ -16,6 +16,8 @@ void World::plan_fault() {
 
 void World::fault() {
     ++faults_;
+    // V2: the authority is the minority.
+    if (swarm_.only_minorities && swarm_.authority_forgets) return authority_.fault();
     if (swarm_.only_minorities) return isolate_minority();
     const std::pair<uint32_t, std::function<void()>> kinds[] = {
         {swarm_.partitions, [this] { partition(false); }},
@@ -35,6 +37,8 @@ void World::fault() {
         {swarm_.lost_ballots, [this] { lose_a_hard_state(); }},
         {swarm_.drifts, [this] { redraw_clock(); }},
         {swarm_.restarts_of_others, [this] { restart_others(); }},
+        {swarm_.authority_faults, [this] { authority_.fault(); }},
+        {swarm_.authority_faults / 2, [this] { overtake_and_restore(); }},
         {2, [this] { heal_network(); }},
     };
     uint64_t total = 0;
@@ -88,7 +92,7 @@ void World::isolate_minority() {
     heal_network();
     SimNode* leader = primary();
     if (leader == nullptr) return;
-    const size_t most = (nodes_.size() - 1) / 2;
+    const size_t most = (swarm_.config.members.size() - 1) / 2;
     for (size_t i = 0; i < most; ++i) {
         const size_t victim = static_cast<size_t>(any_node()->number());
         if (static_cast<int>(victim) == leader->number()) continue;
@@ -129,6 +133,28 @@ void World::restart_others() {
             if (!one->up()) one->start();
         });
     }
+}
+
+// The primary loses the other nodes, then the authority. When another node may have taken over, the
+// authority goes back to what the old primary knows, and serves that one again.
+void World::overtake_and_restore() {
+    SimNode* leader = primary();
+    if (leader == nullptr) return;
+    const size_t alone = static_cast<size_t>(leader->number());
+    for (size_t other = 0; other < nodes_.size(); ++other) {
+        if (other != alone) blocked_[alone][other] = blocked_[other][alone] = true;
+    }
+    note(leader->number(), "overtake", 0, 0);
+    const int64_t promise = swarm_.config.timing.promise.count();
+    at(now_ + chance_.between(0, promise), [=, this] {
+        if (healing_) return;
+        const int64_t until = now_ + chance_.between(0, 4 * promise);
+        authority_.cut_and_restore(leader->number(), until);
+        if (chance_.permille(400)) leader->step(event::AppGone{});
+        if (!leader->up() || chance_.permille(700)) return;
+        leader->crash(false);
+        leader->start();
+    });
 }
 
 void World::pause_one(bool virtual_machine) {

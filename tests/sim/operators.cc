@@ -66,7 +66,8 @@ void World::force() {
     if (newest_ != swarm_.config || !node->usable() || node->is_witness()) return;
     Config cut = newest_;
     std::erase_if(cut.members, [&](const Member& member) {
-        return !reaches(*node, *nodes_[static_cast<size_t>(number_of(member.node))]);
+        return is_authority(member.node) ||
+               !reaches(*node, *nodes_[static_cast<size_t>(number_of(member.node))]);
     });
     if (is_majority(newest_, cut.voters()) || node->core()->view().lost_hard_state) return;
     node->disk_.forced = *forced_epoch(node->core()->voter().promised(), 1);
@@ -102,9 +103,11 @@ void World::give_a_vote_back() {
             leader->core()->view().policy.paused)
             continue;
         for (const Member& member : swarm_.config.members) {
-            if (newest_.votes(member.node) ||
-                !reaches(*leader, *nodes_[static_cast<size_t>(number_of(member.node))]))
-                continue;
+            const bool may_vote =
+                is_authority(member.node)
+                    ? newest_.members.size() > 1
+                    : reaches(*leader, *nodes_[static_cast<size_t>(number_of(member.node))]);
+            if (newest_.votes(member.node) || !may_vote) continue;
             newest_.members.push_back(member);
             std::sort(newest_.members.begin(), newest_.members.end(),
                       [](const Member& a, const Member& b) { return a.node < b.node; });

@@ -100,7 +100,10 @@ void Oracle::on_hard_state_durable(int voter, const HardState& hard_state) {
              text(voter) + " went from " + text(known) + " to " + text(hard_state.promised));
     }
     known = std::max(known, hard_state.promised);
-    const Policy& policy = hard_state.policy;
+    on_policy_durable(voter, hard_state.policy);
+}
+
+void Oracle::on_policy_durable(int voter, const Policy& policy) {
     const auto key = std::make_pair(voter, policy.id.epoch.value);
     const auto [weakest, first] = weakest_.try_emplace(key, policy.k);
     if (!first) weakest->second = std::min(weakest->second, policy.k);
@@ -191,7 +194,7 @@ bool Oracle::lossy_after(Epoch epoch) const {
 
 void Oracle::on_apply(int node, const SimLog& log, Lsn from, Lsn to) {
     for (uint64_t i = from.value; i <= to.value; ++i) {
-        if (lossy_token_) return;
+        if (lossy_token_ || swarm_.may_forget_commits()) return;
         const bool known = i <= committed_.size() && committed_[i - 1].known;
         if (!known || committed_[i - 1].chain != log.entry(Lsn(i)).point.chain) {
             return fail("PREFIX", text(node) + " shows record " + text(Lsn(i)) +
@@ -200,8 +203,9 @@ void Oracle::on_apply(int node, const SimLog& log, Lsn from, Lsn to) {
     }
 }
 
-void Oracle::on_client_ack(int node, const Entry& entry) {
+void Oracle::on_client_ack(int node, const Entry& entry, bool binds) {
     ++client_acks_;
+    if (!binds) return;
     const Lsn lsn = entry.point.position.lsn;
     told_.emplace_back(lsn, entry.point.chain);
     // FENCED: a later epoch exists; then the record must be part of it.
@@ -250,7 +254,10 @@ void Oracle::on_stronger_policy_sent(int node, const Policy& policy, Lsn committ
         const bool same =
             committed.value == 0 || (committed.value <= committed_.size() && here &&
                                      here->chain == committed_[committed.value - 1].chain);
-        copies += same ? 1 : 0;
+        // `committed_` lacks the degraded commits then.
+        const bool leaders = swarm_.may_forget_commits() &&
+                             here == nodes[static_cast<size_t>(node)].log->at(committed);
+        copies += same || leaders ? 1 : 0;
     }
     if (copies < policy.k + 1u) {
         fail("S12 PolicyOrder", text(node) + " has k=" + std::to_string(policy.k) +

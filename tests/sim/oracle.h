@@ -38,6 +38,7 @@ class Oracle {
     void on_grant(int voter, const failover::VoteGrant& grant, bool lacks);
     // S2: a hard state is durable; a node starts from a hard state.
     void on_hard_state_durable(int voter, const failover::HardState& hard_state);
+    void on_policy_durable(int voter, const failover::Policy& policy);
     void on_start(int voter, const failover::HardState& hard_state, bool lost);
     // S4: an ack for `epoch` leaves a voter that has promised `promised`.
     void on_ack(int voter, Epoch epoch, Epoch promised);
@@ -49,8 +50,9 @@ class Oracle {
     void on_commit(int node, Epoch epoch, const SimLog& log, Lsn from, Lsn to);
     // PREFIX: a node shows records up to there.
     void on_apply(int node, const SimLog& log, Lsn from, Lsn to);
-    // FENCED, NO-LOSS: a client was told that its record is committed.
-    void on_client_ack(int node, const Entry& entry);
+    // FENCED, NO-LOSS: a client was told that its record is committed. Without `binds` a restored
+    // authority may cost it.
+    void on_client_ack(int node, const Entry& entry, bool binds);
     // L4: the certificate left, then the node still acts as leader of that epoch.
     void on_release_sent(int node, Epoch epoch);
     void on_leader_act(int node, Epoch epoch, const char* act);

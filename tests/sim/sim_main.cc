@@ -5,6 +5,7 @@
 //   sim --seconds 30              as many as fit
 //   sim --mutation ack_late       until the planted fault is noticed; exit 0 then, 1 otherwise
 //   sim --keep-going              name every failing seed instead of stopping at the first
+//   sim --authority               skip the seeds that have no authority
 //   sim --twice                   every seed two times: the runs must be the same
 //
 // Exit codes: 0 all as expected, 1 a breach (or, with --mutation, none), 2 usage.
@@ -42,6 +43,10 @@ const std::map<std::string, Mutation>& mutations() {
         {"handover_no_release", Mutation::handover_no_release},
         {"same_generation", Mutation::same_generation},
         {"epoch_before_config", Mutation::epoch_before_config},
+        {"shared_epochs", Mutation::shared_epochs},
+        {"series_no_wait", Mutation::series_no_wait},
+        {"series_gap", Mutation::series_gap},
+        {"write_unconfirmed", Mutation::write_unconfirmed},
         {"vm_pause", Mutation::none}};  // of the world, not of the code
     return kAll;
 }
@@ -52,6 +57,7 @@ struct Options {
     double seconds = 0;
     std::string mutation;
     bool twice = false;
+    bool authority = false;
     bool quiet = false;
     bool keep_going = false;
     size_t trace = 200;
@@ -99,6 +105,13 @@ Swarm focused(Swarm swarm, const std::string& mutation) {
     } else if (mutation == "no_margin") {
         swarm.drift_ppm = config.timing.drift_permille * 1000;
         swarm.partitions = swarm.drifts = 10;
+    } else if (!mutation.empty() && config.authority()) {
+        config.sync_k = std::max<uint8_t>(config.sync_k, 1);
+        config.lag_max_on_failover = 0;
+        config.on_unavailable = failover::OnUnavailable::degrade;
+        swarm.authority_faults = 100;
+        swarm.authority_goes_back = swarm.authority_forgets;
+        if (mutation == "shared_epochs") config.on_app_exit = failover::OnAppExit::release;
     }
     return swarm;
 }
@@ -147,6 +160,7 @@ int run_mutation(const Options& options) {
                         static_cast<unsigned long long>(seed - options.seed));
             return 1;
         }
+        if (options.authority && !draw_swarm(seed).config.authority()) continue;
         const Outcome outcome = run_world(run_options(options, seed));
         if (!outcome.breach) continue;
         std::printf("%s: noticed after %.2f s, by seed %llu: %s\n", options.mutation.c_str(),
@@ -164,6 +178,7 @@ int run_seeds(const Options& options) {
     for (uint64_t seed = options.seed;; ++seed) {
         const double spent = wall_seconds() - begin;
         if (options.seconds > 0 ? spent > options.seconds : totals.seeds == options.seeds) break;
+        if (options.authority && !draw_swarm(seed).config.authority()) continue;
         const Outcome outcome = run_world(run_options(options, seed));
         if (outcome.breach) {
             ++failed;
@@ -192,7 +207,9 @@ int run_seeds(const Options& options) {
 bool parse(int argc, char** argv, Options& options) {
     for (int i = 1; i < argc; ++i) {
         const std::string name = argv[i];
-        if (name == "--twice" || name == "--quiet" || name == "--keep-going") {
+        if (name == "--twice" || name == "--quiet" || name == "--keep-going" ||
+            name == "--authority") {
+            options.authority = options.authority || name == "--authority";
             options.twice = options.twice || name == "--twice";
             options.quiet = options.quiet || name == "--quiet";
             options.keep_going = options.keep_going || name == "--keep-going";
@@ -227,7 +244,7 @@ int main(int argc, char** argv) {
         std::fprintf(stderr,
                      "usage: sim [--seed N] [--seeds N] [--seconds S] [--twice] [--quiet] "
                      "[--keep-going] [--trace N]\n"
-                     "           [--mutation NAME]\n");
+                     "           [--authority] [--mutation NAME]\n");
         for (const auto& [name, mutation] : mutations())
             std::fprintf(stderr, "  %s\n", name.c_str());
         return 2;

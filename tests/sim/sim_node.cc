@@ -211,7 +211,7 @@ void SimNode::on_append(int from, const Append& append) {
     }
     if (following_ != append.epoch) follow_leader(append.epoch, from);
     // Only a token tells a replica that a loss was accepted. The oracle checks every cut.
-    const bool may_miss_loss = world_.swarm().forces > 0;
+    const bool may_miss_loss = world_.swarm().forces > 0 || world_.swarm().may_forget_commits();
     std::vector<LogPoint> points;
     for (const Entry& entry : append.entries) points.push_back(entry.point);
     const FollowDecision decision =

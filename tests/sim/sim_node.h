@@ -110,6 +110,9 @@ class SimNode {
     void perform(const failover::action::Drain& a);
     void perform(const failover::action::Resume& a);
     void perform(const failover::action::Report& a);
+    void perform(const failover::action::AskAuthority& a);
+    void authority_answered(uint64_t incarnation, const failover::action::AskAuthority& asked,
+                            const failover::AuthorityAnswer& answer);
     void begin_hard_state_write();
     void watch(const failover::Message& message);
     void on_append(int from, const Append& append);
@@ -167,6 +170,7 @@ class SimNode {
     Position committed_;  // the watermark of this epoch
     std::deque<Entry> waiting_clients_;
     Instant progress_{0};
+    std::optional<failover::AuthorityRecord> authority_has_;  // as last read or written
     int64_t tick_at_ = INT64_MAX;
 };
 

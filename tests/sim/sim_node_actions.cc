@@ -114,6 +114,24 @@ void SimNode::perform(const action::Report& a) {
     if (a.what.rfind("ALARM", 0) == 0) world_.oracle().fail("T2 alarm", a.what);
 }
 
+void SimNode::perform(const action::AskAuthority& a) {
+    world_.authority().ask(number_, authority_has_, a.write,
+                           [this, a, incarnation = incarnation_](const AuthorityAnswer& answer) {
+                               authority_answered(incarnation, a, answer);
+                           });
+}
+
+void SimNode::authority_answered(uint64_t incarnation, const action::AskAuthority& asked,
+                                 const AuthorityAnswer& answer) {
+    if (!up() || incarnation != incarnation_) return;
+    if (paused_) {
+        held_work_.push_back([=, this] { authority_answered(incarnation, asked, answer); });
+        return;
+    }
+    if (answer.done) authority_has_ = asked.write ? asked.write : answer.read;
+    step(answer);
+}
+
 // ---- roles
 
 void SimNode::perform(const action::BeginEpoch& a) {
@@ -152,7 +170,14 @@ void SimNode::perform(const action::Committed& a) {
     if (holding_ == Epoch(0) || a.watermark.epoch != holding_) return;
     Oracle& oracle = world_.oracle();
     oracle.on_leader_act(number_, holding_, "commits");
-    oracle.on_commit(number_, holding_, disk_.log, committed_.lsn.next(), a.watermark.lsn);
+    const Swarm& swarm = world_.swarm();
+    const auto copies = std::count_if(ships_.begin(), ships_.end(), [&](const auto& ship) {
+        return ship.second.acked >= a.watermark.lsn;
+    });
+    const bool binds =
+        !swarm.may_forget_commits() || (swarm.config.sync_k > 0 && copies >= swarm.config.sync_k);
+    const Lsn from = swarm.may_forget_commits() ? Lsn(1) : committed_.lsn.next();
+    if (binds) oracle.on_commit(number_, holding_, disk_.log, from, a.watermark.lsn);
     const Policy& policy = node_->leader().policy();
     if (policy.k < node_->config().sync_k) {
         oracle.on_weak_policy_used(number_, holding_, policy, node_->config());
@@ -164,7 +189,7 @@ void SimNode::perform(const action::Committed& a) {
            waiting_clients_.front().point.position.lsn <= committed_.lsn) {
         // An asynchronous commit needs the gate once more; a synchronous one has its acks.
         const bool sync = policy.k > 0;
-        if (sync || passes_gate()) oracle.on_client_ack(number_, waiting_clients_.front());
+        if (sync || passes_gate()) oracle.on_client_ack(number_, waiting_clients_.front(), binds);
         waiting_clients_.pop_front();
     }
     log_moved();

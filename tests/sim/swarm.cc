@@ -75,6 +75,19 @@ void draw_faults(Swarm& swarm, Chance& chance) {
     }
 }
 
+// The last witness becomes an authority.
+void draw_authority(Swarm& swarm, Chance& chance) {
+    --swarm.witnesses;
+    swarm.config.members.back().node = authority_key("sim");
+    swarm.authority_delay_ns = swarm.config.timing.lease.count() / chance.between(12, 200);
+    swarm.authority_faults = static_cast<uint32_t>(chance.between(0, 20));
+    swarm.authority_forgets = chance.permille(700);
+    swarm.authority_goes_back = swarm.authority_forgets && chance.permille(600);
+    if (swarm.authority_forgets) swarm.lost_ballots = 0;
+    // The faulty authority is the minority, so the other voters must be heard.
+    if (swarm.authority_forgets && swarm.only_minorities) swarm.loss_permille = 0;
+}
+
 }  // namespace
 
 Swarm draw_swarm(uint64_t seed) {
@@ -110,6 +123,7 @@ Swarm draw_swarm(uint64_t seed) {
     if (wan) swarm.seconds *= 3;
     if (chance.permille(250)) make_manual(swarm, chance);
     if (chance.permille(300)) (chance.permille(500) ? swarm.forces : swarm.clones) = 3;
+    if (swarm.witnesses > 0 && chance.permille(500)) draw_authority(swarm, chance);
     return swarm;
 }
 
@@ -127,6 +141,8 @@ std::string describe(const Swarm& swarm) {
     if (config.manual()) text += " manual";
     if (swarm.forces > 0) text += " forces";
     if (swarm.clones > 0) text += " clones";
+    if (config.authority()) text += " authority";
+    if (swarm.authority_forgets) text += swarm.authority_goes_back ? " goes_back" : " forgets";
     if (swarm.beyond_bound) text += " beyond_bound";
     if (swarm.only_minorities) text += " only_minorities";
     return text + " seconds=" + std::to_string(swarm.seconds);

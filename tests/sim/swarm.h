@@ -56,7 +56,18 @@ struct Swarm {
     int64_t drift_ppm = 0;
     bool beyond_bound = false;     // more than the settings allow: LEASE may fail, FENCED must not
     bool only_minorities = false;  // V2: the primary always keeps a majority
-    int64_t seconds = 0;           // with faults; then everything heals
+    // The authority, if the config has one: the longest way there or back, and its faults.
+    int64_t authority_delay_ns = 0;
+    uint32_t authority_faults = 0;
+    bool authority_forgets = false;    // it is emptied, reads an old record, or drops a write
+    bool authority_goes_back = false;  // it is also restored, or accepts a stale write
+    int64_t seconds = 0;               // with faults; then everything heals
+
+    // Only the authority knows of commits that no replica confirmed (docs/decisions/0017).
+    bool may_forget_commits() const {
+        return authority_goes_back &&
+               (config.sync_k == 0 || config.on_unavailable == failover::OnUnavailable::degrade);
+    }
 };
 
 Swarm draw_swarm(uint64_t seed);

@@ -189,6 +189,7 @@ void World::heal() {
     healing_ = true;
     note(-1, "heal", 0, 0);
     heal_network();
+    authority_.heal();
     loss_permille_ = repeat_permille_ = late_permille_ = 0;
     for (auto& node : nodes_) {
         node->slow_until = node->hang_until = 0;
@@ -198,8 +199,11 @@ void World::heal() {
     // A paused cluster elects nobody by itself: an operator resumes it, or names a primary.
     const int64_t promise = swarm_.config.timing.promise.count();
     // Each voter that a forced promotion left out comes back with an election.
-    const auto elections = static_cast<int64_t>(1 + nodes_.size() - newest_.members.size());
-    const int64_t end = now_ + elections * (10 * promise + 5 * kSecond);
+    const auto elections =
+        static_cast<int64_t>(1 + swarm_.config.members.size() - newest_.members.size());
+    // After its boot a node waits longer for an authority (rule 6).
+    const int64_t copy_wait = swarm_.config.authority() ? swarm_.data * 7 * kSecond : 0;
+    const int64_t end = now_ + elections * (10 * promise + 5 * kSecond) + copy_wait;
     const uint64_t acks = oracle_.client_acks();
     while (now_ < end && !oracle_.breach()) {
         step_until(std::min(end, now_ + promise / 2));
@@ -209,6 +213,26 @@ void World::heal() {
         resume_cluster();
     }
     if (!oracle_.breach()) check_convergence();
+    if (!oracle_.breach() && converged()) check_survivor();
+}
+
+// V3: one of two nodes dies for good. The other commits by the authority's vote, also after it was
+// stopped for a while, and after the authority was slow.
+void World::check_survivor() {
+    const bool degrades = newest_.sync_k > 0 && newest_.on_unavailable == OnUnavailable::degrade;
+    if (!newest_.authority() || count() != 2 || !degrades || swarm_.beyond_bound) return;
+    step_until(now_ + 15 * kSecond);  // the leader corrects the record
+    const int64_t promise = newest_.timing.promise.count();
+    any_node()->crash(true);
+    quiet_ = false;
+    clients();
+    step_until(now_ + chance_.between(0, 3 * promise));
+    chance_.permille(500) ? pause_one(false) : authority_.fault();
+    step_until(now_ + 10 * promise + 15 * kSecond);
+    const uint64_t acks = oracle_.client_acks();
+    step_until(now_ + 2 * kSecond);
+    if (oracle_.client_acks() > acks) return;
+    oracle_.fail("V3 SurvivorWrites", nodes_[0]->describe() + "; " + nodes_[1]->describe());
 }
 
 void World::resume_cluster() {
@@ -234,7 +258,8 @@ void World::resume_cluster() {
 bool World::converged() {
     SimNode* one = primary();
     if (one == nullptr || !one->passes_gate()) return false;
-    if (one->core()->view().policy.paused || !quiet_ || newest_.members.size() < nodes_.size())
+    if (one->core()->view().policy.paused || !quiet_ ||
+        newest_.members.size() < swarm_.config.members.size())
         return false;
     for (auto& node : nodes_) {
         if (node->is_witness()) continue;
@@ -255,6 +280,9 @@ bool World::quorum_possible() {
         newest = hard_state.policy.id;
         k = std::min(hard_state.policy.k, newest_.sync_k);
     }
+    if (const auto& record = authority_.record(); record && record->policy.id > newest) {
+        k = std::min(record->policy.k, newest_.sync_k);
+    }
     const bool lossy = swarm_.config.lag_max_on_failover > 0;
     for (auto& candidate_rank : nodes_) {
         if (!candidate_rank->core()->voter().electable() ||
@@ -269,6 +297,8 @@ bool World::quorum_possible() {
             all.push_back(key_of(node->number()));
             if (!hard_state.suspect && !node->is_witness()) data.push_back(key_of(node->number()));
         }
+        const std::optional<AuthorityView> authority = candidate_rank->core()->view().authority;
+        if (authority && authority->would_elect) all.push_back(newest_.authority()->node);
         const bool enough = lossy || meets_every_ack_set(newest_, data, k);
         if (is_majority(newest_, all) && enough) return true;
     }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tests/sim/oracle.h"
+#include "tests/sim/sim_authority.h"
 #include "tests/sim/sim_node.h"
 #include "tests/sim/swarm.h"
 
@@ -45,6 +46,7 @@ class World {
     int64_t now() const { return now_; }
     Chance& chance() { return chance_; }
     Oracle& oracle() { return oracle_; }
+    SimAuthority& authority() { return authority_; }
     const Swarm& swarm() const { return swarm_; }
     void at(int64_t when, std::function<void()> what);
     void tick_at(int64_t when, int node);
@@ -82,6 +84,7 @@ class World {
     void redraw_clock();
     void isolate_minority();
     void restart_others();
+    void overtake_and_restore();
     void app_exit();
     SimNode* any_node();
     SimNode* primary();
@@ -103,11 +106,13 @@ class World {
     void clients();
     void canaries();
     void check_convergence();
+    void check_survivor();
 
     const uint64_t seed_;
     const Swarm swarm_;
     Chance chance_;
     Oracle oracle_;
+    SimAuthority authority_{*this};
     int64_t now_ = 0;
     uint64_t seq_ = 0;
     std::priority_queue<Event, std::vector<Event>, std::greater<>> queue_;

@@ -5,6 +5,7 @@
 #include "failover/cli/output.h"
 #include "failover/cli/status_ask.h"
 #include "replicator/archive/plan.h"
+#include "replicator/authority/self_test.h"
 #include "replicator/config/alarm.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/log/log.h"
@@ -60,6 +61,30 @@ void find_failover(const Layout& layout, Findings& findings) {
     } else if (failover.contains("voters")) {
         findings.push_back({"failover", FindingLevel::ok, "automatic", ""});
     }
+}
+
+// A running daemon may have the address from its own options. This user may lack its credentials.
+void find_authority(const Layout& layout, GroupId group, Findings& findings) {
+    const Result<Settings> settings = read_settings_with_rule(layout);
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    Json failover = control ? Json::parse(control->failover(), nullptr, false) : Json();
+    const bool told = failover.is_object() && failover["authority"].is_object();
+    const Json authority = told ? failover["authority"] : Json::object();
+    const std::string setting =
+        authority.value("address", settings ? settings->failover.authority : "");
+    if (setting.empty() || setting == "off") return;
+    const std::chrono::milliseconds lease(authority.value("lease_ms", INT32_MAX));
+    const Result<AuthorityAddress> address = parse_authority_address(setting);
+    const Result<Nanos> took =
+        address ? test_authority(*address, group, lease, -1) : address.error();
+    if (!took) {
+        return findings.push_back(
+            {"authority", FindingLevel::fail, took.error().message, "see docs/tasks/authority.md"});
+    }
+    findings.push_back({"authority", FindingLevel::ok,
+                        address->place + " refused the two stale writes of four; one took " +
+                            say_seconds(std::chrono::duration<double>(*took).count()),
+                        ""});
 }
 
 Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, GroupId group) {
@@ -226,6 +251,7 @@ void find_replication(const Layout& layout, Findings& findings) {
     if (node->role == Role::primary) find_replicas(layout, findings);
     if (node->role == Role::primary) find_archive(layout, findings);
     if (node->role == Role::primary) find_restore(layout, node->group, findings);
+    find_authority(layout, node->group, findings);
     find_log(layout, findings);
 }
 

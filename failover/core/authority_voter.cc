@@ -1,0 +1,283 @@
+#include "failover/core/authority_voter.h"
+
+#include "failover/core/mutation.h"
+
+namespace tanist::failover {
+namespace {
+
+// While all is well, the data members together read once in this time.
+constexpr Nanos kGroupReadsEvery = std::chrono::seconds(5);
+constexpr Nanos kTroubleReadEvery = std::chrono::seconds(2);
+
+Nanos idle_interval(const Config& config) { return kGroupReadsEvery * (k_max(config) + 1); }
+
+bool is_older(const AuthorityRecord& a, const AuthorityRecord& b) {
+    return std::pair(a.promised, a.policy.id) < std::pair(b.promised, b.policy.id);
+}
+
+void keep_newer(Policy& kept, const Policy& other) {
+    if (other.id > kept.id) kept = other;
+}
+
+}  // namespace
+
+AuthorityVoter::AuthorityVoter(const NodeContext& node_context, const Voter& voter,
+                               const Candidate& candidate, const Leader& leader, uint64_t seed)
+    : node_context_(node_context),
+      voter_(voter),
+      candidate_(candidate),
+      leader_(leader),
+      key_(node_context.config.authority()->node),
+      writer_(Dice(seed).next()) {
+    newest_.group = node_context.config.group;
+    newest_.policy = configured_policy(node_context.config);
+}
+
+// ---- the rules of a witness
+
+bool AuthorityVoter::is_lost() const { return !record_ || is_older(*record_, newest_); }
+
+// Not a safety rule: a write would break the series of a node that lives.
+bool AuthorityVoter::serves_another(Instant now) const {
+    return record_ && record_->in_use && record_->writer != writer_ &&
+           now < foreign_at_ + timing().lease;
+}
+
+// This node's own voter checks G1 and the certificates. Rule 3 stands for G4 and G5.
+std::optional<RefuseReason> AuthorityVoter::judge(const VoteAsk& ask, Instant now) const {
+    if (is_lost()) return RefuseReason::lost_hard_state;
+    const GrantTerms& terms = ask.terms;
+    const AuthorityRecord& record = *record_;
+    const bool holds = record.holder == terms.candidate;
+    const bool again = holds && terms.epoch == record.promised;
+    const bool overtaken = terms.kind == VoteKind::handover && ask.release->epoch < record.promised;
+    if (serves_another(now)) return RefuseReason::lease;
+    if (!again && (terms.epoch <= record.promised || overtaken)) return RefuseReason::stale;
+    if (terms.config < record.config) return RefuseReason::config;
+    const bool unasked = is_unasked(terms.kind);
+    // The authority may have missed the end of a pause.
+    const bool paused = record.policy.paused && record.policy.id > voter_.hard_state().policy.id;
+    if (unasked && paused && !holds) return RefuseReason::paused;
+    const Position base = terms.base.position;
+    if (base < record.base) return RefuseReason::log;
+    const uint64_t lag = record.end.value - std::min(record.end, base.lsn).value;
+    if (terms.kind == VoteKind::lossy && lag > node_context_.config.lag_max_on_failover) {
+        return RefuseReason::lag;
+    }
+    return std::nullopt;
+}
+
+void AuthorityVoter::on_message(const Message& message, Instant now) {
+    if (const auto* renew = std::get_if<Renew>(&message)) renew_ = *renew;
+    if (const auto* store = std::get_if<PolicyStore>(&message)) store_ = *store;
+    if (const auto* ask = std::get_if<PromiseAsk>(&message)) promise_ask_ = *ask;
+    if (const auto* announce = std::get_if<Announce>(&message)) {
+        elected_under_ = newest_policy(announce->token, node_context_.config);
+    }
+    if (const auto* ask = std::get_if<VoteAsk>(&message)) {
+        ask_ = *ask;
+        if (is_fresh(now)) answer_from_memory(*ask, now);
+    }
+}
+
+// Refusals and pre-votes bind nobody, so they need no request.
+void AuthorityVoter::answer_from_memory(const VoteAsk& ask, Instant now) {
+    if (const std::optional<RefuseReason> reason = judge(ask, now)) {
+        refuse(ask.terms.epoch, ask.terms.nonce, ask.pre, *reason);
+    } else if (ask.pre && has_vote(now)) {
+        replies_.push_back(
+            PreGrant{ask.terms.epoch, ask.terms.nonce, false, record_->policy, record_->promised});
+    }
+}
+
+void AuthorityVoter::refuse(Epoch epoch, uint64_t nonce, bool pre, RefuseReason reason) {
+    replies_.push_back(
+        Refuse{epoch, nonce, pre, reason, newest_.promised, {}, newest_.config, {}, {}});
+}
+
+// ---- when to ask
+
+// A follower begins its series before its promise ends, so that the two waits overlap. A candidate
+// that cannot win leaves the record to the others.
+bool AuthorityVoter::needs_vote(Instant now) {
+    if (leads()) {
+        needed_until_ = kLongAgo;
+        std::vector<NodeKey> recent =
+            leader_.renewing(now + (timing().lease - 2 * timing().heartbeat));
+        std::erase(recent, key_);
+        recent.push_back(node_context_.self());
+        return !is_majority(node_context_.config, recent);
+    }
+    const std::optional<Promise>& promise = voter_.promise();
+    const bool follows = promise && promise->leader != node_context_.self() && now < promise->until;
+    const Instant missed = voter_.heard_leader() + timing().lease / 2;
+    if (follows && now < missed) {
+        needed_until_ = kLongAgo;
+        due_ = missed;
+    }
+    const bool decides =
+        ask_ && !judge(*ask_, now) && candidate_.would_win_with({key_, false, record_->policy, {}});
+    if (decides || (follows && now >= missed && voter_.electable())) {
+        needed_until_ = now + timing().lease;
+    }
+    return now < needed_until_;
+}
+
+// Rule 5. A leader goes before candidates.
+bool AuthorityVoter::may_write(Instant now) const {
+    if (!current_ || (leads() && newest_.promised > leader_.epoch())) return false;
+    if (has_lease(now)) return true;
+    return is_fresh(now) && !is_lost() && (leads() || !serves_another(now));
+}
+
+bool AuthorityVoter::is_outdated() const {
+    return is_lost() || record_->in_use || record_->promised < leader_.epoch() ||
+           record_->policy.id < voter_.hard_state().policy.id;
+}
+
+// Whether this node waits for the next write. A renewal can wait for the one after it, if the lease
+// lasts that long.
+bool AuthorityVoter::has_news(Instant now) const {
+    if (!series_ || renew_ || store_) return true;
+    if (ask_ && !ask_->pre && has_vote(now) && !judge(*ask_, now)) return true;
+    const std::vector<Message>& waiting = series_->unconfirmed;
+    if (waiting.empty()) return false;
+    return !std::holds_alternative<RenewAck>(waiting.back()) ||
+           !has_lease(now + 2 * timing().lease / 3);
+}
+
+Nanos AuthorityVoter::read_interval(bool watches) const {
+    if (!current_ && failures_ <= 1) return timing().round / 2;
+    if (watches) return current_ ? timing().lease / 3 : timing().heartbeat;
+    if (!current_ || is_lost()) return kTroubleReadEvery;
+    return idle_interval(node_context_.config);
+}
+
+void AuthorityVoter::on_tick(Instant now, Actions& out) {
+    const CandidatePhase phase = candidate_.phase();
+    if (phase != CandidatePhase::asking && phase != CandidatePhase::voting) ask_.reset();
+    if (renew_ && (!leads() || renew_->epoch != leader_.epoch())) renew_.reset();
+    if (store_ && (!leads() || store_->epoch != leader_.epoch())) store_.reset();
+    due_ = Instant{INT64_MAX};
+    const bool needed = needs_vote(now);
+    if (needed && renew_ && newest_.promised > renew_->epoch) {
+        refuse(std::exchange(renew_, {})->epoch, 0, false, RefuseReason::stale);
+    }
+    if (request_ || (node_context_.is_witness() && !promise_ask_)) return;
+    const bool confirms = leads() && series_ && !series_->unconfirmed.empty();
+    const bool corrects = has_lease(now) && is_outdated();
+    const bool writes = (needed || store_ || confirms || corrects) && may_write(now);
+    const bool leaderless = now >= voter_.heard_leader() + timing().lease / 2;
+    Nanos interval = read_interval(needed || leaderless || ask_ || promise_ask_);
+    if (writes) interval = has_news(now) ? Nanos(0) : 3 * timing().heartbeat / 2;
+    if (writes && failed_writes_ > 1) interval = needed ? timing().heartbeat : kTroubleReadEvery;
+    if (now < sent_ + interval) {
+        due_ = std::min(due_, sent_ + interval);
+        return;
+    }
+    request_ = writes ? next_write(needed, now) : Request{{}, {}, std::exchange(promise_ask_, {})};
+    sent_ = now;
+    out.push_back(action::AskAuthority{request_->write});
+}
+
+AuthorityVoter::Request AuthorityVoter::next_write(bool needed, Instant now) {
+    Request request{is_lost() ? newest_ : *record_, {}, {}};
+    AuthorityRecord& next = *request.write;
+    next.in_use = needed;
+    next.writer = writer_;
+    next.serial = ++serial_;
+    const bool votes = !leads() && ask_ && !ask_->pre && has_vote(now) && !judge(*ask_, now);
+    if (!votes && !leads()) return request;
+    next.promised = votes ? ask_->terms.epoch : leader_.epoch();
+    next.holder = node_context_.self();
+    next.config = node_context_.config.id;
+    if (votes) {
+        Grant grant{key_, false, next.policy, {}};
+        grant.signature = node_context_.signer.sign(signed_bytes(ask_->terms, grant));
+        request.replies.push_back(VoteGrant{next.promised, ask_->terms.nonce, grant});
+        return request;
+    }
+    next.base = std::max(next.base, leader_.committed());
+    next.end = node_context_.log.end.position.lsn;
+    keep_newer(next.policy, elected_under_);
+    keep_newer(next.policy, voter_.hard_state().policy);
+    if (const auto renew = std::exchange(renew_, {}); renew && needed) {
+        request.replies.push_back(RenewAck{renew->epoch, renew->seq, next.promised});
+    }
+    if (const auto store = std::exchange(store_, {})) {
+        keep_newer(next.policy, store->policy);
+        request.replies.push_back(PolicyStored{store->epoch, next.policy.id});
+    }
+    return request;
+}
+
+// ---- answers
+
+void AuthorityVoter::on_answer(const AuthorityAnswer& answer, Instant now) {
+    Request request = *std::exchange(request_, {});
+    current_ = answer.done;
+    failures_ = answer.done ? 0 : failures_ + 1;
+    if (request.write) failed_writes_ = answer.done ? 0 : failed_writes_ + 1;
+    if (!answer.done) return;
+    seen_at_ = now;
+    if (request.write) return on_written(std::move(request), now);
+    on_read(answer.read, now);
+    if (request.promise_ask) {
+        replies_.push_back(
+            PromiseTold{request.promise_ask->nonce, newest_.promised, newest_.policy, is_lost()});
+    }
+}
+
+// A write without an answer does not end the series, whether it happened or not.
+void AuthorityVoter::on_read(const std::optional<AuthorityRecord>& read, Instant now) {
+    const bool own = read && read->writer == writer_;
+    if (read && !own && read != record_) foreign_at_ = now;
+    if (series_ && (!own || read->serial < series_->last_serial)) series_.reset();
+    record_ = read;
+    if (!is_lost()) newest_ = *read;
+    // A leader writes its epoch at once. If that is missing, its address may lead to another
+    // record.
+    const std::optional<Promise>& promise = voter_.promise();
+    if (promise && !leads() && now < voter_.heard_leader() + timing().lease / 2 &&
+        voter_.leader_end().epoch == promise->epoch) {
+        newest_.promised = std::max(newest_.promised, promise->epoch);
+    }
+}
+
+// Rule 6. A living leader reads the record in this time, and its correction breaks the series.
+Nanos AuthorityVoter::series_wait() const {
+    const bool may_be_copy =
+        voter_.heard_leader() == Instant{0} && !leads() && !(ask_ && ask_->order);
+    return timing().promise +
+           (may_be_copy ? idle_interval(node_context_.config) * 5 / 4 : Nanos(0));
+}
+
+// Rules 3 and 4.
+void AuthorityVoter::on_written(Request request, Instant now) {
+    if (series_ && (now < series_->last_sent + timing().lease || mutant(Mutation::series_gap))) {
+        replies_ = std::exchange(series_->unconfirmed, {});
+        if (!is_lost()) newest_ = *record_;
+    } else {
+        series_ = Series{};
+        series_->counts_from = mutant(Mutation::series_no_wait) ? now : now + series_wait();
+    }
+    if (has_lease(now) && sent_ >= foreign_at_ + timing().promise) series_->counts_from = sent_;
+    series_->last_sent = sent_;
+    series_->last_serial = request.write->serial;
+    if (has_vote(sent_)) series_->unconfirmed = std::move(request.replies);
+    if (mutant(Mutation::write_unconfirmed)) replies_ = std::exchange(series_->unconfirmed, {});
+    record_ = request.write;
+}
+
+AuthorityView AuthorityVoter::view(Instant now) const {
+    AuthorityView view{record_, seen_at_ != kLongAgo && is_lost(), serves_another(now), false};
+    if (failures_ > 1 || failed_writes_ > 1 || is_lost() || view.serves_another) return view;
+    if (node_context_.me() == nullptr || node_context_.me()->nofailover) return view;
+    Policy policy = record_->policy;
+    keep_newer(policy, voter_.hard_state().policy);
+    view.would_elect =
+        record_->base <= node_context_.log.end.position && policy.k >= node_context_.config.sync_k;
+    return view;
+}
+
+}  // namespace tanist::failover

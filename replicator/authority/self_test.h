@@ -1,0 +1,31 @@
+// Tests an authority before it gets a vote. Some servers and proxies ignore the condition of a
+// write, and say nothing.
+#pragma once
+
+#include <future>
+
+#include "replicator/authority/register.h"
+#include "replicator/os/event.h"
+
+namespace tanist {
+
+// Makes four conditional writes beside the record, of which two must fail, and removes what they
+// made. Returns their mean time. refused: the authority took a stale write, is too slow for
+// `lease`, or has another group's record. Every message names the authority. `stop_fd`: see
+// HttpClient.
+Result<Nanos> test_authority(const AuthorityAddress& address, const GroupId& group, Nanos lease,
+                             int stop_fd);
+
+// The same on its own thread. The destructor cancels the test.
+class AuthorityTest {
+  public:
+    AuthorityTest(const AuthorityAddress& address, const GroupId& group, Nanos lease);
+    ~AuthorityTest() { stop_.signal(); }
+    const Result<Nanos>* result() const;  // null: the test still runs
+
+  private:
+    Event stop_;
+    std::shared_future<Result<Nanos>> result_;
+};
+
+}  // namespace tanist
