@@ -81,9 +81,10 @@ mount --bind "$work/hosts" /etc/hosts
 
 # -- The cluster of examples/two-machines: a is the primary, b the replica, w the witness.
 
+settings=$examples/two-machines/app.toml
 serve() {
     # tanistd believes only settings that nobody else can write.
-    (umask 022; sed "s/THIS_MACHINE/$1/" "$examples/two-machines/app.toml" >"$work/$1/app.toml")
+    (umask 022; sed "s/THIS_MACHINE/$1/" "$settings" >"$work/$1/app.toml")
     start "$1" tanistd --config /srv/app.toml $([ "$1" != w ] || echo --witness)
 }
 invitation() { eventually grep invite= "$work/$1.log" && grep -om1 "tanist://[^']*" "$work/$1.log"; }
