@@ -342,8 +342,12 @@ Status activate_files(DatabaseFile& file) {
     const ActingAsOwner owner(file.layout.db);
     if (file.node_role != Role::replica) {
         auto node = set_up_primary(file.layout);
-        if (!node.ok()) return std::move(node).error();
-        file.node_role = node->role;
+        // The node may have become a replica since the open began.
+        const Result<NodeFile> now = node.ok() ? node : find_node(file.layout);
+        if (!node.ok() && (!now.ok() || now->role != Role::replica)) return node.error();
+        file.node_role = now->role;
+    }
+    if (file.node_role != Role::replica) {
         TANIST_TRY(add_given_replicas(file));
         if (file.sets_archive) TANIST_TRY(keep_archive_rule(file.layout, file.settings));
     }
