@@ -17,7 +17,9 @@ void raise_alarm(const Layout& layout, const std::string& who, const std::string
     const std::string line = sentence.substr(0, kAlarmBytesMax - 1) + "\n";
     Status kept = replace_file(layout.alarm(), view_of(line));
     if (kept) {
-        kept = audit(layout, {.who = who, .what = "alarm", .target = "", .result = sentence});
+        kept =
+            audit(layout,
+                  {.who = who, .what = "alarm", .target = "", .result = sentence, .by_peer = true});
     }
     if (!kept) note(NoteLevel::error, "the alarm was not kept", {{"reason", kept.error().message}});
 }

@@ -46,7 +46,9 @@ std::string audit_line(const AuditEntry& entry, int64_t unix_ns) {
 }
 
 Status audit(const Layout& layout, const AuditEntry& entry) {
-    const std::string path = layout.audit_log();
+    std::string path = layout.audit_log();
+    const Result<FileStat> commands = stat_path(path);
+    if (entry.by_peer && commands && commands->bytes >= kAuditBytesMax / 2) path += ".peers";
     if (Result<FileStat> stat = stat_path(path); stat && stat->bytes >= kAuditBytesMax) {
         TANIST_TRY(turn_over(path));
     }

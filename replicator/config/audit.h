@@ -24,6 +24,9 @@ struct AuditEntry {
     std::string what;    // the command: "members add"
     std::string target;  // the affected node or file; never a secret
     std::string result;  // "done", or the error message
+    // Another node can cause any number of these. Once the file is half full, they go to
+    // audit.log.peers, so that they push no command out.
+    bool by_peer = false;
 };
 
 Status audit(const Layout& layout, const AuditEntry& entry);

@@ -73,7 +73,8 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
     Status kept = audit(peer_auth_.layout(), {.who = who,
                                               .what = "join",
                                               .target = name_,
-                                              .result = joined ? "done" : joined.error().message});
+                                              .result = joined ? "done" : joined.error().message,
+                                              .by_peer = true});
     if (!kept) note(NoteLevel::warning, "the audit log takes nothing", {});
     if (!joined) {
         return peer_auth_.refuse(

@@ -63,13 +63,16 @@ bool MemberListSender::takes(Link& link, const MemberLink& member, const Body& b
     const auto* announced = std::get_if<NewKey>(&body);
     if (announced == nullptr) return false;
     if (member.server.is_zero()) return true;
+    // Each one costs syncs on the thread that ships.
+    if (++sent_[member.link].new_keys > kNewKeysMax) return true;
     Status entered = enter_new_key(link, member.server, *announced);
     note_failure("a member's new key was refused", entered);
     Status kept =
         audit(peer_auth_.layout(), {.who = "key " + to_string(member.server),
                                     .what = "keys rotate",
                                     .target = to_string(announced->key),
-                                    .result = entered ? "announced" : entered.error().message});
+                                    .result = entered ? "announced" : entered.error().message,
+                                    .by_peer = true});
     note_failure("the audit log takes nothing", kept);
     send_list(link, member);
     return true;

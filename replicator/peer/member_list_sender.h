@@ -53,11 +53,13 @@ class MemberListSender {
     void finish_own(Link& link, const std::vector<Member>& members);
 
     PeerAuth& peer_auth_;
-    std::map<NodeKey, uint64_t> kept_;  // by the key a connection was opened to
+    std::map<NodeKey, uint64_t> kept_;           // by the key a connection was opened to
+    static constexpr uint64_t kNewKeysMax = 16;  // on one connection; a rotation takes one
     struct Sent {
         uint64_t version = 0;
         Instant at{0};
         bool kept = false;
+        uint64_t new_keys = 0;
     };
     std::map<LinkId, Sent> sent_;  // last on this connection
     Instant looked_{0};

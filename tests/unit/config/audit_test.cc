@@ -56,6 +56,15 @@ TEST_CASE("audit: the log is bounded by turning it over") {
     CHECK(stat_path(path + ".2").value().bytes == kAuditBytesMax);
 }
 
+TEST_CASE("audit: lines that peers cause push no command out") {
+    Place place;
+    audit_outcome(place.layout, "fence", "", ok_status());
+    const AuditEntry flood{"key", "join", "", std::string(kAuditBytesMax / 4, 'x'), true};
+    for (int i = 0; i < 10; ++i) REQUIRE(audit(place.layout, flood).ok());
+    CHECK(lines_of(place.layout.audit_log()).at(0)["what"] == "fence");
+    CHECK(path_exists(place.layout.audit_log() + ".peers.1"));
+}
+
 TEST_CASE("audit: time is written as UTC") {
     CHECK(audit_line({"w", "a", "t", "done"}, 1'700'000'000'000'000'000) ==
           "{\"time\":\"2023-11-14T22:13:20Z\",\"who\":\"w\",\"what\":\"a\",\"target\":\"t\","
