@@ -2,6 +2,7 @@
 
 #include <utility>
 #include "replicator/config/alarm.h"
+#include "replicator/config/node_file.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 
@@ -23,6 +24,13 @@ std::string who(const Caller& caller) {
             return "key " + to_string(caller.node);
     }
     return "?";
+}
+
+// A node without a cluster follows any primary, also if it holds a database.
+bool would_be_overwritten(const Layout& layout) {
+    const Result<NodeFile> node = read_node_file(layout.node());
+    const Result<FileStat> database = stat_path(layout.db);
+    return (!node || node->cluster.is_zero()) && database && database->bytes > 0;
 }
 
 }  // namespace
@@ -127,6 +135,9 @@ Result<LinkId> PeerAuth::connect(Link& link, const std::string& endpoint, const 
 
 bool PeerAuth::admits(Link& link, const Incoming& incoming, const Envelope& envelope) {
     const char* why = why_denied(incoming.caller, envelope.type, policy_);
+    if (incoming.caller.other_user && envelope.type == MessageType::hello &&
+        would_be_overwritten(layout_))
+        why = "another user of this machine needs keys to replace a database";
     if (*why == 0) return true;
     report_denied(incoming.caller, envelope.type, why);
     if (envelope.type == MessageType::hello || envelope.type == MessageType::join ||

@@ -533,3 +533,15 @@ TEST_CASE_FIXTURE(Machine, "trust: a constraint of the schema changes no setting
     CHECK(
         sql("app.db", "BEGIN; DELETE FROM t; SELECT TANIST_ON_TIMEOUT('degrade')").says("degrade"));
 }
+
+TEST_CASE_FIXTURE(Machine, "trust: another user's primary replaces no database of root") {
+    if (!is_root()) return;
+    make_primary_of_nobody();
+    REQUIRE(as_nobody(kTanist + " init home/app.db").code == 0);
+    StockSqlite(dir.path("r.db")).must("CREATE TABLE precious(x)");
+    const Daemon replica(dir,
+                         {"--db", dir.path("r.db"), "--replace", "--listen", "tcp://127.0.0.1:*"});
+    const Daemon his(dir, {"--db", dir.path("home/app.db"), "--replicas", replica.endpoint()});
+    CHECK(eventually([&] { return his.says("needs keys to replace"); }));
+    CHECK(StockSqlite(dir.path("r.db")).ask("SELECT name FROM sqlite_schema") == "precious");
+}
