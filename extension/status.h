@@ -1,4 +1,4 @@
-// What `tanist_status` and `tanist_replicas` show.
+// The answers of `tanist_status` and `tanist_replicas`.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// What SQLite allocates for one of our files: this struct, then the real file of the VFS beneath.
+// SQLite allocates for each of our files this struct, then the real file of the VFS beneath.
 #pragma once
 
 #include "extension/host.h"

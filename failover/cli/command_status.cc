@@ -158,7 +158,7 @@ std::string render_failover(const Json& status) {
     return out + "\n";
 }
 
-// What commits wait for, unless a connection chose otherwise. "": no engine has published it.
+// The rule for commits, unless a connection chose otherwise. "": no engine has published it.
 std::string render_rule(const Json& status) {
     const Json rule = child(status, "commit_rule");
     if (!rule.is_object()) return "";

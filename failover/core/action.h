@@ -16,7 +16,7 @@
 
 namespace tanist::failover {
 
-// What writers and readers of this node may do. The adapter copies it to the control block.
+// The rights of this node's writers and readers. The adapter copies them to the control block.
 enum class GateState : uint8_t {
     closed,   // not primary: SQLITE_READONLY
     waiting,  // primary without a lease, or handing over: no new write locks (SQLITE_BUSY)

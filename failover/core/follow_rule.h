@@ -1,4 +1,4 @@
-// What a replica does with the records that it receives (rules A1 to A4). Pure; knows no transport.
+// A replica's rules for the records that it receives (rules A1 to A4). Pure; knows no transport.
 //
 //   A1  A replica refuses an epoch below its promise. It adopts the token of a higher epoch first.
 //   A2  Records continue the log at a point where (epoch, lsn, chain) agree. Conflicting records

@@ -1,4 +1,4 @@
-// What a voter must never forget, and its file <db>-tanist/ballot. Pure;
+// The state that a voter must never forget, and its file <db>-tanist/ballot. Pure;
 // failover/adapters/hard_state_store.h reads and writes the file. Format: docs/failover.md.
 //
 // The file has two slots, each with its own checksum. A write goes to the slot that does not hold
@@ -68,7 +68,7 @@ struct LoadedHardState {
     std::string reason;                   // lost: why
     int next_slot = 0;                    // 0 or 1
 };
-// What else this node knows of its past: reveals a hard state restored from a backup.
+// Other evidence of this node's past. It reveals a hard state restored from a backup.
 struct PastEvidence {
     bool member_before = false;  // the node has been initialised as a member
     Epoch log_epoch;             // of the last record

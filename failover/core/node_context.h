@@ -1,4 +1,4 @@
-// What voter, candidate and leader of one failover node share: its identity, the config in force,
+// Voter, candidate and leader of one failover node share its identity, the config in force,
 // and the state of its log. Node owns it.
 #pragma once
 

@@ -13,8 +13,8 @@
 
 namespace tanist {
 
-// What a replica must have done with a commit: received it, fsynced it in its log, made it
-// readable.
+// The step that a replica must have taken with a commit: received it, fsynced it in its log, made
+// it readable.
 enum class AckLevel : uint8_t { async = 0, received = 1, durable = 2, applied = 3 };
 
 // The number of replicas that must acknowledge; with `majority`, as many as make a majority of all
@@ -33,7 +33,7 @@ struct AckRule {
 enum class CommitMode : uint8_t { before_visible, pipelined };
 enum class OnTimeout : uint8_t { fail, degrade, wait };
 
-// What one connection asks of its commits.
+// The settings of one connection for its commits.
 struct CommitPolicy {
     AckRule rule;
     CommitMode mode = CommitMode::before_visible;

@@ -39,7 +39,7 @@ struct Signature {
     bool is_zero() const { return *this == Signature{}; }
 };
 
-// What the holder of a key may do in its cluster. Stored on disk and sent on the wire as bits of a
+// The rights of a key in its cluster. Stored on disk and sent on the wire as bits of a
 // u16: never renumber.
 enum class Right : uint16_t {
     lead = 1,     // be the primary: open sessions, send records and pages

@@ -42,7 +42,7 @@ Status write_node_file(const std::string& path, const NodeFile& node);
 // True if the directory is a copy: it is not where the node file says. The same if the node file
 // does not say where, as those of earlier versions.
 bool is_copy(const Layout& layout, const NodeFile& node);
-// What a copy means and what to do, as one sentence. "" if the directory is not a copy.
+// Cause and remedy for a copy, as one sentence. "" if the directory is not a copy.
 std::string describe_copy(const Layout& layout, const NodeFile& node);
 
 }  // namespace tanist

@@ -44,7 +44,7 @@ struct ArchiveSettings {
 // By default, an election in an asynchronous group may lose at most this many commits.
 constexpr uint64_t kLagOnFailover = 1000;
 
-// What happens when a group loses its primary. The last four are this node's. The others are the
+// Settings for a group that loses its primary. The last four are this node's. The others are the
 // group's and take effect when its list of voters is created (election/voter_list.h).
 struct FailoverSettings {
     bool automatic = false;  // true: voters and leases; false: an operator promotes

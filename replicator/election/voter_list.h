@@ -58,7 +58,7 @@ std::optional<VoterList> with_k_again(const VoterList& now, const AckRule& ack);
 // the primary's own settings `own` do not make commits wait, the group's policy applies.
 CommitPolicy commit_policy_of(const VoterList& list, CommitPolicy own);
 
-// What a voter says about itself, and its address.
+// A voter's report on itself, and its address.
 struct VoterFacts {
     VoterAddress address;
     uint16_t priority = 100;

@@ -43,7 +43,7 @@ class Window {
     uint64_t start_ = 0;
 };
 
-// What the scan finds at one offset.
+// The result of the scan at one offset.
 struct Spot {
     enum class Kind { good, empty, broken_header, broken_payload };
     Kind kind = Kind::empty;

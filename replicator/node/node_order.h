@@ -1,4 +1,4 @@
-// What other threads ask of the node thread. It carries the orders out one after the other.
+// Orders of other threads to the node thread. It carries them out one after the other.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// What a voter keeps in its files: the member list, the hard state, the promise and the
+// The files of a voter: the member list, the hard state, the promise and the
 // identity. They may disagree after a crash, or if one comes from a backup.
 #pragma once
 

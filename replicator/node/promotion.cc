@@ -17,7 +17,7 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Nanos kElectionSlack = 3s;
 
-// What a promotion would do.
+// The plan of a promotion.
 struct PromotionPlan {
     Json json;                        // for the operator
     std::string impossible;           // why it cannot be done at all; "": it can

@@ -25,7 +25,7 @@ Json row_of(const Member& member, const PolledStatus& answer) {
     return json;
 }
 
-// What `tanist recover` would do. `needed`: log suspect or hard state lost. `impossible`: why it
+// The plan of `tanist recover`. `needed`: log suspect or hard state lost. `impossible`: why it
 // must not. `more_at`: a node with more of the history, so that this node's log does not count.
 struct RecoveryPlan {
     Json json;

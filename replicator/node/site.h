@@ -1,5 +1,5 @@
 // Everything that the classes of a node share and none of them replaces: the database, its
-// settings, the control block, and the node's link and keys. What a class changes is in its own
+// settings, the control block, and the node's link and keys. The state of each class is in its own
 // private fields.
 #pragma once
 

@@ -69,8 +69,8 @@ class File {
 };
 
 Result<FileStat> stat_path(const std::string& path);
-// What the kernel chose when it created this file, directory or link: no copy has it, and no
-// archive can set it. "": the file is absent.
+// The identity that the kernel chose when it created this file, directory or link: no copy has it,
+// and no archive can set it. "": the file is absent.
 std::string birth_of(const std::string& path);
 // The clock of file timestamps; it advances with the kernel's tick.
 int64_t file_clock_ns();

@@ -49,7 +49,7 @@ struct CaptureLoopOptions {
     std::function<Lsn()> archiver_needs = {};
 };
 
-// What other threads read.
+// The state that other threads read.
 struct CaptureView {
     std::atomic<uint64_t> log_bytes{0};   // running total of record bytes appended
     std::atomic<uint64_t> needed_lsn{0};  // set by the ship thread: retention keeps it; 0: unknown

@@ -218,7 +218,7 @@ bool Engine::State::stopped_cleanly() const {
     return stop && stop->log_end == log->end();
 }
 
-// What an earlier engine knew of replicas must be heard again. Opening the log made it durable.
+// Replicas must report their positions to each new engine. Opening the log made it durable.
 // LSNs of a log that is gone mean nothing.
 void Engine::State::begin_acks() {
     control->acks.store(0);

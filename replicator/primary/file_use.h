@@ -1,4 +1,4 @@
-// What the capture thread and the thread that reads pages tell each other about the database file.
+// The capture thread and the thread that reads pages agree here on the use of the database file.
 // SQLite shares locks and the wal-index among the connections of a process. So neither thread can
 // leave a file that the other still reads. Any thread.
 #pragma once

@@ -1,4 +1,4 @@
-// What the ship thread publishes in the control block: the state of each replica, what only this
+// The ship thread publishes in the control block: the state of each replica, what only this
 // node has, and whether commits are confirmed.
 #include <algorithm>
 

@@ -72,7 +72,7 @@ int spawn(const ShellCommand& command, int output, pid_t& pid) {
 #if __GLIBC_PREREQ(2, 34)
     posix_spawn_file_actions_addclosefrom_np(&files, 3);
 #else
-    // What another thread opens after this listing has O_CLOEXEC.
+    // A file that another thread opens after this listing has O_CLOEXEC.
     const Result<std::vector<std::string> > open = list_directory("/proc/self/fd");
     for (const std::string& name : open ? *open : std::vector<std::string>{}) {
         const int fd = std::atoi(name.c_str());

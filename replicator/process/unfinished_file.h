@@ -1,9 +1,9 @@
 // A copy of a database that is being written. It lies beside its place, as `<out>.part-…`, and gets
 // its name when it is complete and durable.
 //
-// The destructor removes an unfinished copy, and so do SIGINT, SIGTERM and SIGHUP. What SIGKILL
-// leaves is removed by the next copy to the same name. For programs that have no other use for
-// these signals. One object at a time.
+// The destructor removes an unfinished copy, and so do SIGINT, SIGTERM and SIGHUP. A copy that
+// SIGKILL leaves is removed by the next copy to the same name. For programs that have no other use
+// for these signals. One object at a time.
 #pragma once
 
 #include <memory>

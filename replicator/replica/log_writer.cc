@@ -253,7 +253,8 @@ void LogWriter::retain() {
     // archived.
     const bool archives =
         shared_.settings.archive.location || !shared_.settings.archive.command.empty();
-    // What a late replica has not applied is in this log alone, so only the disk limits it.
+    // Records that a late replica has not applied are in this log alone, so only the disk limits
+    // it.
     const bool late = shared_.applies_late();
     const uint64_t most = shared_.settings.log_bytes_max;
     shared_.log->set_bytes_max(late ? UINT64_MAX : most);

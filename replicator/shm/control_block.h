@@ -462,7 +462,7 @@ class Control {
     File file_;
 };
 
-// What writers of a primary may do under its lease.
+// The rights of a primary's writers under its lease.
 enum class LeaseGate { open, wait, closed };
 // A writer without a lease gets SQLITE_BUSY for this long, and SQLITE_READONLY afterwards.
 constexpr Nanos kWithoutLeaseBusy = std::chrono::seconds(1);

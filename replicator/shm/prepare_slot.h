@@ -37,7 +37,7 @@ void withdraw_commit(ControlPrepare& slot, uint32_t word);
 // database's first WAL are in the wal-index only once its first commit is.
 bool is_invisible(const ControlPrepare& slot, const WalMoment& now);
 
-// What the next holder of WRITE must do about a commit whose writer is gone. `now`: what readers
+// The task of the next holder of WRITE for a commit whose writer is gone. `now`: what readers
 // see, if the wal-index can be read.
 enum class Leftover {
     nothing,                      // settled, or visible, or left to the engine

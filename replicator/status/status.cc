@@ -88,7 +88,7 @@ Json commit_rule(const Control& control) {
             {"max_lag", to_string(unpack_lag_bound(control->max_lag.load()))}};
 }
 
-// What the last comparison of the replicas' databases found. Null: there was none.
+// The result of the last comparison of the replicas' databases. Null: there was none.
 Json verified_json(const Layout& layout) {
     constexpr uint64_t kBytesMax = 64 << 10;
     const Result<Bytes> text = path_exists(layout.verified())

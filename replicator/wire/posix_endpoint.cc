@@ -1,4 +1,4 @@
-// What exists at the path of a unix-domain socket. zmq_link.cc declares these functions.
+// Examines the path of a unix-domain socket. zmq_link.cc declares these functions.
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>

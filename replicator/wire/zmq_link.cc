@@ -53,7 +53,7 @@ struct News {
     bool taken = true;     // a send or bind may have consumed the signal
 };
 
-// Who can reach an endpoint.
+// The peers that can reach an endpoint.
 enum class Guard {
     path,      // ipc: our user and root, if the directory's permissions allow it
     loopback,  // TCP on this machine: all local users, identified by announced keys

@@ -13,7 +13,7 @@ namespace tanist {
 
 // Up to this size copying is cheaper than handing over the allocation.
 constexpr size_t kCopyBytesMax = 1024;
-// What libzmq needs for a queued message, whatever its size.
+// The memory that libzmq needs for a queued message, whatever its size.
 constexpr uint64_t kQueuedBytes = 256;
 // Limit for one peer. A correct peer stays below it: its credit and its sync asks bound the unread
 // bytes.

@@ -105,7 +105,7 @@ class ArchiveCommand {
     Instant wake_{0};  // end of the rest
 };
 
-// What the log says about a stored position, to decide whether it belongs to this history.
+// The log's view of a stored position, to decide whether it belongs to this history.
 struct ArchivePlace {
     LogPoint base;                     // of the log
     LogPoint end;                      // of the log

@@ -37,7 +37,7 @@ Status Capturer::State::maintain_prepare() {
     prepare_seen = word;
     switch (phase_of(word)) {
         case PreparePhase::settled:
-            // The control block was created anew. What the old one said of this commit is lost.
+            // The control block was created anew. The old one's state of this commit is lost.
             if (prepared) TANIST_TRY(abort_prepared());
             return ok_status();
         case PreparePhase::posted:

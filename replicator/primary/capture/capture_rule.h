@@ -46,7 +46,7 @@ struct CaptureDecision {
 CaptureDecision decide_capture(const CapturePoint& known, const WalIndexHeader& now,
                                std::optional<WalChecksum> at_known);
 
-// What the control block says of the time after the log's last record. Valid only in this boot.
+// The control block's view of the time after the log's last record. Valid only in this boot.
 struct ControlNotes {
     // The newest place at which the engine announced that the log has everything. The engine gets
     // there without a record by marking iChange, or by restarting a WAL that the log has whole.

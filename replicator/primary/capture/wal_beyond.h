@@ -1,4 +1,4 @@
-// What the WAL file holds beyond the end that the wal-index knows.
+// The content of the WAL file beyond the end that the wal-index knows.
 //
 // Frames without a commit are a transaction that was rolled back. One commit may come from a writer
 // that was killed before it made the commit visible. More than one commit, or another WAL in the

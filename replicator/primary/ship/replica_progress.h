@@ -25,7 +25,7 @@
 
 namespace tanist {
 
-// What the primary's log looks like at this moment; part of every event.
+// The primary's log at this moment; part of every event.
 struct LogView {
     LogPoint base;  // what precedes `first`
     Lsn first;
@@ -156,7 +156,7 @@ struct ReplicaProgressView {  // for status, ack rules and retention
     Lsn needs;  // oldest record it still needs; retention keeps it. Zero: unknown
     Instant heard{0};
     bool late = false;  // the replica applies late on purpose
-    // What counts as its lag: the log of a replica that applies late.
+    // The position that counts for its lag: the log of a replica that applies late.
     Lsn reached() const { return late ? durable : applied; }
 };
 

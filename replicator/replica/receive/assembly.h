@@ -11,7 +11,7 @@ namespace tanist {
 
 class RecordAssembly {
   public:
-    // What the bytes contain, up to the end of one record or of the bytes.
+    // The content of the bytes, up to the end of one record or of the bytes.
     struct Step {
         bool begins = false;
         ByteView part;  // of the payload, no padding; may be empty
