@@ -120,8 +120,21 @@ bool Voter::log_forbids(const LogPoint& base) const {
     return base.position < node_context_.log.end.position;  // epoch first, then LSN
 }
 
+// Candidates count on from this epoch, so one false word could use all epochs up. A node that has
+// really missed more learns the epoch from a token.
+void Voter::saw(Epoch epoch) {
+    constexpr uint64_t kGenerationsAhead = 256;
+    constexpr uint64_t kElectionsAhead = 1u << 20;
+    const EpochParts named = parts_of(epoch);
+    const EpochParts own = parts_of(hard_state_.promised);
+    if (named.generation > own.generation + kGenerationsAhead ||
+        named.counter > own.counter + kElectionsAhead)
+        return;
+    highest_seen_ = std::max(highest_seen_, epoch);
+}
+
 void Voter::on_vote_ask(const NodeKey& from, const VoteAsk& ask, Instant now, Actions& out) {
-    if (!ask.pre) highest_seen_ = std::max(highest_seen_, ask.terms.epoch);
+    if (!ask.pre) saw(ask.terms.epoch);
     if (ask.release) on_release(*ask.release, now);
     Verdict verdict = judge(from, ask, now);
     if (ask.pre && !verdict.refused && !is_in_turn(ask, now)) {

@@ -95,7 +95,8 @@ class Voter {
 
     Epoch promised() const { return hard_state_.promised; }
     Epoch highest_seen() const { return highest_seen_; }
-    void saw(Epoch epoch) { highest_seen_ = std::max(highest_seen_, epoch); }
+    // Records an epoch that a member names without proof.
+    void saw(Epoch epoch);
     const HardState& hard_state() const { return hard_state_; }
     const std::optional<Token>& token() const { return token_; }
     bool knows_leader(Epoch epoch, const NodeKey& leader) const;

@@ -54,7 +54,7 @@ class MemberListSender {
 
     PeerAuth& peer_auth_;
     std::map<NodeKey, uint64_t> kept_;           // by the key a connection was opened to
-    static constexpr uint64_t kNewKeysMax = 16;  // on one connection; a rotation takes one
+    static constexpr uint64_t kNewKeysMax = 16;  // for each list sent; a rotation takes one
     struct Sent {
         uint64_t version = 0;
         Instant at{0};

@@ -74,6 +74,14 @@ TEST_CASE_FIXTURE(Replay, "replay: a token of an earlier epoch makes nobody foll
     still_follows_b(epoch);
 }
 
+TEST_CASE_FIXTURE(Replay, "replay: a member that names the last epoch prevents no election") {
+    failover::Refuse refuse;
+    refuse.promised = Epoch(UINT64_MAX);
+    say("w", "b", refuse);
+    hand_over_to_b();
+    CHECK(epoch_of("b") < 100);
+}
+
 TEST_CASE_FIXTURE(Replay, "replay: a member that may not lead deposes nobody by its word") {
     hand_over_to_b();
     const uint64_t epoch = epoch_of("b");
