@@ -16,6 +16,16 @@ std::atomic<uint64_t> growth_max{0};
 // A measurement walks the free lists under their locks, which takes long in some applications.
 constexpr int kRestPerMeasurement = 200;
 
+uint64_t heap_bytes() {
+#if __GLIBC_PREREQ(2, 33)
+    const struct mallinfo2 heap = ::mallinfo2();
+    return heap.uordblks + heap.hblkhd;
+#else  // the portable build; these counters wrap at 4 GiB, far beyond the limit
+    const struct mallinfo heap = ::mallinfo();
+    return uint64_t{static_cast<uint32_t>(heap.uordblks)} + static_cast<uint32_t>(heap.hblkhd);
+#endif
+}
+
 Nanos processor_time_of_thread() {
     timespec used{};
     ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
@@ -30,10 +40,9 @@ bool HeapGuard::is_exceeded(Instant now) {
     const uint64_t limit = growth_max.load(std::memory_order_relaxed);
     if (limit == 0 || now < next_) return false;
     const Nanos began = processor_time_of_thread();
-    const struct mallinfo2 heap = ::mallinfo2();
+    const uint64_t used = heap_bytes();
     next_ =
         now + std::max(kMeasureEvery, (processor_time_of_thread() - began) * kRestPerMeasurement);
-    const uint64_t used = heap.uordblks + heap.hblkhd;
     least_ = std::min(least_, used);
     if (used - least_ <= limit) return false;
     note(NoteLevel::error,
