@@ -89,7 +89,7 @@ Status CaptureLoop::start() {
     control_.set_notice("");
     control_.set_problem("");  // of an engine before this one
     TANIST_TRY(attach({.create = true, .switch_to_wal = true, .busy_timeout_ms = 5000}));
-    if (!watch_.works()) {
+    if (!watch_.works() || !writes_.works()) {
         note(NoteLevel::warning, "commits of other programs are looked for, not waited for",
              {{"database", options_.layout.db}, {"reason", FileWatch::why_none()}});
     }

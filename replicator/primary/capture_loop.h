@@ -142,6 +142,7 @@ class CaptureLoop {
     std::function<void()> log_grew_;
     CaptureView view_;
     FileWatch watch_;
+    FileWatch writes_;  // of the database file; wakes nobody
     // Held during each look and what follows from it. Guards the handles, the log's writing end and
     // everything from here to `syncer_`, except the state of the capture thread's own sleep.
     std::mutex looking_;

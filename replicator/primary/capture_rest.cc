@@ -44,6 +44,10 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
                            .database_is_at_log_end = options_.database_is_at_log_end,
                            .file_stood = std::exchange(stood_in_use_, false),
                            .barrier = options_.barrier};
+    capture.file_was_written = [this] {
+        const bool written = writes_.drain();
+        return !writes_.arm(options_.layout.db) || written;
+    };
     auto capturer = Capturer::start(*handle_, *checkpoints_, log_, control_, capture);
     if (!capturer) return std::move(capturer).error();
     if (!follow_path()) return Error{Errc::busy, db + " was replaced just now"};

@@ -162,3 +162,13 @@ TEST_CASE("lock: it tells of other processes that have the database open, and of
     REQUIRE(reader.run("SELECT count(*) FROM t") == "0");
     CHECK(lock->others());
 }
+
+TEST_CASE("file: touch costs no commit") {
+    Cluster cluster;
+    {
+        App app(cluster.uri("&ack=applied:1"));
+        REQUIRE(app.run("CREATE TABLE t(x); INSERT INTO t VALUES('kept')") == SQLITE_OK);
+        output_of({"touch", cluster.primary()});
+    }
+    CHECK(stock(cluster.primary(), kShow) == "kept\n");
+}

@@ -33,6 +33,8 @@ void Capturer::State::see_file() {
     const bool same = file_seen && header && header->salt == file_seen_salt &&
                       info.backfill_attempted == file_seen_backfilled;
     if (same || !header || info.backfilled != info.backfill_attempted) return;
+    options.file_was_written();
+    file_written = false;
     Result<FileStat> found = stat_path(handle.path());
     // A checkpoint that began meanwhile has said so by now.
     if (!found || read_checkpoint_info(index).backfill_attempted != info.backfilled) return;
@@ -48,8 +50,11 @@ bool Capturer::State::is_overwritten() {
     if (!file_seen || !header || header->salt != file_seen_salt) return false;
     if (info.backfill_attempted != file_seen_backfilled) return false;
     Result<FileStat> now = stat_path(handle.path());
-    return now && now->inode == file_seen->inode &&
-           (now->modified_ns != file_seen->modified_ns || now->bytes != file_seen->bytes);
+    if (!now || now->inode != file_seen->inode) return false;
+    // `touch` changes the time, too, and must not cost the commits in the WAL.
+    file_written = file_written || options.file_was_written();
+    return now->bytes != file_seen->bytes ||
+           (now->modified_ns != file_seen->modified_ns && file_written);
 }
 
 Status Capturer::State::maintain_wal() {

@@ -171,6 +171,7 @@ struct Capturer::State {
     std::optional<FileStat> file_seen;
     WalSalt file_seen_salt;
     uint32_t file_seen_backfilled = 0;
+    bool file_written = false;  // since file_seen
     // The note of the clean stop, as long as nothing was written since.
     std::optional<CleanStop> stood;
     int unsettled_looks = 0;

@@ -13,6 +13,7 @@
 #include <memory>
 #include <string>
 
+#include <functional>
 #include "replicator/base/result.h"
 #include "replicator/log/log.h"
 #include "replicator/primary/capture/clean_stop.h"
@@ -35,6 +36,8 @@ struct CaptureOptions {
     // BarrierShipper's, which names no place in the WAL. Committing this record commits everything
     // before it.
     bool barrier = false;
+    // False: no program has written the database file since the last call. True: one may have.
+    std::function<bool()> file_was_written = [] { return true; };
 };
 
 struct CaptureProgress {
