@@ -1,4 +1,4 @@
-// What other nodes and probes say to a node and no other target reads: the voters of a member
+// Input from other nodes and probes that no other target reads: the voters of a member
 // list, a path of HTTP. No bytes crash a reader. The first byte chooses the reader.
 #include <algorithm>
 #include <cstdlib>

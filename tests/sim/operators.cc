@@ -1,4 +1,4 @@
-// What operators do to a group: they promote, force, and start copies of nodes. The list of voters
+// Operators of a group promote, force, and start copies of nodes. The list of voters
 // changes as in replicator/node/voter_changes.cc.
 #include <algorithm>
 
