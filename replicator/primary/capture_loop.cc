@@ -89,7 +89,7 @@ Status CaptureLoop::start() {
     control_.set_notice("");
     control_.set_problem("");  // of an engine before this one
     TANIST_TRY(attach({.create = true, .switch_to_wal = true, .busy_timeout_ms = 5000}));
-    if (!watch_.works() || !writes_.works()) {
+    if (!watch_.works()) {
         note(NoteLevel::warning, "commits of other programs are looked for, not waited for",
              {{"database", options_.layout.db}, {"reason", FileWatch::why_none()}});
     }
@@ -120,6 +120,8 @@ void CaptureLoop::stop() {
     if (!capturer_) return;
     while (look()) {
     }
+    if (!has_company() && capturer_->check_file(false) == FileChange::restored) drop_wal();
+    if (!capturer_) return;
     if (auto closed = capturer_->close_cleanly(); !closed) {
         note(NoteLevel::warning, "clean stop not recorded", {{"reason", closed.error().message}});
         // The last connection to close writes back what it knows of the WAL, which other programs
@@ -417,6 +419,7 @@ void CaptureLoop::maintain() {
     maintained_ = now;
     if (log_.was_removed() || control_.was_removed()) view_.lost_sync.store(true);
     leave_moved_file();
+    if (capturer_ && has_company()) capturer_->check_file(true);
     notify_archive();
     wal_floor_.saw(control_.captured());
     if (auto kept = log_.retain(needed(), options_.settings.log_segment_bytes * 4); !kept)

@@ -99,7 +99,7 @@ class CaptureLoop {
     Status attach(const SqliteHandle::Options& open);
     void detach();
     Company come_to_rest(bool somebody_waits);
-    Company release();
+    Company release(bool program_closes);
     Company drop_wal();
     Result<bool> remove_wal();
     bool has_company();
@@ -142,7 +142,6 @@ class CaptureLoop {
     std::function<void()> log_grew_;
     CaptureView view_;
     FileWatch watch_;
-    FileWatch writes_;  // of the database file; wakes nobody
     // Held during each look and what follows from it. Guards the handles, the log's writing end and
     // everything from here to `syncer_`, except the state of the capture thread's own sleep.
     std::mutex looking_;

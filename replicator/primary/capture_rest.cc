@@ -44,10 +44,6 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
                            .database_is_at_log_end = options_.database_is_at_log_end,
                            .file_stood = std::exchange(stood_in_use_, false),
                            .barrier = options_.barrier};
-    capture.file_was_written = [this] {
-        const bool written = writes_.drain();
-        return !writes_.arm(options_.layout.db) || written;
-    };
     auto capturer = Capturer::start(*handle_, *checkpoints_, log_, control_, capture);
     if (!capturer) return std::move(capturer).error();
     if (!follow_path()) return Error{Errc::busy, db + " was replaced just now"};
@@ -93,7 +89,7 @@ CaptureLoop::Company CaptureLoop::come_to_rest(bool somebody_waits) {
     rest_not_before_ = now + kRestAgainAfter;
     // A program that opens the database from now on waits until this is settled.
     control_->at_rest.store(1, std::memory_order_seq_cst);
-    const Company found = has_company() ? Company::others : release();
+    const Company found = has_company() ? Company::others : release(somebody_waits);
     if (found == Company::none) {
         rest_not_before_ = {};
     } else if (capturer_) {
@@ -110,14 +106,17 @@ void CaptureLoop::publish_attached() {
 }
 
 // Unknown: for example, another thread here reads the database, or a program has just opened it.
-CaptureLoop::Company CaptureLoop::release() {
-    if (capturer_->is_overwritten()) return drop_wal();
+CaptureLoop::Company CaptureLoop::release(bool program_closes) {
+    const FileChange change = capturer_->check_file(program_closes);
+    if (change == FileChange::restored) return drop_wal();
     auto stop = capturer_->close_cleanly();
     if (!stop || !*stop || file_use_.readers.load() != 0) return Company::unknown;
     if (auto synced = log_.sync(); synced) durable_through(log_.end().position.lsn);
     stood_ = {.bytes = (*stop)->db_bytes,
               .inode = (*stop)->db_inode,
               .modified_ns = (*stop)->db_modified_ns};
+    // Without the note, the next attach logs a gap, and the replicas compare all pages.
+    if (change == FileChange::unknown && remove_path(options_.layout.clean_stop())) stood_ = {};
     detach();
     wal_.close();
     const Status taken = file_lock_.take();

@@ -29,6 +29,7 @@ class SharedLock {
     ~SharedLock();
 
     bool is_open() const { return fd_ >= 0; }
+    int fd() const { return fd_; }  // read-only; the caller must not close it
     uint64_t inode() const { return inode_; }
     // True if another process has a connection that has read the database.
     bool others() const;

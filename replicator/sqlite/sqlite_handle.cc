@@ -112,6 +112,10 @@ bool SqliteHandle::file_was_cut() const {
     return shared_locks_ != nullptr && shared_locks_->was_cut;
 }
 
+void SqliteHandle::forget_cut() {
+    if (shared_locks_ != nullptr) shared_locks_->was_cut = false;
+}
+
 SqliteHandle::SqliteHandle() = default;
 
 void SqliteHandle::share_exclusive_locks_of(const SqliteHandle& owner) {

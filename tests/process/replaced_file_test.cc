@@ -163,12 +163,56 @@ TEST_CASE("lock: it tells of other processes that have the database open, and of
     CHECK(lock->others());
 }
 
-TEST_CASE("file: touch costs no commit") {
+TEST_CASE("file: a change that is no restore costs no commit") {
+    for (const std::string change : {"touch ", "touch -m ", "touch -m -d yesterday ", "chmod 600 ",
+                                     "truncate -s +8192 ", "echo | dd conv=notrunc seek=1 of="}) {
+        CAPTURE(change);
+        Cluster cluster;
+        {
+            App app(cluster.uri("&ack=applied:1"));
+            REQUIRE(app.run("CREATE TABLE t(x); INSERT INTO t VALUES('kept')") == SQLITE_OK);
+            output_of({"sh", "-c", change + cluster.primary()});
+        }
+        stock(cluster.primary(), "INSERT INTO t VALUES('too')");
+        output_of({"sh", "-c", change + cluster.primary()});
+        REQUIRE(is_one_file(cluster.primary()));
+        CHECK(stock(cluster.primary(), kShow) == "kept,too\n");
+        CHECK(cluster.replica_answers(kShow, "kept,too"));
+    }
+}
+
+TEST_CASE("file: bytes that are written into the open file reach the replica after the close") {
     Cluster cluster;
+    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('old')");
     {
         App app(cluster.uri("&ack=applied:1"));
-        REQUIRE(app.run("CREATE TABLE t(x); INSERT INTO t VALUES('kept')") == SQLITE_OK);
-        output_of({"touch", cluster.primary()});
+        REQUIRE(app.run("CREATE TABLE u(x)") == SQLITE_OK);
+        output_of(
+            {"sh", "-c", "printf new | dd conv=notrunc bs=1 seek=8189 of=" + cluster.primary()});
     }
-    CHECK(stock(cluster.primary(), kShow) == "kept\n");
+    CHECK(cluster.replica_answers("SELECT x || (SELECT count(*) FROM u) FROM t", "new0"));
+}
+
+// The backup has the size and the bytes of the file that it replaces.
+TEST_CASE("file: a restore takes back the commits that the engine has not written back yet") {
+    Cluster cluster;
+    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('restored')");
+    copy_over(cluster.primary(), cluster.path("backup.db"));
+    stock(cluster.primary(), "INSERT INTO t VALUES('later')");
+    REQUIRE(cluster.replica_answers(kShow, "restored,later"));
+    copy_over(cluster.path("backup.db"), cluster.primary());
+    CHECK(cluster.replica_answers(kShow, "restored"));
+}
+
+TEST_CASE("file: a commit after a restore under a running program is kept") {
+    Cluster cluster;
+    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('old')");
+    {
+        App app(cluster.uri());
+        REQUIRE(app.ask("SELECT count(*) FROM sqlite_schema") == "1");
+        output_of({"cp", another(cluster, "PRAGMA journal_mode=WAL;"), cluster.primary()});
+        REQUIRE(app.run("CREATE TABLE u(x)") == SQLITE_OK);
+        CHECK(cluster.replica_answers(kShow, "restored"));
+    }
+    CHECK(stock(cluster.primary(), "SELECT count(*) FROM u") == "0\n");
 }

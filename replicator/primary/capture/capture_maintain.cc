@@ -26,37 +26,6 @@ uint64_t Capturer::State::wal_bytes() const {
     return wal_frame_offset(known.wal.frame + 1, known.page_bytes);
 }
 
-// Only a checkpoint writes the database file. It first says in the wal-index how far it will go.
-void Capturer::State::see_file() {
-    const WalCheckpointInfo info = read_checkpoint_info(index);
-    const std::optional<WalIndexHeader> header = read_wal_index_header(index);
-    const bool same = file_seen && header && header->salt == file_seen_salt &&
-                      info.backfill_attempted == file_seen_backfilled;
-    if (same || !header || info.backfilled != info.backfill_attempted) return;
-    options.file_was_written();
-    file_written = false;
-    Result<FileStat> found = stat_path(handle.path());
-    // A checkpoint that began meanwhile has said so by now.
-    if (!found || read_checkpoint_info(index).backfill_attempted != info.backfilled) return;
-    file_seen = *found;
-    file_seen_salt = header->salt;
-    file_seen_backfilled = info.backfilled;
-}
-
-bool Capturer::State::is_overwritten() {
-    if (checkpoints.file_was_cut()) return true;
-    const WalCheckpointInfo info = read_checkpoint_info(index);
-    const std::optional<WalIndexHeader> header = read_wal_index_header(index);
-    if (!file_seen || !header || header->salt != file_seen_salt) return false;
-    if (info.backfill_attempted != file_seen_backfilled) return false;
-    Result<FileStat> now = stat_path(handle.path());
-    if (!now || now->inode != file_seen->inode) return false;
-    // `touch` changes the time, too, and must not cost the commits in the WAL.
-    file_written = file_written || options.file_was_written();
-    return now->bytes != file_seen->bytes ||
-           (now->modified_ns != file_seen->modified_ns && file_written);
-}
-
 Status Capturer::State::maintain_wal() {
     const Instant now = boot_now();
     see_file();

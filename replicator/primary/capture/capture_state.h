@@ -16,6 +16,7 @@
 #include "replicator/primary/capture/slot_lock.h"
 #include "replicator/primary/capture/wal_pin.h"
 #include "replicator/sqlite/lock_holder.h"
+#include "replicator/sqlite/truncation_watch.h"
 
 namespace tanist {
 
@@ -27,6 +28,19 @@ constexpr int kUnsettledLooksMax = 1000;
 constexpr uint32_t kHoldFrames = 400;
 
 using RawHeader = std::array<uint64_t, 6>;
+
+// How many frames of which WAL the database file has.
+struct WrittenBack {
+    WalSalt salt;
+    uint32_t frames = 0;
+    bool operator==(const WrittenBack&) const = default;
+};
+
+// The database file between two checkpoints.
+struct SeenFile {
+    WrittenBack written_back;
+    CleanStop state;
+};
 
 struct Capturer::State {
     State(SqliteHandle& the_handle, SqliteHandle& the_checkpoints, Log& the_log,
@@ -61,9 +75,15 @@ struct Capturer::State {
     RawHeader raw_header() const;
     Result<CleanStop> describe_stop(const WalPoint& wal);
     bool stands();
-    bool is_overwritten();
-    void see_file();
     bool wal_is_first();  // never restarted since its file was created
+
+    // -- capture_file.cc
+    std::optional<WrittenBack> written_back() const;
+    std::optional<SeenFile> look_at_file();
+    void see_file();
+    void adopt_file();
+    bool wal_is_newer_than_file(bool in_use) const;
+    FileChange check_file(bool in_use);
 
     // -- capture_append.cc
     Result<bool> capture_up_to(const WalIndexHeader& now);  // false: the WAL changed; look again
@@ -167,11 +187,9 @@ struct Capturer::State {
     bool unpublished = false;       // records are finished and not yet visible to readers
     bool log_is_full = false;       // the last append found no space
     bool clean_stop_exists = true;  // assumed until removed
-    // The database file between two checkpoints, and how much of which WAL was written back then.
-    std::optional<FileStat> file_seen;
-    WalSalt file_seen_salt;
-    uint32_t file_seen_backfilled = 0;
-    bool file_written = false;  // since file_seen
+    std::optional<SeenFile> file_seen;
+    TruncationWatch truncation;
+    bool file_was_changed = false;  // past SQLite, since the start
     // The note of the clean stop, as long as nothing was written since.
     std::optional<CleanStop> stood;
     int unsettled_looks = 0;

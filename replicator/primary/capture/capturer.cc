@@ -42,6 +42,8 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
     if (!region) return std::move(region).error();
     if (*region == nullptr) return Error{Errc::io, handle.path() + " has no wal-index"};
     state->index = *region;
+    if (const auto file = SharedLock::open(handle.path()))
+        state->truncation = TruncationWatch(*file);
     // Readers hold slots only for moments. If all four are taken, maintain_wal() takes the pin
     // later.
     for (int tries = 0; tries < kPinTries && !state->pin.held(); ++tries) {
@@ -69,7 +71,7 @@ void Capturer::sees_company() {
     if (state_->stands()) state_->stood.reset();
 }
 bool Capturer::stands() { return state_->stands(); }
-bool Capturer::is_overwritten() { return state_->is_overwritten(); }
+FileChange Capturer::check_file(bool in_use) { return state_->check_file(in_use); }
 Lsn Capturer::captured() const { return state_->log.end().position.lsn; }
 
 Lsn Capturer::committed() const {

@@ -13,7 +13,6 @@
 #include <memory>
 #include <string>
 
-#include <functional>
 #include "replicator/base/result.h"
 #include "replicator/log/log.h"
 #include "replicator/primary/capture/clean_stop.h"
@@ -36,8 +35,14 @@ struct CaptureOptions {
     // BarrierShipper's, which names no place in the WAL. Committing this record commits everything
     // before it.
     bool barrier = false;
-    // False: no program has written the database file since the last call. True: one may have.
-    std::function<bool()> file_was_written = [] { return true; };
+};
+
+// What other programs did to the database file, past SQLite.
+enum class FileChange {
+    none,
+    unknown,   // its pages may differ from the replicas'; the WAL counts
+    restored,  // another file was copied over it after the last commit; the WAL is the former
+               // file's
 };
 
 struct CaptureProgress {
@@ -83,9 +88,9 @@ class Capturer {
     // False: the database file is not the one that close_cleanly() left, or that start() found
     // unchanged, although no commit was written since.
     bool stands();
-    // True if another file was copied over the database file, past SQLite. The WAL then does not
-    // belong to this file. Requires: no other program has the database open.
-    bool is_overwritten();
+    // Compares the database file with what the last checkpoint left. `in_use`: a program has the
+    // database open, or is closing it. If a program has built on a restored file, a gap follows.
+    FileChange check_file(bool in_use);
 
     Lsn captured() const;  // any thread
     // Every record up to here is visible, or taken back by an ABORT up to here. Below captured()
