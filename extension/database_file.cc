@@ -169,6 +169,7 @@ Status DatabaseFile::check_rule(const AckRule& rule) {
         why_impossible(rule, control->peers.load()).empty()) {
         return ok_status();
     }
+    const ActingAsOwner owner(layout.db);
     auto members = read_other_members(layout);
     if (!members.ok()) return std::move(members).error();
     const std::string why = why_impossible(rule, static_cast<uint32_t>(members->size()));

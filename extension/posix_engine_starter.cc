@@ -30,8 +30,6 @@ namespace {
 
 constexpr int kBeginsWithinMillis = 1000;
 constexpr size_t kStackBytes = 64 << 10;
-// O_NONBLOCK: an archive may have a FIFO there.
-constexpr int kLogFlags = O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
 
 std::string find_own_directory() {
     Dl_info info{};
@@ -235,10 +233,9 @@ Status StartingDaemon::start(const Layout& layout, const std::string& own_archiv
     // The engine gives root's keys to no bucket that only the user's files name.
     if (has_left_root() && own_archive.starts_with("s3://"))
         options.push_back("--archive=" + own_archive);
-    const int log = ::open(layout.engine_log().c_str(), kLogFlags | O_CLOEXEC, 0600);
-    if (log < 0) return cannot_start(layout, layout.engine_log() + ": " + std::strerror(errno));
-    const auto output = spawn_tanistd(options, log);
-    ::close(log);
+    const Result<File> log = File::open(layout.engine_log(), File::Mode::append);
+    if (!log) return cannot_start(layout, log.error().message);
+    const auto output = spawn_tanistd(options, log->fd());
     if (!output) return cannot_start(layout, output.error().message);
     output_ = *output;
     return ok_status();
@@ -291,8 +288,8 @@ Result<bool> run_restore(const Layout& layout, const Settings& settings,
 }
 
 void write_engine_log(const Layout& layout, const std::string& sentence) {
-    const int fd = ::open(layout.engine_log().c_str(), kLogFlags | O_CLOEXEC, 0600);
-    if (fd < 0) return;
+    Result<File> log = File::open(layout.engine_log(), File::Mode::append);
+    if (!log) return;
     const time_t now = ::time(nullptr);
     tm parts{};
     ::gmtime_r(&now, &parts);
@@ -302,8 +299,7 @@ void write_engine_log(const Layout& layout, const std::string& sentence) {
     std::replace_if(
         line.begin(), line.end(), [](char c) { return c >= 0 && c < ' '; }, ' ');
     line += '\n';
-    [[maybe_unused]] const ssize_t written = ::write(fd, line.data(), line.size());
-    ::close(fd);
+    static_cast<void>(log->write_at(0, view_of(line)));
 }
 
 int own_process() { return static_cast<int>(::getpid()); }

@@ -164,7 +164,7 @@ void define_options(CLI::App& app, Arguments& arguments) {
 Status read_config(Arguments& arguments) {
     const std::string& path = arguments.config;
     if (!path_exists(path)) return Error{Errc::not_found, path + " does not exist"};
-    Result<std::vector<TomlEntry>> entries = read_toml(path);
+    Result<std::vector<TomlEntry>> entries = read_named_toml(path);
     if (!entries) return std::move(entries).error();
     arguments.config_entries = std::move(*entries);
     return ok_status();

@@ -30,7 +30,7 @@ Result<Token> read_token(const std::string& named) {
                                           " does not exist: no voters have elected a primary in "
                                           "this cluster, or this node never heard of it"};
     }
-    Result<Bytes> bytes = read_file(path, failover::kTokenFileBytesMax);
+    Result<Bytes> bytes = read_unchecked_file(path, failover::kTokenFileBytesMax);
     if (!bytes) return std::move(bytes).error();
     Result<Token> token = failover::read_token_file(*bytes);
     if (!token) return std::move(token).error().in(path);

@@ -40,8 +40,6 @@ struct JsonReply {
 
 Result<JsonReply> send_json(HttpClient& http, ClientRequest request, const TlsFiles& tls,
                             const Json& body) {
-    if (!tls.ca.empty()) TANIST_TRY(read_trusted_file(tls.ca, kCredentialBytesMax));
-    if (!tls.key.empty()) TANIST_TRY(read_secret_file(tls.key, kCredentialBytesMax));
     const std::string sent = body.dump(-1, ' ', false, Json::error_handler_t::replace);
     if (!body.is_null()) request.body = view_of(sent);
     const Result<ClientReply> reply = http.send(request, tls, nullptr);

@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "replicator/config/audit.h"
+#include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 
 namespace tanist {
@@ -15,16 +16,11 @@ namespace tanist {
 Status append_line(const std::string& path, const std::string& line);
 
 Status append_line(const std::string& path, const std::string& line) {
-    const int flags = O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW;
-    const int fd = ::open(path.c_str(), flags, 0600);
-    if (fd < 0) return Error{Errc::io, "cannot open " + path + ": " + std::strerror(errno)};
-    const ssize_t written = ::write(fd, line.data(), line.size());
-    const int reason = errno;
+    Result<File> file = File::open(path, File::Mode::append);
+    if (!file) return std::move(file).error();
+    TANIST_TRY(file->write_at(0, view_of(line)));
     // Records about an attack must survive a power failure.
-    const bool synced = ::fdatasync(fd) == 0;
-    ::close(fd);
-    if (written == static_cast<ssize_t>(line.size()) && synced) return ok_status();
-    return Error{Errc::io, "cannot append to " + path + ": " + std::strerror(reason)};
+    return file->sync_data();
 }
 
 std::string local_user() {

@@ -19,34 +19,19 @@ std::string belongs_to(const std::string& path, uint32_t owner) {
     return path + " belongs to user " + std::to_string(owner);
 }
 
-std::string why_untrusted(const std::string& path, const FileStat& file) {
-    if (!is_trusted_user(file.owner)) {
-        return belongs_to(path, file.owner) + ", and this program runs as user " +
-               std::to_string(acting_user()) + "; run it as the owner, or: chown " +
-               std::to_string(acting_user()) + " " + path;
-    }
-    if ((file.mode & kOthersWrite) != 0) {
-        return path + " can be written by others; run: chmod go-w " + path;
-    }
-    return "";
-}
-
-// For a symbolic link, the user who created the link: that user chose the directory.
-uint32_t maker_of(const std::string& directory, uint32_t otherwise) {
+// For a symbolic link, the user who created the link: that user chose the directory. Else root.
+uint32_t maker_of(const std::string& directory) {
     struct stat link {};
     const bool is_link = ::lstat(directory.c_str(), &link) == 0 && S_ISLNK(link.st_mode);
-    return is_link ? link.st_uid : otherwise;
+    return is_link ? link.st_uid : 0;
 }
 
 Result<Bytes> read_if_trusted(const std::string& path, uint64_t bytes_max, bool is_secret) {
-    Result<File> file = File::open(path, File::Mode::read);
+    Result<File> file = File::open_unchecked(path, File::Mode::read);
     if (!file) return std::move(file).error();
+    TANIST_TRY(file->check_trusted());
     const Result<FileStat> found = file->stat();
     if (!found) return found.error();
-    if (!S_ISREG(found->mode)) return Error{Errc::refused, path + " is no regular file"};
-    if (std::string why = why_untrusted(path, *found); !why.empty()) {
-        return Error{Errc::refused, std::move(why)};
-    }
     if (is_secret && (found->mode & kOthersAny) != 0) {
         return Error{Errc::refused,
                      path + " is no secret, because others can read it; run: chmod 600 " + path};
@@ -62,9 +47,10 @@ bool is_pods_volume(const FileStat& directory) {
 // - Others have put nothing there yet: a file system that was just mounted.
 // - Others could only read. With that right they could lock the directory.
 // - Kubernetes gave its volume to the pod's group (`fsGroup`), which the set-group-ID bit shows.
-void keep_private(const std::string& directory) {
-    const Result<FileStat> found = stat_path(directory);
+void keep_private(const File& opened) {
+    const Result<FileStat> found = opened.stat();
     if (!found || found->owner != acting_user() || (found->mode & kOthersAny) == 0) return;
+    const std::string directory = "/proc/self/fd/" + std::to_string(opened.fd());
     const bool is_volume = is_pods_volume(*found);
     const bool is_safe = (found->mode & kOthersWrite) == 0 || is_new_directory(directory);
     if (!is_safe && !is_volume) return;
@@ -89,50 +75,39 @@ Result<Bytes> read_secret_file(const std::string& path, uint64_t bytes_max) {
 }
 
 Status check_trusted_directory(const std::string& path) {
-    if (!is_trusted_user(maker_of(path, 0)))
-        return Error{Errc::refused, path + " is a link that another user made; remove it"};
-    Result<FileStat> found = stat_path(path);
-    if (found && is_pods_volume(*found)) {
-        keep_private(path);
-        found = stat_path(path);
-    }
-    if (!found) return found.error().code == Errc::not_found ? ok_status() : found.error();
-    const std::string why = why_untrusted(path, *found);
-    return why.empty() ? ok_status() : Error{Errc::refused, why};
+    const Result<File> opened = File::open_directory(path);
+    if (!opened) return opened.error().code == Errc::not_found ? ok_status() : opened.error();
+    if (const auto found = opened->stat(); found && is_pods_volume(*found)) keep_private(*opened);
+    return opened->check_trusted();
 }
 
 DirectoryJudgement judge_directory(const std::string& db, const std::string& directory) {
-    keep_private(directory);
+    const Result<File> opened = File::open_directory(directory);
+    if (opened) keep_private(*opened);
+    const Status trusted = opened ? opened->check_trusted() : opened.error();
+    if (trusted) return {DirectoryTrust::ours, ""};
+    if (trusted.error().code == Errc::not_found) return {};
+    // Nothing in the directory is read. The rest decides what to tell the user.
     const Result<FileStat> found = stat_path(directory);
-    if (!found && found.error().code == Errc::not_found) return {};
-    if (!found) return {DirectoryTrust::refused, found.error().message};
-    if (!S_ISDIR(found->mode)) {
-        return {DirectoryTrust::refused, directory + " is no directory; move that file away"};
-    }
+    const uint32_t directory_owner = found ? found->owner : 0;
     // A database that does not exist yet will belong to our user.
     const Result<FileStat> database = stat_path(db);
     const uint32_t owner = database ? database->owner : acting_user();
     // Elsewhere no third user can have placed the directory: the database has changed its owner.
     const Result<FileStat> parent = stat_path(directory_of(directory));
     const bool is_shared = parent && (parent->mode & kOthersWrite) != 0;
-    for (const uint32_t maker : {maker_of(directory, found->owner), found->owner}) {
+    for (const uint32_t maker : {maker_of(directory), directory_owner}) {
         if (!is_shared || is_trusted_user(maker) || maker == owner || maker == parent->owner)
             continue;
         return {DirectoryTrust::foreign, belongs_to(directory, maker) + ", not to the owner of " +
                                              db + ", so Tanist ignores it; remove it"};
     }
-    std::string why = why_untrusted(directory, *found);
-    if (!is_trusted_user(found->owner) && found->owner != owner) {
-        why = belongs_to(directory, found->owner) + ", and " + belongs_to(db, owner) +
-              "; if the database was restored, run: chown " + std::to_string(found->owner) + " " +
-              db;
-    }
-    if (const uint32_t maker = maker_of(directory, 0); !is_trusted_user(maker)) {
-        why = directory + " is a link that user " + std::to_string(maker) +
-              " made, who could lead " + db + " to the files of another database; remove it";
-    }
-    if (why.empty()) return {DirectoryTrust::ours, ""};
-    return {DirectoryTrust::refused, std::move(why)};
+    if (!opened || is_trusted_user(directory_owner) || directory_owner == owner)
+        return {DirectoryTrust::refused, trusted.error().message};
+    return {DirectoryTrust::refused, belongs_to(directory, directory_owner) + ", and " +
+                                         belongs_to(db, owner) +
+                                         "; if the database was restored, run: chown " +
+                                         std::to_string(directory_owner) + " " + db};
 }
 
 bool is_new_directory(const std::string& directory) {

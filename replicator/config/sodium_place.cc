@@ -24,7 +24,7 @@ std::string birth_with_link(const std::string& directory) {
 
 // Returns "" on a machine without an id, as in most containers.
 std::string machine_and_path(const std::string& directory) {
-    const Result<Bytes> machine = read_file("/etc/machine-id", 4096);
+    const Result<Bytes> machine = read_unchecked_file("/etc/machine-id", 4096);
     if (!machine || machine->size() < 32) return "";
     return std::string(machine->begin(), machine->end()) + directory + '\0' + real_path(directory);
 }

@@ -16,6 +16,7 @@
 #define TOML_FLOAT_CHARCONV 1
 #define TOML_ENABLE_FORMATTERS 0
 #include <toml++/toml.h>
+#include "replicator/os/file.h"
 
 namespace tanist {
 namespace {
@@ -174,12 +175,17 @@ Result<std::vector<TomlEntry>> parse_toml(const std::string& path, std::string_v
 }
 
 Result<std::vector<TomlEntry>> read_toml(const std::string& path) {
-    Result<Bytes> bytes = read_trusted_file(path, kTomlBytesMax);
+    Result<Bytes> bytes = read_file(path, kTomlBytesMax);
     if (!bytes) {
         if (bytes.error().code == Errc::not_found) return std::vector<TomlEntry>{};
         return std::move(bytes).error();
     }
     return parse_toml(path, {reinterpret_cast<const char*>(bytes->data()), bytes->size()});
+}
+
+Result<std::vector<TomlEntry>> read_named_toml(const std::string& path) {
+    const Result<Bytes> bytes = read_trusted_file(path, kTomlBytesMax);
+    return bytes ? parse_toml(path, std::string(bytes->begin(), bytes->end())) : bytes.error();
 }
 
 std::string toml_quote(std::string_view text) {

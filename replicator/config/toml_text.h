@@ -26,8 +26,10 @@ struct TomlEntry {
 // Returns the entries in file order. invalid: not TOML, or a kind of value that this project does
 // not use. The message begins with "<path>:<line>: ".
 Result<std::vector<TomlEntry>> parse_toml(const std::string& path, std::string_view text);
-// Parses a file. An absent file has no entries. refused: as read_trusted_file().
+// Parses a file. An absent file has no entries. refused: as read_file().
 Result<std::vector<TomlEntry>> read_toml(const std::string& path);
+// The same for a file that the operator names. It must exist. refused: as read_trusted_file().
+Result<std::vector<TomlEntry>> read_named_toml(const std::string& path);
 // "<path>:<line>: <sentence>"
 Error toml_error(const std::string& path, uint32_t line, const std::string& sentence);
 // Returns a TOML basic string with its quotes.

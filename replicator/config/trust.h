@@ -9,9 +9,8 @@
 
 namespace tanist {
 
-// Returns the content of a regular file that only root and our user can have written. "Our user" is
-// the user with whose rights this thread opens files (os/owner.h). refused: another user can have
-// written it; the message has the owner and the remedy. Other errors: as read_file().
+// Reads a file that the operator names. It must pass File::check_trusted(), and may lie in any
+// directory. Errors: as read_file().
 Result<Bytes> read_trusted_file(const std::string& path, uint64_t bytes_max);
 
 // The same for a key. refused: also if another user can read the file.

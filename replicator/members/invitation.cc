@@ -90,7 +90,7 @@ Result<Invitation> decode_invitation(std::string_view text) {
 }
 
 Result<Invitation> read_invitation(const std::string& path) {
-    Result<Bytes> bytes = read_trusted_file(path, kFileBytesMax);
+    Result<Bytes> bytes = read_file(path, kFileBytesMax);
     if (!bytes) return std::move(bytes).error();
     Result<Invitation> invitation =
         decode_invitation({reinterpret_cast<const char*>(bytes->data()), bytes->size()});

@@ -166,7 +166,7 @@ bool take_old_voters(ByteView bytes, MemberList& list) {
 Status take_old_file(const std::string& path, bool (*take)(ByteView, MemberList&),
                      MemberList& list) {
     if (!path_exists(path)) return ok_status();
-    const Result<Bytes> bytes = read_trusted_file(path, kMemberListBytesMax);
+    const Result<Bytes> bytes = read_file(path, kMemberListBytesMax);
     if (!bytes) return bytes.error();
     if (take(*bytes, list)) return ok_status();
     return Error{Errc::corrupt, path + " is damaged; copy that file from another member"};
@@ -235,7 +235,7 @@ Result<MemberList> decode_member_list(ByteView bytes) {
 }
 
 Result<MemberList> read_member_list(const Layout& layout) {
-    const Result<Bytes> bytes = read_trusted_file(layout.members(), kMemberListBytesMax);
+    const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);
     if (!bytes)
         return bytes.error().code == Errc::not_found ? read_old_list(layout, {}) : bytes.error();
     if (text_in(*bytes).find(kListHead.substr(kListHead.find('#'))) == std::string_view::npos)

@@ -59,7 +59,7 @@ Status leave_image_layer(const Layout& layout, Role role) {
     if (noted && std::string(noted->begin(), noted->end()) == birth) return ok_status();
     for (const char* suffix : {"-wal", "-shm", ""}) {
         if (role != Role::replica) break;  // a primary's programs fare as without Tanist
-        const Result<File> copied = File::open(layout.db + suffix, File::Mode::write);
+        const Result<File> copied = File::open_unchecked(layout.db + suffix, File::Mode::write);
         if (!copied || !is_open_elsewhere(*copied)) continue;
         return Error{Errc::refused,
                      layout.db +

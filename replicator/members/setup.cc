@@ -138,7 +138,7 @@ Status check_place(const Layout& layout) {
 // set_copy_aside() may move the directory away while this function waits for its lock.
 Result<File> lock_directory(const std::string& directory) {
     for (auto waited = 0ms; waited < kSetUpPatience; waited += kSetUpRetry) {
-        Result<File> file = File::open(directory, File::Mode::read);
+        Result<File> file = File::open(directory + "/.", File::Mode::read);
         if (!file) return file;
         Result<bool> locked = file->try_lock(true);
         if (!locked) return std::move(locked).error();

@@ -32,8 +32,8 @@ class Event {
 // while nobody reads waits for the next reader.
 class WakePipe {
   public:
-    // Creates the FIFO if it is absent. Users who may write the file `model` may notify.
-    static Result<WakePipe> make(const std::string& path, const std::string& model);
+    // Creates the FIFO if it is absent, with mode 0600.
+    static Result<WakePipe> make(const std::string& path);
     static Result<WakePipe> find(const std::string& path);
     WakePipe() = default;
     WakePipe(WakePipe&& other) noexcept;

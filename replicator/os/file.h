@@ -28,14 +28,21 @@ struct FileStat {
 
 class File {
   public:
+    // New files have mode 0600. Only `read` follows a symbolic link at the end of the path.
     enum class Mode {
         read,
         write,
-        create,
-        create_new
-    };  // create: opens the file or creates it; new files have mode 0600
-    // Only `read` follows a symbolic link at the end of the path.
+        create,      // opens the file or creates it
+        create_new,  // fails if the name exists, so no other user can have prepared the file
+        append,      // as `create`; every write goes to the end
+    };
+    // Opens a file of Tanist's own. Unless the mode is create_new, the directory must pass
+    // check_trusted(), and then the file that is opened through the directory's descriptor.
     static Result<File> open(const std::string& path, Mode mode);
+    // Opens without these checks: SQLite's files, the kernel's, and those that the caller checks.
+    static Result<File> open_unchecked(const std::string& path, Mode mode);
+    // A descriptor for stat() and check_trusted(). refused: the path ends in another user's link.
+    static Result<File> open_directory(const std::string& path);
     File() = default;
     File(File&& other) noexcept;
     File& operator=(File&& other) noexcept;
@@ -54,6 +61,9 @@ class File {
     Status allocate(uint64_t bytes);  // reserves blocks; the range reads as zeros
     Status sync_data();               // fdatasync
     Result<FileStat> stat() const;
+    // The one rule of trust: a regular file or directory that belongs to root or to our user
+    // (os/owner.h), and that nobody else can write. refused: the message has the remedy.
+    Status check_trusted() const;
     // False if the path of an open file is known to lead to no file, or to another one.
     bool is_in_place() const;
     Result<File> duplicate() const;  // another descriptor of the same open file
@@ -64,6 +74,9 @@ class File {
     void close();
 
   private:
+    static Result<File> open_at(int directory, const std::string& name, int flags,
+                                const std::string& path);
+
     int fd_ = -1;
     std::string path_;
 };
@@ -88,7 +101,8 @@ Status rename_to_new(const std::string& from, const std::string& to);
 Status remove_path(const std::string& path);   // may be absent
 Status make_private(const std::string& path);  // mode 0600
 Result<uint64_t> free_bytes(const std::string& path);
-Result<Bytes> read_file(const std::string& path, uint64_t bytes_max);
+Result<Bytes> read_file(const std::string& path, uint64_t bytes_max);  // by File::open()
+Result<Bytes> read_unchecked_file(const std::string& path, uint64_t bytes_max);
 Result<Bytes> read_all(const File& file, uint64_t bytes_max);
 // Readers see either the old content or the new one, also after a power failure.
 Status replace_file(const std::string& path, ByteView content);

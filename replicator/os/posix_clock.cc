@@ -29,7 +29,7 @@ std::string link_text(const char* path) {
 // process's own offsets unless the process has just called unshare().
 int64_t boot_clock_offset_ns() {
     if (link_text("/proc/self/ns/time") != link_text("/proc/self/ns/time_for_children")) return 0;
-    const Result<Bytes> text = read_file("/proc/self/timens_offsets", 4096);
+    const Result<Bytes> text = read_unchecked_file("/proc/self/timens_offsets", 4096);
     if (!text.ok()) return 0;  // a kernel without time namespaces
     const std::string lines(text->begin(), text->end());
     constexpr std::string_view kClock = "boottime";

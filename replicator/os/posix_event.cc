@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "replicator/os/event.h"
+#include "replicator/os/owner.h"
 
 namespace tanist {
 
@@ -52,28 +53,21 @@ void wait_readable(std::vector<Readable>& fds, Nanos timeout) {
     for (size_t i = 0; i < fds.size(); ++i) fds[i].is = some > 0 && polled[i].revents != 0;
 }
 
-Result<WakePipe> WakePipe::make(const std::string& path, const std::string& model) {
-    struct stat like {};
-    if (::stat(model.c_str(), &like) != 0 || (::mkfifo(path.c_str(), 0600) != 0 && errno != EEXIST))
-        return Error{Errc::io, path + " cannot be made: " + std::strerror(errno)};
-    Result<WakePipe> made = find(path);
-    if (!made.ok()) return made;
-    // Without the right to change the owner, the FIFO stays private; other users wake the reader by
-    // a futex.
-    if (::fchown(made->fd_, like.st_uid, like.st_gid) == 0 || like.st_uid == ::geteuid())
-        ::fchmod(made->fd_, like.st_mode & 0660);
-    return made;
+Result<WakePipe> WakePipe::make(const std::string& path) {
+    if (::mkfifo(path.c_str(), 0600) == 0 || errno == EEXIST) return find(path);
+    return Error{Errc::io, path + " cannot be made: " + std::strerror(errno)};
 }
 
 // O_RDWR: the open never waits for the other side, and a write without a reader raises no SIGPIPE.
 Result<WakePipe> WakePipe::find(const std::string& path) {
-    const int fd = ::open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC);
+    const int fd = ::open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY);
     WakePipe found(fd);
     struct stat is {};
     if (fd < 0 || ::fstat(fd, &is) != 0)
         return Error{errno == ENOENT ? Errc::not_found : Errc::io,
                      path + " cannot be opened: " + std::strerror(errno)};
-    if (!S_ISFIFO(is.st_mode)) return Error{Errc::invalid, path + " is no FIFO"};
+    if (!S_ISFIFO(is.st_mode) || !is_trusted_user(is.st_uid))
+        return Error{Errc::invalid, path + " is no FIFO of ours; remove it"};
     return found;
 }
 

@@ -3,6 +3,7 @@
 #include <linux/fs.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
@@ -42,6 +43,8 @@ int open_flags(File::Mode mode) {
             return O_RDWR | O_CREAT | O_NOFOLLOW;
         case File::Mode::create_new:
             return O_RDWR | O_CREAT | O_EXCL;
+        case File::Mode::append:
+            return O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW;
     }
     return O_RDONLY;
 }
@@ -67,17 +70,75 @@ std::string directory_of(const std::string& path) {
     return slash == 0 ? "/" : path.substr(0, slash);
 }
 
-Result<File> File::open(const std::string& path, Mode mode) {
+Result<File> File::open_at(int directory, const std::string& name, int flags,
+                           const std::string& path) {
     int fd;
     do {
         // O_NONBLOCK: if the path is a FIFO that another user placed there, open() must not wait.
-        fd = ::open(path.c_str(), open_flags(mode) | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0600);
+        fd = ::openat(directory, name.c_str(), flags | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0600);
     } while (fd < 0 && errno == EINTR);
     if (fd < 0) return os_error("open", path, errno);
     File file;
     file.fd_ = fd;
     file.path_ = path;
     return file;
+}
+
+Result<File> File::open_unchecked(const std::string& path, Mode mode) {
+    return open_at(AT_FDCWD, path, open_flags(mode), path);
+}
+
+// The maker of a link chooses the directory. Maker and target are read from one descriptor.
+Result<File> File::open_directory(const std::string& path) {
+    std::string next = path;
+    for (int links = 0; links < MAXSYMLINKS; ++links) {
+        while (next.size() > 1 && next.ends_with('/')) next.pop_back();
+        Result<File> file = open_at(AT_FDCWD, next, O_PATH | O_NOFOLLOW, path);
+        const Result<FileStat> found = file ? file->stat() : file.error();
+        if (!found) return found.error();
+        if (S_ISDIR(found->mode)) return file;
+        if (!S_ISLNK(found->mode))
+            return Error{Errc::refused, path + " is no directory; move that file away"};
+        if (!is_trusted_user(found->owner)) {
+            return Error{
+                Errc::refused,
+                next + " is a link that user " + std::to_string(found->owner) +
+                    " made, who could lead it to the files of another database; remove it"};
+        }
+        std::array<char, PATH_MAX + 1> target{};
+        if (::readlinkat(file->fd(), "", target.data(), PATH_MAX) < 0)
+            return os_error("read", next, errno);
+        next = (target[0] == '/' ? "" : directory_of(next) + "/") + target.data();
+    }
+    return os_error("open", path, ELOOP);
+}
+
+Result<File> File::open(const std::string& path, Mode mode) {
+    if (mode == Mode::create_new) return open_unchecked(path, mode);
+    const Result<File> directory = open_directory(directory_of(path));
+    if (!directory && directory.error().code == Errc::not_found)
+        return os_error("open", path, ENOENT);
+    if (!directory) return directory.error();
+    TANIST_TRY(directory->check_trusted());
+    Result<File> file =
+        open_at(directory->fd(), path.substr(path.rfind('/') + 1), open_flags(mode), path);
+    if (file) TANIST_TRY(file->check_trusted());
+    return file;
+}
+
+Status File::check_trusted() const {
+    const Result<FileStat> found = stat();
+    if (!found) return found.error();
+    if (!S_ISREG(found->mode) && !S_ISDIR(found->mode))
+        return Error{Errc::refused, path_ + " is no regular file; remove it"};
+    if (!is_trusted_user(found->owner)) {
+        const std::string user = std::to_string(acting_user());
+        return Error{Errc::refused, path_ + " belongs to user " + std::to_string(found->owner) +
+                                        ", and this program runs as user " + user +
+                                        "; run it as the owner, or: chown " + user + " " + path_};
+    }
+    if ((found->mode & (S_IWGRP | S_IWOTH)) == 0) return ok_status();
+    return Error{Errc::refused, path_ + " can be written by others; run: chmod go-w " + path_};
 }
 
 File::File(File&& other) noexcept
@@ -236,7 +297,7 @@ std::string birth_of(const std::string& path) {
                std::to_string(found.stx_btime.tv_nsec);
     }
     long generation = 0;
-    const Result<File> file = File::open(path, File::Mode::read);
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
     if (!file || ::ioctl(file->fd(), FS_IOC_GETVERSION, &generation) != 0) return inode;
     return inode + "." + std::to_string(generation);
 }
@@ -270,7 +331,7 @@ Status sync_directory(const std::string& path) {
 }
 
 Status sync_what_was_left(const std::string& path) {
-    Result<File> file = File::open(path, File::Mode::read);
+    Result<File> file = File::open_unchecked(path, File::Mode::read);
     if (file.ok()) {
         TANIST_TRY(file->sync_data());
     } else if (file.error().code != Errc::not_found) {
@@ -330,13 +391,18 @@ Status remove_path(const std::string& path) {
 }
 
 Status make_private(const std::string& path) {
+    // Closing an O_PATH descriptor leaves SQLite's locks on the file.
+    const int fd = ::open(path.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0) return os_error("restrict", path, errno);
     struct stat found {};
-    if (::lstat(path.c_str(), &found) == 0 &&
-        (S_ISLNK(found.st_mode) || !is_trusted_user(found.st_uid))) {
-        return Error{Errc::refused, path + " is a link, or a file of another user; remove it"};
+    Status done = ok_status();
+    if (::fstat(fd, &found) != 0 || S_ISLNK(found.st_mode) || !is_trusted_user(found.st_uid)) {
+        done = Error{Errc::refused, path + " is a link, or a file of another user; remove it"};
+    } else if (::chmod(("/proc/self/fd/" + std::to_string(fd)).c_str(), 0600) != 0) {
+        done = os_error("restrict", path, errno);
     }
-    if (::chmod(path.c_str(), 0600) == 0) return ok_status();
-    return os_error("restrict", path, errno);
+    ::close(fd);
+    return done;
 }
 
 Result<uint64_t> free_bytes(const std::string& path) {
@@ -355,6 +421,11 @@ Result<Bytes> read_file(const std::string& path, uint64_t bytes_max) {
     Result<File> file = File::open(path, File::Mode::read);
     if (!file.ok()) return std::move(file).error();
     return read_all(*file, bytes_max);
+}
+
+Result<Bytes> read_unchecked_file(const std::string& path, uint64_t bytes_max) {
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    return file ? read_all(*file, bytes_max) : file.error();
 }
 
 Result<Bytes> read_all(const File& file, uint64_t bytes_max) {
@@ -418,7 +489,7 @@ std::string real_path(const std::string& path) {
 
 Id128<struct BootTag> boot_id() {
     Id128<struct BootTag> id;
-    Result<Bytes> text = read_file("/proc/sys/kernel/random/boot_id", 4096);
+    Result<Bytes> text = read_unchecked_file("/proc/sys/kernel/random/boot_id", 4096);
     if (!text.ok()) return id;
     std::string digits;
     for (uint8_t c : *text) {

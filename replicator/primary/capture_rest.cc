@@ -48,7 +48,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     if (!capturer) return std::move(capturer).error();
     if (!follow_path()) return Error{Errc::busy, db + " was replaced just now"};
     file_lock_.release();
-    auto wal = File::open(db + "-wal", File::Mode::read);
+    auto wal = File::open_unchecked(db + "-wal", File::Mode::read);
     if (!wal) return std::move(wal).error();
     wal_ = std::move(wal).value();
     moved_lock_ = {};

@@ -93,7 +93,7 @@ void ShipLoop::stop(Nanos patience, bool rests) {
 }
 
 void ShipLoop::open_wake_pipe() {
-    auto wake_pipe = WakePipe::make(options_.layout.wake_pipe(), options_.layout.control());
+    auto wake_pipe = WakePipe::make(options_.layout.wake_pipe());
     if (!wake_pipe) {
         note(NoteLevel::warning,
              "no wake pipe: waiting commits wake the engine through shared memory",

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 #include "replicator/process/background.h"
 #include "replicator/process/daemonize.h"
@@ -18,23 +19,18 @@
 namespace tanist {
 namespace {
 
-constexpr off_t kLogBytesMax = 4 << 20;
+constexpr uint64_t kLogBytesMax = 4 << 20;
 
 Error system_error(const std::string& what) {
     return {Errc::io, what + ": " + std::strerror(errno)};
 }
 
 Result<int> open_log(const std::string& path) {
-    int fd = ::open(path.c_str(),
-                    O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY, 0600);
-    if (fd < 0) return system_error("cannot open " + path);
-    struct stat facts;
-    if (::fstat(fd, &facts) == 0 && facts.st_size > kLogBytesMax && ::ftruncate(fd, 0) != 0) {
-        Error error = system_error("cannot empty " + path);
-        ::close(fd);
-        return error;
-    }
-    return fd;
+    Result<File> file = File::open(path, File::Mode::append);
+    if (!file) return std::move(file).error();
+    if (const auto found = file->stat(); found && found->bytes > kLogBytesMax)
+        TANIST_TRY(file->truncate(0));
+    return ::fcntl(file->fd(), F_DUPFD, STDERR_FILENO + 1);
 }
 
 // Closes all descriptors above the standard streams except `kept`.

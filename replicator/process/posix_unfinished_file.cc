@@ -33,7 +33,7 @@ void remove_leftovers(const std::string& prefix) {
         if (!path.starts_with(prefix) ||
             path.find_first_not_of("0123456789", prefix.size()) != std::string::npos)
             continue;
-        Result<File> left = File::open(path, File::Mode::read);
+        Result<File> left = File::open_unchecked(path, File::Mode::read);
         const Result<bool> free = left ? left->try_lock(true) : Result<bool>(false);
         if (free && *free) static_cast<void>(remove_path(path));
     }

@@ -134,7 +134,7 @@ void SharedLock::release() {
 }
 
 Result<bool> SharedLock::while_alone(const std::string& path, const std::function<Status()>& work) {
-    auto file = File::open(path, File::Mode::write);
+    auto file = File::open_unchecked(path, File::Mode::write);
     if (!file) return std::move(file).error();
     // A new connection locks PENDING first.
     struct flock pending = lock_of(F_WRLCK, kPending, 1);

@@ -30,7 +30,7 @@ struct ClientReply {
     std::string etag;  // the header's value; "": none
 };
 
-// Paths of PEM files.
+// Paths of PEM files. They must be trusted, and the key secret (config/trust.h).
 struct TlsFiles {
     std::string ca;           // "": the system's certificates
     std::string certificate;  // of this client; "": none

@@ -3,6 +3,7 @@
 
 #include <memory>
 
+#include "replicator/config/trust.h"
 #include "replicator/os/owner.h"
 #include "replicator/store/http_client.h"
 
@@ -54,9 +55,25 @@ const Libcurl& curl() {
     return loaded;
 }
 
+// libcurl gets the bytes that were checked, not paths that it would open again.
+struct TlsBytes {
+    Bytes ca, certificate, key;
+};
+
+// An empty file must not pass for no file, which trusts the system's certificates.
+Status read_pem(const std::string& path, decltype(read_secret_file) read, Bytes& out) {
+    constexpr uint64_t kPemBytesMax = 4u << 20;
+    if (path.empty()) return ok_status();
+    Result<Bytes> bytes = read(path, kPemBytesMax);
+    // In a Store, not_found is about an object.
+    if (!bytes) return invalid(bytes.error().message);
+    out = *std::move(bytes);
+    return out.empty() ? invalid(path + " is empty; name a PEM file") : ok_status();
+}
+
 class Transfer {
   public:
-    Transfer(const ClientRequest& request, const TlsFiles& tls, const AwsAccount* signer,
+    Transfer(const ClientRequest& request, const TlsBytes& tls, const AwsAccount* signer,
              Nanos patience)
         : reply_bytes_max_(request.reply_bytes_max) {
         for (const std::string& header : request.headers) {
@@ -76,13 +93,14 @@ class Transfer {
             set(CURLOPT_PASSWORD, signer->secret.c_str());
         }
         if (!tls.ca.empty()) {
-            set(CURLOPT_CAINFO, tls.ca.c_str());
+            set_blob(CURLOPT_CAINFO_BLOB, tls.ca);
             // Else Debian's libcurl trusts the system's certificates as well.
+            set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
             curl().easy_setopt(easy_, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
         }
         if (!tls.key.empty()) {
-            set(CURLOPT_SSLCERT, tls.certificate.c_str());
-            set(CURLOPT_SSLKEY, tls.key.c_str());
+            set_blob(CURLOPT_SSLCERT_BLOB, tls.certificate);
+            set_blob(CURLOPT_SSLKEY_BLOB, tls.key);
         }
         set(CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
         if (patience > Nanos(0)) {
@@ -125,6 +143,11 @@ class Transfer {
     }
 
   private:
+    void set_blob(CURLoption option, const Bytes& bytes) {
+        curl_blob blob{const_cast<uint8_t*>(bytes.data()), bytes.size(), CURL_BLOB_COPY};
+        set(option, &blob);
+    }
+
     template <class Value>
     void set(CURLoption option, Value value) {
         if (code_ == CURLE_OK) code_ = curl().easy_setopt(easy_, option, value);
@@ -180,13 +203,17 @@ void* HttpClient::take_connection() {
 
 Result<ClientReply> HttpClient::send(const ClientRequest& request, const TlsFiles& tls,
                                      const AwsAccount* signer) {
+    TlsBytes pems;
+    TANIST_TRY(read_pem(tls.ca, read_trusted_file, pems.ca));
+    TANIST_TRY(read_pem(tls.certificate, read_trusted_file, pems.certificate));
+    TANIST_TRY(read_pem(tls.key, read_secret_file, pems.key));
     if (!curl().usable) {
         return invalid(
             "a bucket or an authority needs libcurl.so.4, version 7.87 or later; install the "
             "package libcurl4");
     }
     void* multi = take_connection();
-    Result<ClientReply> reply = Transfer(request, tls, signer, patience_).run(multi, stop_fd_);
+    Result<ClientReply> reply = Transfer(request, pems, signer, patience_).run(multi, stop_fd_);
     const std::lock_guard lock(mutex_);
     if (multi != nullptr) idle_.push_back(multi);
     return reply;

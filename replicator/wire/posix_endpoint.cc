@@ -58,10 +58,9 @@ bool unix_path_is_taken(const std::string& path) {
 Status refuse_public_path(const std::string& endpoint) {
     if (!endpoint.starts_with("ipc://")) return ok_status();
     const std::string directory = directory_of(endpoint.substr(6));
-    const Result<FileStat> found = stat_path(directory);
-    if (!found) return Error(found.error()).in(endpoint);
-    const bool others_write = (found->mode & (S_IWGRP | S_IWOTH)) != 0;
-    if (is_trusted_user(found->owner) && !others_write) return refuse_strange_server(endpoint);
+    const Result<File> opened = File::open_directory(directory);
+    if (!opened) return Error(opened.error()).in(endpoint);
+    if (opened->check_trusted()) return refuse_strange_server(endpoint);
     return Error{Errc::refused, endpoint + ": another user can put a socket in " + directory +
                                     "; choose a directory that only you can write"};
 }

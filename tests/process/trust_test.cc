@@ -545,3 +545,12 @@ TEST_CASE_FIXTURE(Machine, "trust: another user's primary replaces no database o
     CHECK(eventually([&] { return his.says("needs keys to replace"); }));
     CHECK(StockSqlite(dir.path("r.db")).ask("SELECT name FROM sqlite_schema") == "precious");
 }
+
+TEST_CASE_FIXTURE(Machine,
+                  "trust: root's PRAGMA reads the members of a user's database as that user") {
+    if (!is_root()) return;
+    make_primary_of_nobody();
+    REQUIRE(as_nobody(kTanist + " init home/app.db").code == 0);
+    const Outcome refused = sql("home/app.db", "SELECT tanist_ack('durable:2')");
+    CHECK_MESSAGE((refused.says("durable:2") && !refused.says("chown")), refused.text);
+}

@@ -45,7 +45,7 @@ struct Program {
 
 // The name comes from another user's process. If it is a FIFO now, File::open() does not wait.
 bool contains_sqlite(const std::string& path) {
-    const Result<File> file = File::open(path, File::Mode::read);
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
     std::string window;
     Bytes block(kScanBytes);
     for (uint64_t at = 0; file;) {

@@ -114,3 +114,19 @@ TEST_CASE_FIXTURE(Database, "trust: a link has a place of its own, which its cop
     fs::copy_symlink(dir.path("link"), dir.path("copied"));
     CHECK_FALSE(is_place(dir.path("copied"), place));
 }
+
+TEST_CASE_FIXTURE(Database, "trust: each open checks the file and the directory that it finds") {
+    if (::geteuid() != 0) return;
+    const std::string ballot = directory + "/ballot";
+    REQUIRE(File::open(ballot, File::Mode::create).ok());
+    SUBCASE("another user's file") { give_to_nobody(ballot); }
+    SUBCASE("a file that others can write") { fs::permissions(ballot, fs::perms(0660)); }
+    SUBCASE("another user's directory") { give_to_nobody(directory); }
+    SUBCASE("another user's link to our directory") {
+        fs::rename(directory, dir.path("elsewhere"));
+        fs::create_symlink("elsewhere", directory);
+        REQUIRE(::lchown(directory.c_str(), kNobody, kNobody) == 0);
+    }
+    for (const auto mode : {File::Mode::read, File::Mode::create, File::Mode::append})
+        CHECK_FALSE(File::open(ballot, mode).ok());
+}

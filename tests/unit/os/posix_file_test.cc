@@ -40,14 +40,14 @@ TEST_CASE("file: an absent file is not found, an existing one is not new") {
 }
 
 TEST_CASE("file: an error names the path and the system's reason") {
-    Result<File> got = File::open("/proc/version/x", File::Mode::read);
+    Result<File> got = File::open_unchecked("/proc/version/x", File::Mode::read);
     REQUIRE(!got.ok());
     CHECK(got.error().message.find("/proc/version/x") != std::string::npos);
     CHECK(got.error().message.find("Not a directory") != std::string::npos);
 }
 
 TEST_CASE("file: a full disk is no_space") {
-    Result<File> full = File::open("/dev/full", File::Mode::write);
+    Result<File> full = File::open_unchecked("/dev/full", File::Mode::write);
     REQUIRE(full.ok());
     CHECK(full->write_at(0, view_of("x")).error().code == Errc::no_space);
 }

@@ -10,13 +10,13 @@ namespace {
 
 struct WakePipeFixture {
     TempDir dir;
-    std::string model = dir.path("model");
+    std::string regular = dir.path("regular");
     std::string path = dir.path("chime");
     WakePipe listener;
 
     WakePipeFixture() {
-        REQUIRE(File::open(model, File::Mode::create).ok());
-        auto made = WakePipe::make(path, model);
+        REQUIRE(File::open(regular, File::Mode::create).ok());
+        auto made = WakePipe::make(path);
         REQUIRE(made.ok());
         listener = *std::move(made);
     }
@@ -45,14 +45,14 @@ TEST_CASE_FIXTURE(WakePipeFixture,
     REQUIRE(ringer.ok());
     listener = {};
     for (int i = 0; i < 100'000; ++i) ringer->notify();  // more than a pipe holds
-    listener = *WakePipe::make(path, model);
+    listener = *WakePipe::make(path);
     CHECK(readable());
     CHECK(listener.drain());
     CHECK_FALSE(readable());
 }
 
 TEST_CASE_FIXTURE(WakePipeFixture, "chime: a file in its place is no chime") {
-    CHECK(WakePipe::find(model).error().code == Errc::invalid);
+    CHECK(WakePipe::find(regular).error().code == Errc::invalid);
     CHECK(WakePipe::find(dir.path("none")).error().code == Errc::not_found);
 }
 
