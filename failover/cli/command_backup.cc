@@ -1,5 +1,6 @@
 #include "failover/cli/commands.h"
 #include "failover/cli/output.h"
+#include "failover/cli/which_database.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/backup.h"
@@ -7,14 +8,11 @@
 namespace tanist {
 namespace {
 
-// In a directory of the database's owner, root works as that user. Elsewhere the copy is root's, so
-// that no third user gets the data.
 Status choose_user(const BackupOptions& options) {
     if (acting_user() != 0) return ok_status();
     const Result<uint32_t> from = owner_of(options.db);
     if (!from) return from.error();
-    if (path_exists(options.out)) return ok_status();  // back_up() refuses it
-    const Result<uint32_t> to = owner_of(options.out);
+    const Result<uint32_t> to = owner_of_copy(options.out, *from);
     if (!to) return to.error();
     return *from == *to ? become_owner_of(options.db) : ok_status();
 }

@@ -3,6 +3,7 @@
 
 #include "failover/cli/commands.h"
 #include "failover/cli/output.h"
+#include "failover/cli/which_database.h"
 #include "replicator/archive/restore.h"
 #include "replicator/members/log_key.h"
 #include "replicator/os/clock.h"
@@ -31,11 +32,22 @@ Result<RestoreTarget> target_of(const RestoreOptions& options) {
                    "19:30+02:00\" or \"10min ago\"");
 }
 
+Status check_owners(const Location& source, const std::string& out) {
+    std::optional<uint32_t> data_owner;
+    if (source.bucket.empty()) {
+        const Result<uint32_t> owner = owner_of(source.path);
+        if (!owner) return owner.error();
+        data_owner = *owner;
+    }
+    if (!out.empty()) TANIST_TRY(owner_of_copy(out, data_owner));
+    return ok_status();
+}
+
 Result<OpenArchive> open_source(const RestoreOptions& options) {
     Result<Location> source = parse_location(options.source);
     if (!source) return std::move(source).error();
+    if (acting_user() == 0) TANIST_TRY(check_owners(*source, options.out));
     if (source->bucket.empty()) {
-        if (acting_user() == 0) TANIST_TRY(owner_of(source->path));
         source->path = real_path(source->path);
         source->read_as_owner = true;
     }
@@ -114,6 +126,7 @@ int list_archive(const OpenArchive& archive, bool json) {
 }
 
 Status check_integrity(const std::string& copy) {
+    const ActingAsOwner owner(directory_of(copy));
     const Result<std::string> damage = find_damage_in_copy(linked_sqlite(), copy);
     if (!damage) return damage.error();
     if (damage->empty()) return ok_status();

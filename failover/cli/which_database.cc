@@ -9,6 +9,7 @@
 #include "replicator/os/file.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/owner.h"
+#include "replicator/process/unfinished_file.h"
 
 namespace tanist {
 namespace {
@@ -80,6 +81,16 @@ Status enter_node(const std::string& place) {
     const Layout layout(place);
     const Result<NodeFile> node = read_node_file(layout.node());
     return node ? refuse_copy(layout, *node) : ok_status();
+}
+
+Result<uint32_t> owner_of_copy(const std::string& out, std::optional<uint32_t> data_owner) {
+    TANIST_TRY(refuse_taken_name(out));
+    const Result<uint32_t> user = owner_of(out);
+    if (!user || *user == 0 || *user == data_owner.value_or(*user)) return user;
+    return Error{Errc::refused, out + " would belong to user " + std::to_string(*user) +
+                                    ", and its data belongs to user " +
+                                    std::to_string(*data_owner) +
+                                    "; choose a directory of root, or of the data's owner"};
 }
 
 }  // namespace tanist

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include <optional>
 #include "replicator/base/result.h"
 #include "replicator/base/role.h"
 
@@ -19,5 +20,9 @@ Result<std::string> only_database(Role role);
 Status enter_place(const std::string& place);
 // The same for a command that obeys or changes the directory. refused: also if it is a copy.
 Status enter_node(const std::string& place);
+
+// Root writes a copy as the owner of its directory. Returns that user. refused: the copy would give
+// the data of `data_owner` to a third user. Nothing: the data has no owner here. Requires: root.
+Result<uint32_t> owner_of_copy(const std::string& out, std::optional<uint32_t> data_owner);
 
 }  // namespace tanist

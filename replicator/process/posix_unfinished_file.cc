@@ -5,6 +5,7 @@
 #include <array>
 #include <climits>
 
+#include "replicator/os/owner.h"
 #include "replicator/os/random.h"
 #include "replicator/process/unfinished_file.h"
 
@@ -53,6 +54,7 @@ Status refuse_taken_name(const std::string& out) {
 Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string& out) {
     TANIST_TRY(refuse_taken_name(out));
     const std::string place = real_path(out);
+    const ActingAsOwner owner(directory_of(place));
     const std::string prefix = place + ".part-";
     remove_leftovers(prefix);
     Result<File> file = File::open(prefix + std::to_string(random_u64()), File::Mode::create_new);
@@ -62,6 +64,7 @@ Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string
 }
 
 Status UnfinishedFile::finish() {
+    const ActingAsOwner owner(directory_of(out_));
     TANIST_TRY(file_.sync_data());
     TANIST_TRY(rename_to_new(file_.path(), out_));
     return sync_directory(directory_of(out_));
@@ -86,6 +89,7 @@ UnfinishedFile::UnfinishedFile(std::string out, File file)
 }
 
 UnfinishedFile::~UnfinishedFile() {
+    const ActingAsOwner owner(directory_of(out_));
     static_cast<void>(remove_path(file_.path()));  // finish() has renamed it, if it was called
     for (const int number : kSignals) {
         struct sigaction now {};

@@ -164,4 +164,7 @@ TEST_CASE(
     CHECK(shell(dir, "stat -c %u:%a copy.db").text == "0:600\n");
     REQUIRE(back_up(dir, "home/app.db home/copy.db").code == 0);
     CHECK(shell(dir, "stat -c %u:%a home/copy.db").text == "65534:600\n");
+    REQUIRE(shell(dir, "install -d -o 65533 third").code == 0);
+    CHECK(back_up(dir, "home/app.db third/copy.db").says("would belong to user 65533"));
+    CHECK(fs::is_empty(dir.path("third")));
 }
