@@ -5,6 +5,7 @@
 #include "replicator/config/node_file.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
+#include "replicator/os/owner.h"
 
 namespace tanist {
 namespace {
@@ -42,6 +43,7 @@ Result<failover::Config> config_of(const MemberList& list) {
 
 PeerAuth::PeerAuth(Layout layout, const Settings& settings)
     : layout_(std::move(layout)), curve_(settings.curve) {
+    policy_.runs_as_root = acting_user() == 0;
     policy_.status_local = settings.status_open.value_or(true);
     policy_.status_strangers = settings.status_open.value_or(false);
 }

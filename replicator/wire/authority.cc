@@ -40,7 +40,8 @@ Subject subject_of(MessageType type) {
 const char* why_denied(const Caller& caller, MessageType type, const AuthorityPolicy& policy) {
     const bool member = caller.kind == Kind::member;
     const bool streams = subject_of(type) == Subject::stream && type != MessageType::voters;
-    if (caller.other_user && !streams) return "another user of this machine needs keys for that";
+    if (caller.other_user && !(streams && policy.runs_as_root))
+        return "another user of this machine needs keys for that";
     switch (subject_of(type)) {
         case Subject::stream:
             if (caller.kind == Kind::local && !policy.keyed) return "";

@@ -32,6 +32,7 @@ struct AuthorityPolicy {
     bool inviting = false;
     bool status_local = true;
     bool status_strangers = false;
+    bool runs_as_root = false;  // a primary connects only to its own user and to root
 };
 
 // Returns "" if the message is allowed, else a short reason.

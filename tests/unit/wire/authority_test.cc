@@ -42,17 +42,20 @@ TEST_CASE("authority: in a cluster with keys a stream comes from one who may lea
     }
 }
 
-TEST_CASE("authority: another user of this machine may be the primary, and nothing else") {
+TEST_CASE("authority: another user of this machine may be root's primary, and nothing else") {
     Caller other = kLocal;
     other.other_user = true;
-    CHECK(may(other, MessageType::hello, {}));
-    CHECK(may(other, MessageType::data, {}));
-    CHECK(may(other, MessageType::members, {}));  // a plain node takes no keys from it
-    CHECK_FALSE(may(other, MessageType::members, {.keyed = true}));
+    CHECK_FALSE(may(other, MessageType::hello, {}));
+    CHECK(may(other, MessageType::hello, {.runs_as_root = true}));
+    CHECK(may(other, MessageType::data, {.runs_as_root = true}));
+    CHECK(may(other, MessageType::members,
+              {.runs_as_root = true}));  // a plain node takes no keys from it
+    CHECK_FALSE(may(other, MessageType::members, {.keyed = true, .runs_as_root = true}));
     for (MessageType type : {MessageType::status_ask, MessageType::vote, MessageType::voters,
                              MessageType::join, MessageType::command}) {
         CAPTURE(to_string(type));
-        CHECK_FALSE(may(other, type, {.inviting = true, .status_strangers = true}));
+        CHECK_FALSE(
+            may(other, type, {.inviting = true, .status_strangers = true, .runs_as_root = true}));
     }
 }
 
