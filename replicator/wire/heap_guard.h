@@ -20,8 +20,7 @@ void limit_heap_growth(uint64_t bytes);
 class HeapGuard {
   public:
     // True if the heap exceeds by more than the limit its least size since the last true answer.
-    // The
-    // caller must then close its sockets. Cheap enough for every turn of a loop.
+    // The caller must then close its sockets. Cheap enough for every turn of a loop.
     bool is_exceeded(Instant now);
 
   private:

@@ -1,9 +1,11 @@
 #include <malloc.h>
+#include <time.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
+#include <fstream>
 
-#include <time.h>
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/wire/heap_guard.h"
@@ -16,7 +18,7 @@ std::atomic<uint64_t> growth_max{0};
 // A measurement walks the free lists under their locks, which takes long in some applications.
 constexpr int kRestPerMeasurement = 200;
 
-uint64_t heap_bytes() {
+uint64_t glibc_heap_bytes() {
 #if __GLIBC_PREREQ(2, 33)
     const struct mallinfo2 heap = ::mallinfo2();
     return heap.uordblks + heap.hblkhd;
@@ -24,6 +26,15 @@ uint64_t heap_bytes() {
     const struct mallinfo heap = ::mallinfo();
     return uint64_t{static_cast<uint32_t>(heap.uordblks)} + static_cast<uint32_t>(heap.hblkhd);
 #endif
+}
+
+// With another allocator, glibc's heap is empty. The kernel's count is the second choice, because
+// it includes freed memory.
+uint64_t heap_bytes() {
+    if (const uint64_t bytes = glibc_heap_bytes()) return bytes;
+    uint64_t mapped = 0, resident = 0, shared = 0;
+    std::ifstream("/proc/self/statm") >> mapped >> resident >> shared;
+    return (resident - shared) * static_cast<uint64_t>(::getpagesize());
 }
 
 Nanos processor_time_of_thread() {

@@ -108,4 +108,21 @@ TEST_CASE("heap guard: a link ends its connections when the heap has grown beyon
 }
 #endif
 
+TEST_CASE("unread limit: a peer that reads nothing is sent little more than 64 MiB") {
+    auto link = std::move(Link::create()).value();
+    const TempDir dir;
+    REQUIRE(link->bind("ipc://" + dir.path("socket")).ok());
+    const Raw raw(dir.path("socket"));
+    raw.say_head(kEnvelopeBytes);
+    raw.say(std::string(kEnvelopeBytes, 'x'));
+    std::optional<Incoming> heard;
+    REQUIRE(testing::eventually([&] {
+        link->wait({}, std::chrono::milliseconds(5));
+        return (heard = link->receive()).has_value();
+    }));
+    int sent = 0;
+    while (sent < 200 && link->send(heard->from, Bytes(kEnvelopeBytes), Bytes(1 << 20))) ++sent;
+    CHECK((sent >= 64 && sent < 70));
+}
+
 }  // namespace tanist
