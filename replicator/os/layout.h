@@ -18,6 +18,7 @@
 //   log/          the replication log; log/next: of a sync  log/log.h, sync/sync_log.h
 //   base/         pages of a delta sync in progress         sync/staging.h
 //   clean-stop    primary: file times at a clean stop       primary/capture/
+//   changed       primary: a program wrote past SQLite      primary/capture/
 //   admin.sock    socket for commands to the node's daemon  node/admin_server.h
 //   diverged/     commits that a failover discarded         peer/diverged_tail.h
 //   archived      how far archive_command has the log       primary/archive_command/
@@ -64,6 +65,7 @@ struct Layout {
     std::string log() const { return directory + "/log"; }
     std::string base() const { return directory + "/base"; }
     std::string clean_stop() const { return directory + "/clean-stop"; }
+    std::string changed() const { return directory + "/changed"; }
     std::string archived() const { return directory + "/archived"; }
     std::string restore_lock() const { return directory + "/restore.lock"; }
     std::string restored() const { return directory + "/restored"; }

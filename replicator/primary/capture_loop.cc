@@ -120,7 +120,8 @@ void CaptureLoop::stop() {
     if (!capturer_) return;
     while (look()) {
     }
-    if (!has_company() && capturer_->check_file(false) == FileChange::restored) drop_wal();
+    const bool in_use = has_company();
+    if (capturer_->check_file(in_use) == FileChange::restored && !in_use) drop_wal();
     if (!capturer_) return;
     if (auto closed = capturer_->close_cleanly(); !closed) {
         note(NoteLevel::warning, "clean stop not recorded", {{"reason", closed.error().message}});
@@ -419,7 +420,7 @@ void CaptureLoop::maintain() {
     maintained_ = now;
     if (log_.was_removed() || control_.was_removed()) view_.lost_sync.store(true);
     leave_moved_file();
-    if (capturer_ && has_company()) capturer_->check_file(true);
+    if (capturer_) capturer_->check_file(has_company());
     notify_archive();
     wal_floor_.saw(control_.captured());
     if (auto kept = log_.retain(needed(), options_.settings.log_segment_bytes * 4); !kept)

@@ -115,8 +115,7 @@ CaptureLoop::Company CaptureLoop::release(bool program_closes) {
     stood_ = {.bytes = (*stop)->db_bytes,
               .inode = (*stop)->db_inode,
               .modified_ns = (*stop)->db_modified_ns};
-    // Without the note, the next attach logs a gap, and the replicas compare all pages.
-    if (change == FileChange::unknown && remove_path(options_.layout.clean_stop())) stood_ = {};
+    if (change == FileChange::unknown) stood_ = {};  // the next attach logs the gap
     detach();
     wal_.close();
     const Status taken = file_lock_.take();
@@ -141,8 +140,10 @@ CaptureLoop::Company CaptureLoop::drop_wal() {
 Result<bool> CaptureLoop::remove_wal() {
     return file_lock_.while_alone(options_.layout.db, [&]() -> Status {
         if (!wal_is_ours()) return ok_status();
-        TANIST_TRY(
-            rename_path(options_.layout.db + "-wal", options_.layout.directory + "/replaced-wal"));
+        const std::string wal = options_.layout.db + "-wal";
+        if (!rename_path(wal, options_.layout.directory + "/replaced-wal")) {
+            TANIST_TRY(rename_path(wal, wal + "-replaced"));  // the directory is on another disk
+        }
         return remove_path(options_.layout.db + "-shm");
     });
 }

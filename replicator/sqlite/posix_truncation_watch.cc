@@ -26,14 +26,16 @@ int copy_byte(const void* from, void* to) {
 TruncationWatch::TruncationWatch(const SharedLock& file) {
     void* page = ::mmap(nullptr, 1, PROT_READ | PROT_WRITE, MAP_PRIVATE, file.fd(), 0);
     if (page != MAP_FAILED) page_.reset(page, [](void* mapped) { ::munmap(mapped, 1); });
-    reset();
+    take();
 }
 
-void TruncationWatch::reset() { is_marked_ = page_ && copy_byte(&kPrivateMark, page_.get()) == 0; }
-
-bool TruncationWatch::was_truncated() const {
+// An empty file takes no mark, so each call tries again.
+bool TruncationWatch::take() {
     char found = kPrivateMark;
-    return is_marked_ && (copy_byte(page_.get(), &found) == EFAULT || found != kPrivateMark);
+    const bool is_lost =
+        is_marked_ && (copy_byte(page_.get(), &found) == EFAULT || found != kPrivateMark);
+    if (is_lost || !is_marked_) is_marked_ = page_ && copy_byte(&kPrivateMark, page_.get()) == 0;
+    return is_lost;
 }
 
 }  // namespace tanist

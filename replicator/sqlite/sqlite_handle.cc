@@ -108,12 +108,8 @@ struct SqliteHandle::SharedLocks : sqlite3_io_methods {
     }
 };
 
-bool SqliteHandle::file_was_cut() const {
-    return shared_locks_ != nullptr && shared_locks_->was_cut;
-}
-
-void SqliteHandle::forget_cut() {
-    if (shared_locks_ != nullptr) shared_locks_->was_cut = false;
+bool SqliteHandle::take_cut() {
+    return shared_locks_ != nullptr && std::exchange(shared_locks_->was_cut, false);
 }
 
 SqliteHandle::SqliteHandle() = default;

@@ -55,8 +55,8 @@ class SqliteHandle {
     Result<Checkpointed> checkpoint_passive();
     // True if the last checkpoint ended because the database file had become shorter: another file
     // was being copied over it.
-    bool file_was_cut() const;
-    void forget_cut();
+    // Reports each cut once.
+    bool take_cut();
 
     // Treats slots that `owner` holds exclusively as free on this handle, so that a checkpoint here
     // can run under those locks. `owner` must belong to the same thread and database, and outlive

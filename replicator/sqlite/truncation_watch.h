@@ -17,10 +17,9 @@ class TruncationWatch {
     TruncationWatch() = default;
     // The watch may outlive `file`.
     explicit TruncationWatch(const SharedLock& file);
-    // Forgets earlier truncations.
-    void reset();
-    // False also if the file system cannot tell, or if the file was empty at the last reset().
-    bool was_truncated() const;
+    // True if the file was truncated since the last call. False also if the file system cannot
+    // tell.
+    bool take();
 
   private:
     std::shared_ptr<void> page_;

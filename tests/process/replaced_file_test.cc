@@ -216,3 +216,22 @@ TEST_CASE("file: a commit after a restore under a running program is kept") {
     }
     CHECK(stock(cluster.primary(), "SELECT count(*) FROM u") == "0\n");
 }
+
+TEST_CASE("file: a restore under a running program stays whole if no commit follows") {
+    Cluster cluster;
+    auto app = std::make_unique<App>(cluster.uri("&ack=applied:1"));
+    REQUIRE(app->run("CREATE TABLE t(x); INSERT INTO t VALUES('old')") == SQLITE_OK);
+    output_of({"cp", another(cluster, "PRAGMA journal_mode=WAL;"), cluster.primary()});
+    REQUIRE(eventually([&] { return fs::exists(Layout(cluster.primary()).changed()); }));
+    SUBCASE("touched") { output_of({"touch", cluster.primary() + "-wal"}); }
+    SUBCASE("with a rollback") {
+        app->run("PRAGMA cache_size=5; BEGIN; INSERT INTO t VALUES(zeroblob(200000)); ROLLBACK");
+    }
+    SUBCASE("with another engine") {
+        cluster.signal_engine(SIGTERM);
+        REQUIRE(eventually([&] { return cluster.engine_pid() == 0; }));
+        app->ask("SELECT tanist_position()");
+    }
+    app.reset();
+    CHECK(cluster.replica_answers(kShow, "restored"));
+}

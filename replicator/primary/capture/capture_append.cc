@@ -290,6 +290,7 @@ Status Capturer::State::append_gap(const WalIndexHeader& now, const std::string&
     known = {record->wal, record->page_bytes, true};
     unpublished = true;
     gap_due.clear();
+    forget_change();
     unreported.rebased = true;
     unreported.reason = reason;
     unreported.bytes += sealed->record_bytes();

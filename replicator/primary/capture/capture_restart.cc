@@ -185,6 +185,7 @@ Status Capturer::State::restart_when_due(Instant now) {
 
 // False: another process was in the way. Nothing changed except what is written back.
 Result<bool> Capturer::State::restart(Nanos patience) {
+    if (file_change == FileChange::restored) return false;
     Status moved = pin.leave_slot_1();
     if (!moved && moved.error().code != Errc::busy) return std::move(moved).error();
     if (!moved || !pin.held()) return false;

@@ -29,17 +29,22 @@ constexpr uint32_t kHoldFrames = 400;
 
 using RawHeader = std::array<uint64_t, 6>;
 
-// How many frames of which WAL the database file has.
-struct WrittenBack {
+// Every commit and every checkpoint changes this.
+struct WalExtent {
     WalSalt salt;
     uint32_t frames = 0;
-    bool operator==(const WrittenBack&) const = default;
+    uint32_t backfilled = 0;
+    bool operator==(const WalExtent&) const = default;
+    bool same_checkpoint(const WalExtent& other) const {
+        return salt == other.salt && backfilled == other.backfilled;
+    }
 };
 
 // The database file between two checkpoints.
 struct SeenFile {
-    WrittenBack written_back;
-    CleanStop state;
+    WalExtent wal;
+    FileStat stat;
+    std::array<uint8_t, 20> counters;  // of the header: changes, pages, free pages, schema
 };
 
 struct Capturer::State {
@@ -78,11 +83,13 @@ struct Capturer::State {
     bool wal_is_first();  // never restarted since its file was created
 
     // -- capture_file.cc
-    std::optional<WrittenBack> written_back() const;
+    std::optional<WalExtent> wal_extent() const;
     std::optional<SeenFile> look_at_file();
     void see_file();
-    void adopt_file();
-    bool wal_is_newer_than_file(bool in_use) const;
+    bool commit_was_later(bool in_use) const;
+    void record_change(FileChange change, const WalExtent& at);
+    void resume_from_change();
+    void forget_change();
     FileChange check_file(bool in_use);
 
     // -- capture_append.cc
@@ -189,7 +196,10 @@ struct Capturer::State {
     bool clean_stop_exists = true;  // assumed until removed
     std::optional<SeenFile> file_seen;
     TruncationWatch truncation;
-    bool file_was_changed = false;  // past SQLite, since the start
+    std::optional<WalExtent> file_checked_at;  // by the last check_file()
+    int64_t file_checked_ns = 0;               // the same, by the file system's clock
+    FileChange file_change = FileChange::none;
+    WalExtent restored_at;
     // The note of the clean stop, as long as nothing was written since.
     std::optional<CleanStop> stood;
     int unsettled_looks = 0;

@@ -114,6 +114,8 @@ Status Capturer::State::resume() {
                                         std::to_string(kWalIndexVersion)};
     }
     TANIST_TRY(resume_from_records(*now));
+    resume_from_change();
+    file_checked_ns = file_clock_ns();
     if (options.database_is_at_log_end && log.end().position.lsn.value != 0) {
         Result<RecordHeader> here = describe_database(*now);
         if (!here) return std::move(here).error();
