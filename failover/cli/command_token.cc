@@ -9,6 +9,7 @@
 #include "failover/core/hard_state.h"
 #include "replicator/os/file.h"
 #include "replicator/os/layout.h"
+#include "replicator/os/owner.h"
 
 namespace tanist {
 namespace {
@@ -44,6 +45,7 @@ Result<Config> read_config(const std::string& named) {
                                           " does not exist, so it is not known who votes; name a "
                                           "node's database or ballot: --members PATH"};
     }
+    const ActingAsOwner owner(path);
     Result<Bytes> bytes = read_file(path, failover::kHardStateFileBytes);
     if (!bytes) return std::move(bytes).error();
     std::optional<failover::HardState> newest;

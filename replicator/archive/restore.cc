@@ -170,7 +170,8 @@ Status refuse_newer_copies(const Layout& layout, const Settings& settings, const
                            const HistorySpan& span) {
     const std::string by_hand = "tanist restore '" + span.history.where() + "' " + layout.db;
     const auto members = read_other_members(layout);
-    if (!settings.replicas.empty() || (members && !members->empty())) {
+    if (!members) return members.error();
+    if (!settings.replicas.empty() || !members->empty()) {
         return Error{
             Errc::refused,
             "the replicas of " + layout.db +
@@ -184,6 +185,7 @@ Status refuse_newer_copies(const Layout& layout, const Settings& settings, const
                 "-wal may have more than the archive; put its database back, or move it away"};
     }
     const auto log = walk_log(layout.log(), keys.empty() ? nullptr : keys.front(), false, {});
+    if (!log && log.error().code == Errc::io) return log.error();
     if (!log || log->group != span.history.group() || log->end.position <= span.end)
         return ok_status();
     return Error{Errc::refused,

@@ -37,7 +37,10 @@ class File {
         append,      // as `create`; every write goes to the end
     };
     // Opens a file of Tanist's own. Unless the mode is create_new, the directory must pass
-    // check_trusted(), and then the file that is opened through the directory's descriptor.
+    // check_trusted(), and then the file that is opened through the directory's descriptor. Nobody
+    // obeys a log, so `append` checks the directory alone.
+    static Result<File> open_trusted(const std::string& path, Mode mode);
+    // The same, but an untrusted file gives `io`, as one without permission does.
     static Result<File> open(const std::string& path, Mode mode);
     // Opens without these checks: SQLite's files, the kernel's, and those that the caller checks.
     static Result<File> open_unchecked(const std::string& path, Mode mode);
@@ -101,7 +104,7 @@ Status rename_to_new(const std::string& from, const std::string& to);
 Status remove_path(const std::string& path);   // may be absent
 Status make_private(const std::string& path);  // mode 0600
 Result<uint64_t> free_bytes(const std::string& path);
-Result<Bytes> read_file(const std::string& path, uint64_t bytes_max);  // by File::open()
+Result<Bytes> read_file(const std::string& path, uint64_t bytes_max);  // by open_trusted()
 Result<Bytes> read_unchecked_file(const std::string& path, uint64_t bytes_max);
 Result<Bytes> read_all(const File& file, uint64_t bytes_max);
 // Readers see either the old content or the new one, also after a power failure.

@@ -113,7 +113,14 @@ Result<File> File::open_directory(const std::string& path) {
     return os_error("open", path, ELOOP);
 }
 
+// Callers take `refused` for "another process has it".
 Result<File> File::open(const std::string& path, Mode mode) {
+    Result<File> file = open_trusted(path, mode);
+    if (file || file.error().code != Errc::refused) return file;
+    return Error{Errc::io, file.error().message};
+}
+
+Result<File> File::open_trusted(const std::string& path, Mode mode) {
     if (mode == Mode::create_new) return open_unchecked(path, mode);
     const Result<File> directory = open_directory(directory_of(path));
     if (!directory && directory.error().code == Errc::not_found)
@@ -122,7 +129,7 @@ Result<File> File::open(const std::string& path, Mode mode) {
     TANIST_TRY(directory->check_trusted());
     Result<File> file =
         open_at(directory->fd(), path.substr(path.rfind('/') + 1), open_flags(mode), path);
-    if (file) TANIST_TRY(file->check_trusted());
+    if (file && mode != Mode::append) TANIST_TRY(file->check_trusted());
     return file;
 }
 
@@ -418,7 +425,7 @@ std::string size_text(uint64_t bytes) {
 }
 
 Result<Bytes> read_file(const std::string& path, uint64_t bytes_max) {
-    Result<File> file = File::open(path, File::Mode::read);
+    Result<File> file = File::open_trusted(path, File::Mode::read);
     if (!file.ok()) return std::move(file).error();
     return read_all(*file, bytes_max);
 }

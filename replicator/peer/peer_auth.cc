@@ -73,7 +73,9 @@ Status PeerAuth::take_list(Link& link, MemberList list) {
 
 void PeerAuth::reload(Link& link) {
     const Result<Bytes> bytes = read_file(layout_.members(), kMemberListBytesMax);
-    if (!bytes || std::exchange(file_, *bytes) == *bytes) return;
+    // An unreadable file is reported below, once.
+    const Bytes found = bytes ? *bytes : Bytes();
+    if (std::exchange(file_, found) == found) return;
     Result<MemberList> list = read_member_list(layout_);
     if (list && (list->version == 0 || *list == list_)) return;
     const Status taken = list ? take_list(link, std::move(list).value()) : list.error();

@@ -38,6 +38,7 @@ Status Staging::begin(uint32_t page_bytes, uint32_t db_pages) {
     TANIST_TRY(make_directory(directory_));
     TANIST_TRY(remove_path(copy_path()));
     if (!is_whole(page_bytes)) TANIST_TRY(start_anew());
+    TANIST_TRY(make_private(pages_path()));  // an interrupted install leaves the database's mode
     Result<File> pages = File::open(pages_path(), File::Mode::write);
     if (!pages) return std::move(pages).error();
     pages_ = std::move(pages).value();

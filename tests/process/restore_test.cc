@@ -481,7 +481,7 @@ TEST_CASE_FIXTURE(Archived,
 TEST_CASE_FIXTURE(Archived, "restore: a lock on the database's directory does not hold it up") {
     start();
     lose_machine();
-    Result<File> neighbour = File::open(dir.root(), File::Mode::read);
+    Result<File> neighbour = File::open_unchecked(dir.root(), File::Mode::read);
     REQUIRE(*neighbour->try_lock(true));
     CHECK(serve(db, {"--restore-if-missing", "true"}).ready());
 }

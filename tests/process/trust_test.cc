@@ -554,3 +554,12 @@ TEST_CASE_FIXTURE(Machine,
     const Outcome refused = sql("home/app.db", "SELECT tanist_ack('durable:2')");
     CHECK_MESSAGE((refused.says("durable:2") && !refused.says("chown")), refused.text);
 }
+
+TEST_CASE_FIXTURE(Machine, "trust: an untrusted control block is not taken for an absent one") {
+    make_primary("app.db");
+    REQUIRE(sql("app.db", "INSERT INTO t VALUES(1)").code == 0);
+    REQUIRE(shell(dir, "chmod g+w app.db-tanist/control").code == 0);
+    const Outcome refused = sql("app.db", "INSERT INTO t VALUES(2)");
+    CHECK_MESSAGE((refused.code != 0 && refused.says("chmod go-w")), refused.text);
+    CHECK(shell(dir, kTanist + " doctor app.db").says("control can be written by others"));
+}

@@ -35,6 +35,25 @@ void find_directory(const Layout& layout, Findings& findings) {
                         "let the user of the application and of tanistd write there"});
 }
 
+void find_untrusted_files(const Layout& layout, Findings& findings) {
+    std::error_code failed;
+    for (fs::recursive_directory_iterator at(layout.directory, failed), end; !failed && at != end;
+         at.increment(failed)) {
+        // Nobody obeys the logs and the replaced WAL.
+        const std::string name = at->path().filename();
+        std::error_code gone;
+        if (!at->is_regular_file(gone) || name == "replaced-wal" ||
+            name.starts_with("engine.log") || name.starts_with("audit.log"))
+            continue;
+        const Result<File> file = File::open(at->path(), File::Mode::read);
+        if (file || file.error().code == Errc::not_found) continue;
+        findings.push_back({"directory", FindingLevel::fail, file.error().message,
+                            "chown -R --reference=" + layout.db + " " + layout.directory +
+                                " && chmod -R go-w " + layout.directory});
+        return;
+    }
+}
+
 void find_space(const Layout& layout, Findings& findings) {
     Result<uint64_t> free = free_bytes(parent_of(layout.db));
     if (!free) {
@@ -91,6 +110,7 @@ void find_place(const Layout& layout, Findings& findings) {
     }
     find_literal_uris(layout, findings);
     find_directory(layout, findings);
+    find_untrusted_files(layout, findings);
     find_space(layout, findings);
     if (!FileWatch().works()) {
         findings.push_back({"inotify", FindingLevel::warn,
