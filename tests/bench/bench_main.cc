@@ -25,7 +25,6 @@ int main(int argc, char** argv) {
     setting.idle_seconds = arguments.number("idle-seconds", setting.quick ? 5 : 60);
     setting.build = std::filesystem::absolute(arguments.text("build", "build"));
     setting.tools = std::filesystem::canonical("/proc/self/exe").parent_path();
-    setting.postgres = arguments.text("postgres", "");
     const std::string part = arguments.text("part", "all");
     const std::string json = arguments.text("json", "");
     setting.only = arguments.text("only", "");
@@ -46,8 +45,7 @@ int main(int argc, char** argv) {
         {"throughput", tanist::bench::run_throughput}, {"latency", tanist::bench::run_latency},
         {"apply", tanist::bench::run_apply},           {"commit", tanist::bench::run_commit},
         {"snapshot", tanist::bench::run_snapshot},     {"idle", tanist::bench::run_idle},
-        {"curve", tanist::bench::run_curve},           {"postgres", tanist::bench::run_postgres},
-        {"leases", tanist::bench::run_leases},
+        {"curve", tanist::bench::run_curve},           {"leases", tanist::bench::run_leases},
     };
     bool found = false;
     for (const auto& [name, run] : parts) {

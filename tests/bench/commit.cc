@@ -168,68 +168,6 @@ void many_writers(Bench& bench, const Setting& setting, const std::string& sync,
                    of_stock.median() >= 0.8);
 }
 
-// PostgreSQL with one synchronous standby, by tests/bench/postgres, which has started it.
-Figures postgres(const Setting& setting, int clients) {
-    const std::string how_long = setting.quick ? "1" : "4";
-    Figures found;
-    std::sscanf(said_by({setting.postgres, "measure", std::to_string(clients), how_long}).c_str(),
-                "%lf %lf %lf", &found.per_second, &found.p50_us, &found.p99_us);
-    return found;
-}
-
-// One level of ours beside PostgreSQL.
-struct Beside {
-    std::string sync;
-    Series latency, ours_us, theirs_us, rate, ours_rate, theirs_rate;
-};
-
-void tell(const Beside& level, Report& report) {
-    report.line("postgres", "1 client, " + level.sync + ", durable:1",
-                {{"latency_ratio", level.latency.median()},
-                 {"ratio_least", level.latency.least()},
-                 {"ratio_most", level.latency.most()},
-                 {"p50_us", level.ours_us.median()},
-                 {"postgres_p50_us", level.theirs_us.median()}});
-    report.line("postgres", "16 clients, " + level.sync + ", durable:1",
-                {{"rate_ratio", level.rate.median()},
-                 {"ratio_least", level.rate.least()},
-                 {"ratio_most", level.rate.most()},
-                 {"per_s", level.ours_rate.median()},
-                 {"postgres_per_s", level.theirs_rate.median()}});
-    report.verdict("postgres", level.sync + ": median commit latency at 1 client at least as good",
-                   level.latency.median() <= 1);
-    report.verdict("postgres", level.sync + ": commits a second at 16 clients at least as good",
-                   level.rate.median() >= 1);
-}
-
-}  // namespace
-
-void run_postgres(const Setting& setting, Report& report) {
-    if (setting.postgres.empty()) return;  // only tests/bench/postgres can start it
-    Bench bench(setting);
-    // In both levels a commit that returned is durable here, too: in the WAL, or in our own log.
-    std::vector<Beside> levels(2);
-    levels[0].sync = "NORMAL";
-    levels[1].sync = "FULL";
-    for (int pair = 0; pair < setting.pairs; ++pair) {
-        const Figures their_one = postgres(setting, 1);
-        const Figures their_many = postgres(setting, 16);
-        for (Beside& level : levels) {
-            const Figures one = bench.commits({level.sync, "durable:1", "before_visible", 1}, 3000);
-            const Figures many = bench.commits({level.sync, "durable:1", "pipelined", 16}, 15'000);
-            level.latency.add(one.p50_us / their_one.p50_us);
-            level.ours_us.add(one.p50_us);
-            level.theirs_us.add(their_one.p50_us);
-            level.rate.add(many.per_second / their_many.per_second);
-            level.ours_rate.add(many.per_second);
-            level.theirs_rate.add(their_many.per_second);
-        }
-    }
-    for (const Beside& level : levels) tell(level, report);
-}
-
-namespace {
-
 void latency_with_curve(const Setting& setting, Report& report) {
     Bench plain(setting, Wire::tcp);
     Bench curve(setting, Wire::curve);

@@ -1,9 +1,10 @@
 // The application of the synchronous benchmarks, stock or with the extension:
 //
-//   bench_commit DB --threads N --commits N --sync LEVEL [--ack RULE --mode MODE] --run N
+//   bench_commit DB --threads N (--commits N | --seconds N [--rate N]) --sync LEVEL
+//                [--ack RULE --mode MODE] [--insert] --run N
 //
-// Each thread has its own connection; together they make `commits` transactions, each of one
-// changed row on one page. Prints "per_second p50_us p99_us" of COMMIT as the application sees it.
+// Each thread has its own connection. A transaction changes one row on one page, or inserts one.
+// Prints "per_second p50_us p99_us longest_us" of COMMIT as the application sees it.
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -29,6 +30,9 @@ struct Load {
     tanist::testing::OpenOptions how;
     std::string sync, ack, mode;
     int64_t rows = 0;
+    bool inserts = false;
+    int64_t rate = 0;  // commits a second of each thread; 0: no limit
+    steady_clock::time_point end = steady_clock::time_point::max();
 };
 
 bool open(Database& db, const Load& load) {
@@ -45,11 +49,15 @@ bool open(Database& db, const Load& load) {
 bool work(Database& db, const Load& load, std::atomic<int64_t>& left, uint64_t seed,
           std::vector<double>& took_us) {
     sqlite3_stmt* statement = nullptr;
-    const char* sql = "UPDATE account SET balance=balance+?2 WHERE id=?1";
+    const char* sql = load.inserts ? "INSERT INTO t(note) VALUES(printf('%.100c', 'x'))"
+                                   : "UPDATE account SET balance=balance+?2 WHERE id=?1";
     if (sqlite3_prepare_v2(db.handle(), sql, -1, &statement, nullptr) != SQLITE_OK) return false;
     Dice dice(seed);
     int rc = SQLITE_DONE;
-    while (left.fetch_sub(1) > 0 && rc == SQLITE_DONE) {
+    auto next = steady_clock::now();
+    while (left.fetch_sub(1) > 0 && rc == SQLITE_DONE && steady_clock::now() < load.end) {
+        if (load.rate != 0)
+            std::this_thread::sleep_until(next += std::chrono::microseconds(1'000'000 / load.rate));
         sqlite3_bind_int64(statement, 1, dice.between(1, load.rows));
         sqlite3_bind_int64(statement, 2, dice.between(-100, 100));
         const auto before = steady_clock::now();
@@ -76,7 +84,10 @@ int main(int argc, char** argv) {
     load.mode = arguments.text("mode", "");
     load.rows = arguments.number("rows", 1000);
     const auto threads = static_cast<size_t>(arguments.number("threads", 1));
-    const int64_t commits = arguments.number("commits", 1000);
+    load.inserts = arguments.has("insert");
+    load.rate = arguments.number("rate", 0);
+    const int64_t seconds = arguments.number("seconds", 0);
+    const int64_t commits = arguments.number("commits", seconds == 0 ? 1000 : INT64_MAX);
     const auto run = static_cast<uint64_t>(arguments.number("run", 0));
     arguments.finish(1, "bench_commit DB --threads N --commits N --sync LEVEL ...");
     load.path = arguments.words()[0];
@@ -90,6 +101,7 @@ int main(int argc, char** argv) {
     std::atomic<bool> well(true);
     std::vector<std::vector<double>> took_us(threads);
     const auto before = steady_clock::now();
+    if (seconds != 0) load.end = before + std::chrono::seconds(seconds);
     std::vector<std::thread> workers;
     for (size_t i = 0; i < threads; ++i) {
         workers.emplace_back([&, i] {
@@ -99,9 +111,13 @@ int main(int argc, char** argv) {
     for (std::thread& worker : workers) worker.join();
     const std::chrono::duration<double> took = steady_clock::now() - before;
     Series all;
-    for (const auto& of_thread : took_us)
+    double done = 0;
+    for (const auto& of_thread : took_us) {
         for (const double us : of_thread) all.add(us);
-    std::printf("%.1f %.1f %.1f\n", static_cast<double>(commits) / took.count(), all.quantile(0.5),
-                all.quantile(0.99));
+        done += static_cast<double>(of_thread.size());
+    }
+    std::printf("%.1f %.1f %.1f %.1f\n",
+                done / (seconds != 0 ? static_cast<double>(seconds) : took.count()),
+                all.quantile(0.5), all.quantile(0.99), all.most());
     return well ? 0 : 1;
 }

@@ -19,8 +19,7 @@ struct Setting {
     int pairs = 7;
     double seconds = 3;  // of one load
     bool quick = false;
-    std::string only;      // throughput: shapes whose name contains this
-    std::string postgres;  // tests/bench/postgres, when it is the caller
+    std::string only;  // throughput: shapes whose name contains this
     int64_t snapshot_mib = 1024;
     int64_t idle_seconds = 60;
 };
@@ -77,7 +76,6 @@ void run_latency(const Setting& setting, Report& report);
 void run_apply(const Setting& setting, Report& report);
 void run_snapshot(const Setting& setting, Report& report);
 void run_commit(const Setting& setting, Report& report);
-void run_postgres(const Setting& setting, Report& report);
 void run_curve(const Setting& setting, Report& report);
 void run_leases(const Setting& setting, Report& report);
 void run_idle(const Setting& setting, Report& report);
