@@ -80,6 +80,10 @@ void want_receipt(const Control& control) {
     control->receipt_wanted_ns.store(boot_now().ns, std::memory_order_relaxed);
 }
 
+void want_applied(const Control& control) {
+    control->applied_wanted_ns.store(boot_now().ns, std::memory_order_relaxed);
+}
+
 // True: the voters decide how many confirmations are enough, and no committer does.
 bool voters_decide(const Control& control) {
     return control->confirmations.load(std::memory_order_acquire) != 0;
@@ -223,9 +227,7 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
         last_ = LastCommit::confirmed;
         return;
     }
-    if (policy_.rule.level == AckLevel::applied) {
-        file.control->applied_wanted_ns.store(boot_now().ns, std::memory_order_relaxed);
-    }
+    if (policy_.rule.level == AckLevel::applied) want_applied(file.control);
     if (!header) return;
     if (!durable) want_receipt(file.control);
     const WalMoment moment{header->change, header->salt.salt1, header->salt.salt2,
@@ -350,6 +352,7 @@ bool CommitWait::post(DatabaseFile& file, uint32_t page_bytes, Instant deadline)
     frames.change = header->change + 1;
     frames.checksum_a = load_be32(header_.data() + 16);
     frames.checksum_b = load_be32(header_.data() + 20);
+    if (policy_.rule.level == AckLevel::applied) want_applied(file.control);
     word_ = post_commit(file.control->prepare, frames);
     if (policy_.rule.level == AckLevel::received) {
         want_receipt(file.control);

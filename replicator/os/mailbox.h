@@ -17,28 +17,31 @@ template <class T>
 class Mailbox {
   public:
     void put(T item) {
-        bool first;
-        {
-            std::lock_guard lock(mutex_);
-            first = items_.empty();
-            items_.push_back(std::move(item));
-        }
-        if (first) wake();
+        put_quietly(std::move(item));
+        wake();
+    }
+    // For a taker that will look soon by itself.
+    void put_quietly(T item) {
+        std::lock_guard lock(mutex_);
+        items_.push_back(std::move(item));
+    }
+    // Makes no system call if the taker is awake already.
+    void wake() {
+        came_.notify_one();
+        event_.signal();
     }
     // Puts all items at once and leaves `items` empty.
     void put_all(std::deque<T>& items) {
         if (items.empty()) return;
-        bool first;
         {
             std::lock_guard lock(mutex_);
-            first = items_.empty();
-            if (first)
+            if (items_.empty())
                 items_.swap(items);
             else
                 std::move(items.begin(), items.end(), std::back_inserter(items_));
         }
         items.clear();
-        if (first) wake();
+        wake();
     }
     // Takes all items. Does not wait.
     std::deque<T> take() {
@@ -67,12 +70,6 @@ class Mailbox {
     int fd() const { return event_.fd(); }
 
   private:
-    // Called only for the first item: the taker takes all, so one signal is enough.
-    void wake() {
-        came_.notify_one();
-        event_.signal();
-    }
-
     mutable std::mutex mutex_;  // guards items_ and closed_
     std::condition_variable came_;
     std::deque<T> items_;

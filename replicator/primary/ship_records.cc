@@ -44,7 +44,8 @@ void ShipLoop::ship_what_was_gathered() {
 bool ShipLoop::receipts_are_wanted() const { return is_wanted(control_->receipt_wanted_ns); }
 
 void ShipLoop::act(Peer& peer, replica_progress_action::SendRecords& action) {
-    if (receipts_are_wanted()) action.envelope.flags |= kDataReceiptWanted;
+    if (receipts_are_wanted() || is_wanted(control_->applied_wanted_ns))
+        action.envelope.flags |= kDataReceiptWanted;
     const auto send = [&](ByteView envelope, Bytes body) {
         return link_->send(peer.main, envelope, std::move(body));
     };

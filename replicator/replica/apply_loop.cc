@@ -19,6 +19,11 @@ using namespace std::chrono_literals;
 constexpr Nanos kIdle = 1s;     // then settle the database
 constexpr Nanos kRetry = 50ms;  // after a failed apply or install
 constexpr Nanos kLookEvery = 1s;
+// If records keep coming quickly, those of kApplyTogether make one local commit.
+constexpr Nanos kQuickTurn = 700us;
+constexpr int kQuickTurns = 3;
+constexpr Nanos kApplyTogether = 2ms;
+constexpr uint64_t kWorthAPause = 2;  // records
 // Compared at each look. Commits wait for this thread, and a start compares more.
 constexpr uint64_t kRecordsPerLook = 50;
 
@@ -168,9 +173,11 @@ void ApplyLoop::stop() {
 
 void ApplyLoop::run() {
     give_way(shared_.gives_way);
-    while (true) {
+    for (int quick_turns = 0;;) {
         const Nanos next = std::clamp(delay_.next() - boot_now(), Nanos(1ms), kIdle);
+        const Instant ready = boot_now();
         std::deque<ApplyCommand> commands = shared_.to_apply.wait(retry_ ? kRetry : next);
+        quick_turns = boot_now() - ready < kQuickTurn ? std::min(quick_turns + 1, kQuickTurns) : 0;
         if (commands.empty() && shared_.to_apply.closed()) break;
         for (ApplyCommand& command : commands) std::visit([&](auto& c) { handle(c); }, command);
         if (syncing_)
@@ -180,6 +187,12 @@ void ApplyLoop::run() {
         const bool idle = commands.empty();
         if (applier_ && !syncing_) look_after_database(idle);
         if (applier_ && !syncing_) maintain(idle);
+        const bool nobody_waits = !syncing_ && boot_now() < shared_.net_looks_at.load();
+        if (quick_turns == kQuickTurns && nobody_waits) {
+            const uint64_t before = shared_.durable_lsn.load();
+            pause_for(kApplyTogether);
+            if (shared_.durable_lsn.load() - before < kWorthAPause) quick_turns = 0;
+        }
     }
     end_sync();
     apply_what_is_due();
@@ -235,7 +248,8 @@ void ApplyLoop::apply_what_is_due() {
     }
     const auto tell = [&] {
         applied_to(applier_->applied());
-        shared_.to_net.put(receiver_event::Applied{applier_->applied().position.lsn});
+        shared_.to_net.put_quietly(receiver_event::Applied{applier_->applied().position.lsn});
+        if (boot_now() >= shared_.net_looks_at.load()) shared_.to_net.wake();
     };
     // Catching up may take minutes. Commits that wait, and an operator's hold, cannot wait for its
     // end.

@@ -210,7 +210,13 @@ void LogWriter::publish_durable() {
     if (synced) applies_now();
 }
 
-void LogWriter::applies_now() { shared_.to_apply.put(apply_command::Apply{}); }
+// If only a held-back commit has become durable, the net thread calls once that is settled.
+void LogWriter::applies_now() {
+    const Lsn durable{shared_.durable_lsn.load()}, committed{shared_.committed_lsn.load()};
+    const Lsn before = durable_told_.exchange(durable);
+    if (durable != before.next() || committed != before)
+        shared_.to_apply.put(apply_command::Apply{});
+}
 
 // True: more records are durable than before.
 bool LogWriter::make_durable() {

@@ -70,6 +70,7 @@ class LogWriter {
     Instant synced_{0};
     Instant retained_{0};
     std::deque<ReceiverEvent> to_net_;  // reported together, before and after each sync
+    std::atomic<Lsn> durable_told_{};   // to the apply thread
     std::thread thread_;
 };
 

@@ -46,10 +46,13 @@ void ReplicaLoop::stop() {
 
 void ReplicaLoop::run() {
     give_way(shared_.gives_way);
-    while (true) {
-        Nanos left = receiver_->deadline() - boot_now();
+    for (Instant looked;;) {
+        Instant due = receiver_->deadline();
+        if (looked < promised_look_) due = std::min(due, promised_look_);
+        const Nanos left = due - boot_now();
         link_->wait({shared_.to_net.fd(), shared_.host->answers_fd()},
                     std::clamp(left, Nanos(0), kNetWait));
+        looked = boot_now();
         hear_others();
         if (stopping_.load()) return;
         receive_all();
@@ -97,6 +100,7 @@ void ReplicaLoop::receive_all() {
         if (hello != nullptr && !shared_.host->epoch_guard().votes())
             hello->node = peer_auth_->first_key_of(hello->node);
         if (!admitted(*incoming, *envelope, *body)) continue;
+        if (envelope->type == MessageType::data) promise_look(*envelope);
         frame_ = incoming->body;
         perform_all(receiver_event::Received{incoming->from, *envelope, std::move(body).value(),
                                              shared_.host->epoch_guard().votes()});
@@ -108,6 +112,12 @@ void ReplicaLoop::receive_all() {
     }
     // Records that arrive together are synced together.
     store_or_hand_over();
+}
+
+// Spares the apply thread to wake this one for each commit.
+void ReplicaLoop::promise_look(const Envelope& data) {
+    promised_look_ = boot_now() + kLazyAckAfter;
+    shared_.net_looks_at.store((data.flags & kDataReceiptWanted) != 0 ? Instant{} : promised_look_);
 }
 
 JoinHandler::Followed ReplicaLoop::followed() const {

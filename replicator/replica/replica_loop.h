@@ -33,6 +33,7 @@ class ReplicaLoop {
     void run();
     void hear_others();
     void receive_all();
+    void promise_look(const Envelope& data);
     JoinHandler::Followed followed() const;
     void step(const ReceiverEvent& event);
     void perform_all(const ReceiverEvent& event);
@@ -79,6 +80,7 @@ class ReplicaLoop {
     LagHistory history_;                  // of the primary's log
     std::string told_state_;
     std::string told_refusal_;
+    Instant promised_look_;
     std::thread thread_;
     std::atomic<bool> stopping_{false};
 };

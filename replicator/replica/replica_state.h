@@ -118,7 +118,10 @@ struct ReplicaShared {
     std::atomic<uint64_t> durable_lsn{0};       // store writes; of the log
     std::atomic<uint64_t> sync_durable_lsn{0};  // store writes; of the sync's log
     std::atomic<uint64_t> committed_lsn{0};     // net writes
-    std::atomic<uint64_t> keep_from_lsn{0};     // apply writes: the log is needed from here on
+    // Net writes: no commit waits for the apply thread, and the net thread looks into to_net at
+    // this time.
+    std::atomic<Instant> net_looks_at{};
+    std::atomic<uint64_t> keep_from_lsn{0};  // apply writes: the log is needed from here on
     // apply writes: the database is moving from the log to the sync's log.
     std::atomic<bool> installing{false};
     std::atomic<bool> may_show_all{false};  // apply writes: see Applier::waits_for()

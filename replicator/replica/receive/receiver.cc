@@ -29,7 +29,8 @@ void Receiver::State::end_session(const std::string& why) {
     if (sync < SyncStep::installing) abort_sync(why);
     abandon();
     session.reset();
-    ack_wanted = at_gap = false;
+    ack_at.reset();
+    at_gap = false;
     emit(act::Report{"the session ended: " + why});
 }
 
@@ -190,8 +191,14 @@ void Receiver::State::welcome() {
 
 // -- records
 
+void Receiver::State::ack_after(Instant since) {
+    const Instant due =
+        open() && session->is_urgent ? last_ack + kAckCoalesce : since + kLazyAckAfter;
+    ack_at = std::min(ack_at.value_or(due), due);
+}
+
 void Receiver::State::ack() {
-    ack_wanted = false;
+    ack_at.reset();
     last_ack = now;
     session->credit_told = session->credit.consumed();
     Ack ack;
@@ -216,7 +223,8 @@ void Receiver::State::data(const Envelope& envelope, const Data& data) {
     }
     const uint64_t body_bytes = kDataPrefixBytes + bytes.bytes().size();
     committed = std::max(committed, data.committed);
-    session->receipt_wanted |= (envelope.flags & kDataReceiptWanted) != 0;
+    session->is_urgent = (envelope.flags & kDataReceiptWanted) != 0;
+    session->receipt_wanted |= session->is_urgent;
     bool expected = state == ReplicaState::following || sync_has_log();
     bool repeat = !assembly.open() && envelope.lsn <= accepted.position.lsn;
     if (!expected || at_gap || repeat || log_failed) return session->credit.discarded(body_bytes);
@@ -272,7 +280,7 @@ void Receiver::State::on(const ev::Appended& event) {
     received = done.point;
     // While a session opens, confirmed records belong to the window of an earlier session.
     if (open()) session->credit.taken_to(done.queued);
-    ack_wanted = true;
+    ack_after(now);
     if (unanswered.empty() && open() && std::exchange(session->receipt_wanted, false)) ack();
     complete_sync();
 }
@@ -304,15 +312,17 @@ void Receiver::State::on(const ev::Durable& event) {
 void Receiver::State::on(const ev::Applied& event) {
     applied = event.lsn;
     if (sync != SyncStep::none) return;
-    ack_wanted = true;
-    if (open() && applied == received.position.lsn) ack();
+    ack_after(last_ack);
+    if (open() && session->is_urgent && applied == received.position.lsn) ack();
 }
 
 void Receiver::State::heartbeat(const Heartbeat& beat) {
     session->echo_unix_ns = beat.sent_unix_ns;
     primary_end = beat.end;
+    const bool settles = beat.committed > committed;
     committed = std::max(committed, beat.committed);
     emit(act::PrimaryHeard{beat.end, beat.sent_unix_ns, beat.log_bytes});
+    if (settles) return ack_after(last_ack);
     ack();
 }
 
@@ -374,7 +384,7 @@ void Receiver::State::on_time() {
         return break_session(RefuseCode::unknown_session, "the sync connection went silent");
     }
     bool credit_due = session->credit.consumed() - session->credit_told >= kAckEveryBytes;
-    if (credit_due || (ack_wanted && now - last_ack >= kAckCoalesce)) ack();
+    if (credit_due || (ack_at && now >= *ack_at)) ack();
 }
 
 void Receiver::State::check_invariants() const {
@@ -440,7 +450,7 @@ Instant Receiver::deadline() const {
     const State& s = *state_;
     if (!s.session) return {INT64_MAX};
     Instant due = s.heard + limits::kPeerSilentAfter;
-    if (s.open() && s.ack_wanted) due = std::min(due, s.last_ack + kAckCoalesce);
+    if (s.open() && s.ack_at) due = std::min(due, *s.ack_at);
     if (s.sync == SyncStep::ending || !s.asks.empty()) {
         due = std::min(due, s.sync_heard + kSyncStalledAfter);
     }

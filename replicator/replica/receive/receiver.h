@@ -208,6 +208,10 @@ using ReceiverAction = std::variant<
 // shown.
 constexpr Nanos kRefusalShown = std::chrono::minutes(1);
 
+// News for which no commit waits may take this long to reach the primary. Mostly the next record's
+// acknowledgement carries it.
+constexpr Nanos kLazyAckAfter = std::chrono::milliseconds(10);
+
 struct ReceiverView {
     ReplicaState state = ReplicaState::empty;
     std::string reason;

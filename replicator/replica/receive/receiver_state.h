@@ -49,7 +49,8 @@ struct Receiver::State {
     int comparisons = 0;  // Compare not yet answered, of any session
     uint32_t last_ask = 0;
     Instant sync_heard, now, heard, last_ack, refused_at;
-    bool asked_all = false, ack_wanted = false, stopping = false;
+    std::optional<Instant> ack_at;
+    bool asked_all = false, stopping = false;
     std::vector<ReceiverAction> out;
 
     // Constructs in place: for a variant moved from a temporary, g++ 12 prints false warnings.
@@ -93,6 +94,7 @@ struct Receiver::State {
     void proceed();
     void welcome();
     void ack();
+    void ack_after(Instant since);
     void data(const Envelope& envelope, const Data& data);
     Status take_records(const Envelope& envelope, const Frame& frame);
     void publish_committed();

@@ -32,6 +32,7 @@ struct Session {
     uint64_t credit_told = 0;  // consumed() at the last ack
     int64_t echo_unix_ns = 0;
     RecordDeltas deltas;
+    bool is_urgent = false;  // a commit may wait until the last records are received or applied
     bool receipt_wanted = false;  // of records whose Appended is still to come
     // Numbers of the newest sync that began, and of the newest one whose log was created.
     uint64_t sync_begun = 0;
