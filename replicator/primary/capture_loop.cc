@@ -14,9 +14,10 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Nanos kNapShortest = 300us;
-constexpr Nanos kNapLongest = 1ms;
-// If one look finds more commits than this, the naps grow.
-constexpr uint64_t kBusyCommits = 16;
+constexpr Nanos kNapLongest = 4ms;
+// If a look finds commits at shorter distances than this, the naps grow. Each batch costs the
+// replica a sync, and both nodes several wake-ups. A commit that waits ends the nap.
+constexpr Nanos kBusyCommitEvery = 600us;
 // How many looks in a row must find nothing before the thread sleeps. While programs notify, the
 // ship thread captures, and one look is enough.
 constexpr int kQuietLooks = 3;
@@ -289,6 +290,16 @@ void CaptureLoop::durable_through(Lsn lsn) {
     control_.bump_acks(true);
 }
 
+void CaptureLoop::pace_naps(uint64_t commits) {
+    const Instant now = boot_now();
+    const Nanos since =
+        now - Instant{view_.last_commit_ns.exchange(now.ns, std::memory_order_relaxed)};
+    commits_are_rare_ = commits == 1 && since > kQuietLooks * kBusyCommitEvery;
+    const bool is_busy = since < static_cast<int64_t>(commits) * kBusyCommitEvery;
+    poll_interval_ = is_busy ? std::min(kNapLongest, poll_interval_ * 5 / 4)
+                             : std::max(kNapShortest, poll_interval_ / 2);
+}
+
 bool CaptureLoop::look() {
     if (capturer_->compares_file() && has_company()) capturer_->sees_company();
     Lsn before = capturer_->captured();
@@ -299,11 +310,7 @@ bool CaptureLoop::look() {
     if (progress) {
         view_.log_bytes.fetch_add(progress->bytes, std::memory_order_relaxed);
         if (progress->commits > 0 || progress->rebased) {
-            view_.last_commit_ns.store(boot_now().ns, std::memory_order_relaxed);
-            if (progress->commits > kBusyCommits)
-                poll_interval_ = std::min(kNapLongest, poll_interval_ * 2);
-            else if (progress->commits < kBusyCommits / 2)
-                poll_interval_ = std::max(kNapShortest, poll_interval_ / 2);
+            pace_naps(progress->commits);
         }
         if (progress->rebased) {
             note(NoteLevel::warning, "gap in the captured history, replicas will delta-sync",
@@ -344,14 +351,15 @@ void CaptureLoop::set_failing() {
 
 void CaptureLoop::rest(bool captured) {
     quiet_looks_ = captured ? 0 : quiet_looks_ + 1;
-    bool needs_polling;
+    bool needs_polling, is_rare;
     Nanos nap;
     {
         const std::lock_guard lock(looking_);
         needs_polling = capturer_->needs_polling();
         nap = needs_polling ? kNapShortest : poll_interval_;
+        is_rare = commits_are_rare_;
     }
-    const int enough = is_notified_for() ? 1 : kQuietLooks;
+    const int enough = is_rare ? 0 : is_notified_for() ? 1 : kQuietLooks;
     if (quiet_looks_ >= enough && !needs_polling) {
         sleep_until_rung();
         return;

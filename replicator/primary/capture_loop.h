@@ -114,7 +114,8 @@ class CaptureLoop {
     bool has_settled(const FileStat& found);
     void leave_moved_file();
     void publish_problem(const std::string& sentence);
-    bool look();  // one poll; true when something was captured or settled
+    bool look();
+    void pace_naps(uint64_t commits);  // one poll; true when something was captured or settled
     bool look_and_tell();
     void mark_epoch();
     bool note_and_look();
@@ -165,6 +166,7 @@ class CaptureLoop {
     std::atomic<bool> epoch_record_due_{false};
     std::atomic<int64_t> notified_ns_{0};  // boot clock; last notification
     uint32_t wake_word_seen_ = 0;          // the wake word before the last look
+    bool commits_are_rare_ = false;
     Nanos poll_interval_{0};
     int quiet_looks_ = 0;
     Instant begun_{0};  // when a commit was first seen that is written but not visible
