@@ -258,7 +258,10 @@ Status Log::State::flush_buffer() {
     dirty = true;
     // After an error, the next call writes the same bytes to the same place again.
     TANIST_TRY(tail.write_at(buffer_at, buffer));
-    buffer_at += buffer.size();
+    const uint64_t at = std::exchange(buffer_at, buffer_at + buffer.size());
+    // The part of a long record may be overwritten, if that record is abandoned.
+    if (!appending)
+        recent.keep({generation, segments.back().first(), at}, buffer, options.recent_bytes);
     buffer.clear();
     return ok_status();
 }
@@ -464,6 +467,7 @@ bool Log::was_removed() const {
 
 Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes) {
     State& s = *state_;
+    s.recent.release_if_idle();
     uint64_t held = stat().bytes;
     while (s.segments.size() > 1) {
         const LiveSegment oldest = s.segments.front();

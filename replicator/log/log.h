@@ -35,6 +35,9 @@ struct LogOptions {
     // is not sealed with this key, they start a new segment.
     std::shared_ptr<const LogCipher> cipher = nullptr;
     bool seal = false;
+    // So much of the newest records stays in memory for the readers, until retain() finds the log
+    // idle.
+    size_t recent_bytes = 0;
 };
 
 // A sync that another thread performs: Log::begin_sync(), LogSync::run(), Log::end_sync().

@@ -81,10 +81,17 @@ struct LogReader::State {
         return ok_status();
     }
 
+    // May end early, at the end of a record.
+    Result<size_t> read_at(uint64_t offset, MutableBytes out) const {
+        const size_t kept = log.recent.read({generation, first, offset}, out);
+        return kept > 0 ? kept : file.read_at(offset, out);
+    }
+
     Result<StoredHead> decode_at(uint64_t offset, Lsn lsn) {
         std::array<uint8_t, kSealedHeadBytes> bytes;
         const MutableBytes head = MutableBytes(bytes).first(form.head_bytes());
-        TANIST_TRY(file.read_exactly_at(offset, head));
+        if (log.recent.read({generation, first, offset}, head) < head.size())
+            TANIST_TRY(file.read_exactly_at(offset, head));
         return decode(head, offset, lsn);
     }
 
@@ -115,7 +122,7 @@ struct LogReader::State {
         if (offset < payload_end && !out.empty()) {
             const size_t count = std::min<uint64_t>(out.size(), payload_end - offset);
             const StoredRead from_file = [this](uint64_t at, MutableBytes bytes) {
-                return file.read_at(at, bytes);
+                return read_at(at, bytes);
             };
             Status got = form.read_payload(from_file, cached_at, *cached,
                                            offset - kRecordHeaderBytes, out.first(count));
@@ -227,7 +234,7 @@ Result<LogReader::Run> LogReader::State::read_records(Lsn from, Lsn end, size_t 
     Bytes& stored = form.sealed() ? sealed : out;
     const size_t stored_from = form.sealed() ? 0 : before;
     stored.resize(stored_from + (from == end ? stored_bytes(cached->header) : bytes_max));
-    Result<size_t> got = file.read_at(start, MutableBytes(stored).subspan(stored_from));
+    Result<size_t> got = read_at(start, MutableBytes(stored).subspan(stored_from));
     if (!got.ok()) return std::move(got).error();
     const size_t stored_bytes_read = *got;
     Run run{from, 0};

@@ -9,6 +9,7 @@
 #include "replicator/base/hash.h"
 #include "replicator/log/directory.h"
 #include "replicator/log/log.h"
+#include "replicator/log/recent_writes.h"
 #include "replicator/log/record_form.h"
 #include "replicator/os/file.h"
 
@@ -39,6 +40,8 @@ struct Log::State {
     LogPoint published;                 // guarded by mutex
     uint64_t generation = 0;            // counts reset(); guarded by mutex
     Lsn lent;                           // first LSN of the lent segment; guarded by mutex
+
+    RecentWrites recent;
 
     // -- owner thread only, from here on.
     File tail;  // the last segment
