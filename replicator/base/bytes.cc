@@ -4,13 +4,6 @@
 
 namespace tanist {
 
-uint64_t ByteReader::integer(size_t count) {
-    ByteView got = raw(count);
-    uint64_t v = 0;
-    for (size_t i = got.size(); i-- > 0;) v = (v << 8) | got[i];
-    return v;
-}
-
 ByteView ByteReader::raw(size_t count) {
     if (!ok_ || count > bytes_.size() - at_) {
         ok_ = false;

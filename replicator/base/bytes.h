@@ -4,6 +4,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -46,7 +47,11 @@ class ByteReader {
     size_t at() const { return at_; }
 
   private:
-    uint64_t integer(size_t count);
+    uint64_t integer(size_t count) {
+        uint64_t value = 0;
+        if (const ByteView got = raw(count); !got.empty()) std::memcpy(&value, got.data(), count);
+        return std::endian::native == std::endian::little ? value : __builtin_bswap64(value);
+    }
     ByteView bytes_;
     size_t at_ = 0;
     bool ok_ = true;
