@@ -86,6 +86,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     const bool reads = !exclusive && (slots & kReadSlots) != 0 && file.control;
     int rc;
     if ((flags & SQLITE_SHM_LOCK) != 0) {
+        if (reads && turn_.take_starving()) wait_for_writer(file, real);
         if (reads) turn_.about_to_read(file.control->turn, file.settings.commit.pipelines());
         if (exclusive && first == kLockWrite) {
             rc = take_write(file, real);
@@ -109,6 +110,22 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     if (reads) turn_.has_read(file.control->turn);
     if (!exclusive && std::exchange(has_committed_, false)) let_engine_catch_up(file);
     return given;
+}
+
+// Holds the turn until the present writer has ended, so that its next transaction comes after ours.
+void WalGate::wait_for_writer(DatabaseFile& file, sqlite3_file* real) {
+    constexpr Nanos kPatience = std::chrono::milliseconds(20);
+    constexpr Nanos kLookEvery = std::chrono::microseconds(30);
+    if (exclusive_ != 0) return;
+    for (const Instant give_up = boot_now() + kPatience; boot_now() < give_up;
+         pause_for(kLookEvery)) {
+        turn_.insist(file.control->turn);
+        if (!turn_.is_ours() ||
+            real_lock(real, kLockWrite, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE) != SQLITE_OK)
+            continue;
+        real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
+        return;
+    }
 }
 
 // A slow fsync delays the engine, which writes back and restarts a long WAL. So a fast writer waits
@@ -159,6 +176,9 @@ int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
     int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
     if (rc == SQLITE_BUSY && writer && file.control) rc = wait_for_engine(file, real);
     if (writer && file.control) turn_.asked_to_write(file.control->turn, rc == SQLITE_OK);
+    const bool tries_again = file.busy_handler != nullptr && file.busy_handler[0] != nullptr;
+    if (rc == SQLITE_BUSY && writer && tries_again && region0_ != nullptr)
+        turn_.was_refused(word(kChangeAt), boot_now());
     if (rc != SQLITE_OK) return rc;
     if (!writer && engine_must_mark(file)) {
         real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);

@@ -41,6 +41,7 @@ class WalGate {
 
   private:
     int take_write(DatabaseFile& file, sqlite3_file* real);
+    void wait_for_writer(DatabaseFile& file, sqlite3_file* real);
     int wait_for_engine(DatabaseFile& file, sqlite3_file* real);
     int ask_lease(DatabaseFile& file) const;
     int give_write(DatabaseFile& file, sqlite3_file* real);

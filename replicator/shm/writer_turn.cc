@@ -12,9 +12,24 @@ constexpr int kReadsBeforeWrite = 4;
 }  // namespace
 
 void WriterTurn::about_to_read(ControlTurn& turn, bool pipelined) {
-    if (!writes_next_ || !pipelined || ours_) return;
+    if (!writes_next_ || ours_ || (!pipelined && turn.holder.load(std::memory_order_relaxed) == 0))
+        return;
+    insist(turn);
+    if (!pipelined) leave(turn);
+}
+
+void WriterTurn::insist(ControlTurn& turn) {
     while (self_ == 0) self_ = static_cast<uint32_t>(random_u64());
+    if (turn.holder.load() == self_)
+        return turn.since_ns.store(boot_now().ns, std::memory_order_relaxed);
     ours_ = enter(turn);
+}
+
+// Behind one long transaction a writer does not starve, and its busy timeout must not grow.
+void WriterTurn::was_refused(uint32_t change, Instant now) {
+    if (first_refusal_.ns == 0) first_refusal_ = now;
+    const bool others_commit = std::exchange(refused_at_change_, change) != change;
+    is_starving_ = others_commit && now - first_refusal_ >= kStarvedAfter;
 }
 
 void WriterTurn::has_read(ControlTurn& turn) {
@@ -26,7 +41,8 @@ void WriterTurn::has_read(ControlTurn& turn) {
 void WriterTurn::asked_to_write(ControlTurn& turn, bool got_it) {
     writes_next_ = true;
     reads_ = 0;
-    if (!got_it) leave(turn);
+    if (!got_it) return leave(turn);
+    first_refusal_ = {};
 }
 
 void WriterTurn::has_written(ControlTurn& turn) {

@@ -5,11 +5,15 @@
 // before SQLite takes its snapshot. If a writer waited later, its snapshot would be old and it
 // would have to sleep after all.
 //
+// Other writers take the turn only if they starve: a writer that never pauses has WRITE again long
+// before a sleeping one wakes up. All writers wait for such a turn.
+//
 // The turn is advice, not a lock. No writer waits longer than a millisecond. A holder that keeps
 // the turn longer (in a long transaction, or killed) is passed over.
 #pragma once
 
 #include <cstdint>
+#include <utility>
 
 #include "replicator/os/clock.h"
 #include "replicator/shm/control_block.h"
@@ -19,6 +23,7 @@ namespace tanist {
 class WriterTurn {
   public:
     static constexpr Nanos kLongest = std::chrono::milliseconds(1);
+    static constexpr Nanos kStarvedAfter = std::chrono::milliseconds(50);
 
     // Before a READ lock is taken. `pipelined`: the next commit will be pipelined.
     void about_to_read(ControlTurn& turn, bool pipelined);
@@ -28,6 +33,12 @@ class WriterTurn {
     void asked_to_write(ControlTurn& turn, bool got_it);
     // After WRITE is free again.
     void has_written(ControlTurn& turn);
+    // After a refusal of WRITE. `change` is the wal-index's iChange.
+    void was_refused(uint32_t change, Instant now);
+    // True once after a refusal, if others have been committing for kStarvedAfter meanwhile.
+    bool take_starving() { return std::exchange(is_starving_, false); }
+    // Takes the turn, or keeps it from being passed over.
+    void insist(ControlTurn& turn);
     bool is_ours() const { return ours_; }
 
   private:
@@ -37,7 +48,10 @@ class WriterTurn {
     uint32_t self_ = 0;         // random, not 0
     bool writes_next_ = false;  // guessed from the last transaction
     bool ours_ = false;
-    int reads_ = 0;  // reads since the last write
+    int reads_ = 0;          // reads since the last write
+    Instant first_refusal_;  // since the last write
+    uint32_t refused_at_change_ = 0;
+    bool is_starving_ = false;
 };
 
 }  // namespace tanist

@@ -77,3 +77,15 @@ TEST_CASE("writer turn: who reads and reads, or does not get WRITE, gives it bac
     b.turn.asked_to_write(line, false);
     CHECK(line.holder == 0);
 }
+
+TEST_CASE("writer turn: a writer starves beside many commits, not behind one long transaction") {
+    WriterTurn turn;
+    const Instant first{1}, late = first + WriterTurn::kStarvedAfter;
+    turn.was_refused(7, first);
+    CHECK_FALSE(turn.take_starving());
+    turn.was_refused(7, late);
+    CHECK_FALSE(turn.take_starving());
+    turn.was_refused(8, late);
+    CHECK(turn.take_starving());
+    CHECK_FALSE(turn.take_starving());
+}
