@@ -3,13 +3,13 @@
 #include <memory>
 #include <optional>
 
-#include "failover/adapters/sodium_signer.h"
 #include "failover/cli/commands.h"
 #include "failover/cli/output.h"
 #include "failover/core/hard_state.h"
 #include "replicator/os/file.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/owner.h"
+#include "replicator/peer/peer_auth.h"
 
 namespace tanist {
 namespace {
@@ -48,17 +48,9 @@ Result<Config> read_config(const std::string& named) {
     const ActingAsOwner owner(path);
     Result<Bytes> bytes = read_file(path, failover::kHardStateFileBytes);
     if (!bytes) return std::move(bytes).error();
-    std::optional<failover::HardState> newest;
-    for (size_t at = 0; at + failover::kHardStateSlotBytes <= bytes->size();
-         at += failover::kHardStateSlotBytes) {
-        const ByteView slot = ByteView(*bytes).subspan(at, failover::kHardStateSlotBytes);
-        Result<failover::HardState> hard_state = failover::decode_slot(slot);
-        if (!hard_state && hard_state.error().code == Errc::version)
-            return std::move(hard_state).error();
-        if (hard_state && (!newest || newest->serial < hard_state->serial))
-            newest = *std::move(hard_state);
-    }
-    if (newest) return newest->config;
+    const Result<failover::LoadedHardState> newest = failover::newest_slot(*bytes);
+    if (!newest) return newest.error();
+    if (newest->hard_state) return newest->hard_state->config;
     return Error{Errc::corrupt, path + " has no valid ballot"};
 }
 
@@ -125,10 +117,9 @@ int run_token_verify(const TokenOptions& options) {
     if (!token) return print_error(token.error(), options.json);
     Result<Config> config = read_config(options.members.empty() ? options.token : options.members);
     if (!config) return print_error(config.error(), options.json);
-    // Nothing is signed, so the seed does not matter.
-    auto signer = failover::SodiumSigner::from_seed(Bytes(32));
+    const Result<Identity> signer = Identity::create();  // it signs nothing
     if (!signer) return print_error(signer.error(), options.json);
-    Status valid = failover::verify(*token, *config, **signer);
+    Status valid = failover::verify(*token, *config, IdentitySigner(*signer));
     if (!valid) return print_error(valid.error(), options.json, kExitRefused);
     if (options.json) {
         Json json = token_json(*token);

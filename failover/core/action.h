@@ -88,6 +88,7 @@ struct AskAuthority {
 // For status, log, metrics and hooks.
 struct Report {
     std::string what;
+    enum { news, refusal, alarm } kind = news;  // refusal: of an operator's order
 };
 
 }  // namespace action

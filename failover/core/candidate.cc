@@ -77,12 +77,14 @@ VoteKind Candidate::automatic_kind() const {
     }
     const Config& config = node_context_.config;
     if (config.lag_max_on_failover > 0) return VoteKind::lossy;
-    // Earlier versions do not know the kind `again`. None of them is in a group with an authority.
     const std::optional<Token>& last = voter_.token();
     const Position end = node_context_.log.end.position;
     const bool led = last && last->leader() == node_context_.self() &&
                      end >= last->terms.base.position && end.epoch <= last->epoch();
-    return led && config.authority() ? VoteKind::again : VoteKind::automatic;
+    // Earlier versions do not know the kind `again`, so it is used only where it may be needed.
+    const Policy& policy = voter_.hard_state().policy;
+    const bool degraded = policy.id != PolicyId{} && policy.k < config.sync_k;
+    return led && (degraded || config.authority()) ? VoteKind::again : VoteKind::automatic;
 }
 
 // One round for each electable member that ranks better. The silent leader does not count. A member

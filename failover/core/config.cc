@@ -79,29 +79,23 @@ std::string why_invalid(const Timing& timing) {
 
 namespace {
 
-const Member* find_in(const std::vector<Member>& side, const NodeKey& node) {
-    for (const Member& member : side) {
-        if (member.node == node) return &member;
-    }
-    return nullptr;
-}
-
 bool contains(NodeSet nodes, const NodeKey& node) {
     return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
 }
 
-std::string why_invalid_side(const std::vector<Member>& side, const Config& config) {
-    if (side.size() > (config.manual() ? kManualMembersMax : kMembersMax))
+std::string why_invalid_members(const Config& config) {
+    const std::vector<Member>& members = config.members;
+    if (members.size() > (config.manual() ? kManualMembersMax : kMembersMax))
         return "a group has at most 32 members";
     size_t syncing = 0;
-    for (size_t i = 0; i < side.size(); ++i) {
-        if (side[i].node.is_zero()) return "a member has no key";
-        if (i > 0 && !(side[i - 1].node < side[i].node)) return "members are not sorted by key";
-        if (side[i].witness && side[i].nosync) return "a witness has no data to sync";
-        if (is_authority(side[i].node) && (!side[i].witness || i + 1 != side.size())) {
+    for (size_t i = 0; i < members.size(); ++i) {
+        if (members[i].node.is_zero()) return "a member has no key";
+        if (i > 0 && !(members[i - 1].node < members[i].node))
+            return "members are not sorted by key";
+        if (is_authority(members[i].node) && (!members[i].witness || i + 1 != members.size())) {
             return "a group has at most one authority, and that holds no data";
         }
-        if (side[i].syncs()) ++syncing;
+        if (members[i].syncs()) ++syncing;
     }
     if (syncing == 0) return "a group needs a member that holds data and syncs";
     if (config.sync_k >= syncing) {
@@ -132,24 +126,19 @@ const Member* Config::authority() const {
 }
 
 const Member* Config::find(const NodeKey& node) const {
-    const Member* member = find_in(members, node);
-    return member != nullptr ? member : find_in(leaving, node);
+    const auto found = std::ranges::find(members, node, &Member::node);
+    return found == members.end() ? nullptr : &*found;
 }
 
 std::vector<NodeKey> Config::voters() const {
     std::vector<NodeKey> all;
     for (const Member& member : members) all.push_back(member.node);
-    for (const Member& member : leaving) {
-        if (find_in(members, member.node) == nullptr) all.push_back(member.node);
-    }
     return all;
 }
 
 std::string why_invalid(const Config& config) {
     if (config.members.empty()) return "a group needs members";
-    std::string why = why_invalid_side(config.members, config);
-    if (why.empty() && config.joint()) why = why_invalid_side(config.leaving, config);
-    if (!why.empty()) return why;
+    if (std::string why = why_invalid_members(config); !why.empty()) return why;
     if (config.operators.size() > kOperatorsMax) return "at most 8 operator keys";
     if (config.lag_max_on_failover > 0 && config.sync_k > 0) {
         return "max_lag_on_failover is for asynchronous groups: with synchronous commits an "
@@ -163,39 +152,22 @@ std::string why_invalid(const Config& config) {
 }
 
 bool is_majority(const Config& config, NodeSet nodes) {
-    for (const auto* side : {&config.members, &config.leaving}) {
-        if (side->empty()) continue;
-        size_t count = 0;
-        for (const Member& member : *side) count += contains(nodes, member.node);
-        if (count < side->size() / 2 + 1) return false;
-    }
-    return true;
+    size_t count = 0;
+    for (const Member& member : config.members) count += contains(nodes, member.node);
+    return count > config.members.size() / 2;
 }
 
 bool meets_every_ack_set(const Config& config, NodeSet data_nodes, uint8_t k) {
-    for (const auto* side : {&config.members, &config.leaving}) {
-        if (side->empty()) continue;
-        size_t syncing = 0;
-        size_t count = 0;
-        for (const Member& member : *side) {
-            if (!member.syncs()) continue;
-            ++syncing;
-            count += contains(data_nodes, member.node);
-        }
-        if (count + k < syncing || count == 0) return false;
+    size_t count = 0, missing = 0;
+    for (const Member& member : config.members) {
+        if (member.syncs()) ++(contains(data_nodes, member.node) ? count : missing);
     }
-    return true;
+    return count > 0 && missing <= k;
 }
 
 uint8_t k_max(const Config& config) {
-    size_t least = kMembersMax;
-    for (const auto* side : {&config.members, &config.leaving}) {
-        if (side->empty()) continue;
-        size_t syncing = 0;
-        for (const Member& member : *side) syncing += member.syncs();
-        least = std::min(least, syncing);
-    }
-    return static_cast<uint8_t>(least == 0 ? 0 : least - 1);
+    const size_t syncing = std::ranges::count_if(config.members, &Member::syncs);
+    return static_cast<uint8_t>(std::clamp<size_t>(syncing, 1, kMembersMax) - 1);
 }
 
 }  // namespace tanist::failover

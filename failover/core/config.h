@@ -4,9 +4,6 @@
 // There are two quorums. An epoch needs a majority of all voters (data members and witnesses), so
 // that it is granted once. A loss-free token needs N - k of the N data members that count for
 // synchronous commits, so that it meets every set of k acknowledgements.
-//
-// While members change, a config has two sides (`leaving` is the old one). Every quorum is needed
-// on both.
 #pragma once
 
 #include <span>
@@ -31,10 +28,9 @@ struct Member {
     uint16_t priority = 100;  // a higher priority asks for votes sooner
     bool witness = false;     // votes, holds no data
     bool nofailover = false;  // elected only if an operator names it
-    bool nosync = false;      // its acks and its log do not count
     bool operator==(const Member&) const = default;
     // Sync member: its acks count, and its grants count for the data rule.
-    bool syncs() const { return !witness && !nosync; }
+    bool syncs() const { return !witness; }
 };
 
 // An authority is a witness without a key pair (authority_voter.h). Its key is a fixed prefix and
@@ -81,7 +77,6 @@ struct Config {
     GroupId group;
     ConfigId id;
     std::vector<Member> members;     // sorted by node
-    std::vector<Member> leaving;     // the old side while members change; else empty
     std::vector<NodeKey> operators;  // who may sign an OperatorCert
     uint8_t sync_k = 1;  // acknowledgements beside the primary's own log; 0: asynchronous
     AckLevel level = AckLevel::durable;
@@ -94,24 +89,23 @@ struct Config {
     Timing timing;
     bool operator==(const Config&) const = default;
 
-    const Member* find(const NodeKey& node) const;  // searches both sides; null: no member
+    const Member* find(const NodeKey& node) const;  // null: no member
     bool votes(const NodeKey& node) const { return find(node) != nullptr; }
     bool manual() const { return lease_mode == LeaseMode::none; }
     const Member* authority() const;  // null: none
-    bool joint() const { return !leaving.empty(); }
-    std::vector<NodeKey> voters() const;  // both sides, each once
+    std::vector<NodeKey> voters() const;
 };
-constexpr size_t kMembersMax = 32;        // of one side
+constexpr size_t kMembersMax = 32;
 constexpr size_t kManualMembersMax = 65;  // a primary and all its replicas
 constexpr size_t kOperatorsMax = 8;
 std::string why_invalid(const Config& config);
-void encode(const Config& config, ByteWriter& out);
-Result<Config> decode_config(ByteReader& in);
+Bytes encode(const Config& config);
+Result<Config> decode_config(ByteView bytes);
 
 using NodeSet = std::span<const NodeKey>;
-// More than half of the voters of each side.
+// More than half of the voters.
 bool is_majority(const Config& config, NodeSet nodes);
-// At least N - k of the N sync members of each side.
+// At least N - k of the N sync members.
 bool meets_every_ack_set(const Config& config, NodeSet data_nodes, uint8_t k);
 // The largest k with which commits are possible: sync members besides the primary.
 uint8_t k_max(const Config& config);

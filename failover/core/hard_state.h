@@ -46,8 +46,6 @@ struct HardState {
     bool operator==(const HardState&) const = default;
 };
 
-constexpr uint32_t kHardStateMagic = 0x4C42'4E54;  // "TNBL"
-constexpr uint16_t kHardStateVersion = 1;
 constexpr size_t kHardStateSlotBytes = 8192;
 constexpr size_t kHardStateFileBytes = 2 * kHardStateSlotBytes;
 
@@ -68,6 +66,9 @@ struct LoadedHardState {
     std::string reason;                   // lost: why
     int next_slot = 0;                    // 0 or 1
 };
+// Sets only `hard_state` and `next_slot`. Only error: version.
+Result<LoadedHardState> newest_slot(ByteView file);
+
 // Other evidence of this node's past. It reveals a hard state restored from a backup.
 struct PastEvidence {
     bool member_before = false;  // the node has been initialised as a member

@@ -160,31 +160,22 @@ void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack, Instant now,
     set_gate(now, out);
 }
 
-// The majority-th newest renewal of each side, plus the lease. This node counts as renewed now.
+// The majority-th newest renewal, plus the lease. This node counts as renewed now.
 void Leader::recompute_lease(Instant now) {
     if (phase_ == LeaderPhase::releasing || !active()) return;
-    Instant until{kForEver};
-    for (const auto* side : {&node_context_.config.members, &node_context_.config.leaving}) {
-        if (side->empty() || node_context_.config.manual()) continue;
-        std::vector<Instant> renewed;
-        for (const Member& member : *side) {
-            const auto peer = peers_.find(member.node);
-            if (member.node == node_context_.self()) {
-                renewed.push_back(now);
-            } else if (peer != peers_.end() && peer->second.renewed.ns != INT64_MIN) {
-                renewed.push_back(peer->second.renewed);
-            }
+    const Config& config = node_context_.config;
+    lease_until_ = Instant{config.manual() ? kForEver : 0};
+    if (!config.manual()) {
+        std::vector<Instant> renewed = {now};
+        for (const auto& [node, peer] : peers_) {
+            if (peer.renewed.ns != INT64_MIN) renewed.push_back(peer.renewed);
         }
-        const size_t majority = side->size() / 2 + 1;
-        if (renewed.size() < majority) {
-            lease_until_ = Instant{0};
-            return;
-        }
+        const size_t majority = config.members.size() / 2 + 1;
+        if (renewed.size() < majority) return;
         std::sort(renewed.begin(), renewed.end(), std::greater<>());
-        until = std::min(until, renewed[majority - 1] + node_context_.config.timing.lease);
+        lease_until_ = renewed[majority - 1] + config.timing.lease;
     }
-    lease_until_ = until;
-    voter_.promise_to_self(epoch(), until, now);
+    voter_.promise_to_self(epoch(), lease_until_, now);
 }
 
 // ---- acknowledgements and the commit rule
@@ -207,29 +198,22 @@ void Leader::on_log_moved(Instant now, Actions& out) {
     maintain_log(now, out);
 }
 
-// The k-th highest acknowledged LSN of a side's sync members, without this node. `applied` takes
+// The k-th highest acknowledged LSN of the sync members, without this node. `applied` takes
 // two steps: k durable acks commit a record, then replicas apply it up to the watermark.
-Lsn Leader::kth_highest(uint8_t k, AckLevel level, const std::vector<Member>& side) const {
+Lsn Leader::acknowledged_by(const Policy& policy) const {
+    const Lsn own = node_context_.log.durable;  // C2: this node's copy counts only if it is synced
+    if (policy.k == 0) return own;
     std::vector<Lsn> acked;
-    for (const Member& member : side) {
+    for (const Member& member : node_context_.config.members) {
         if (!member.syncs() || member.node == node_context_.self()) continue;
         const auto peer = peers_.find(member.node);
         if (peer == peers_.end() || !peer->second.has_acked) continue;
         const LogState& log = peer->second.log;
-        acked.push_back(level == AckLevel::received ? log.end.position.lsn : log.durable);
+        acked.push_back(policy.level == AckLevel::received ? log.end.position.lsn : log.durable);
     }
-    if (acked.size() < k) return Lsn(0);
+    if (acked.size() < policy.k) return Lsn(0);
     std::sort(acked.begin(), acked.end(), std::greater<>());
-    return acked[k - 1];
-}
-
-Lsn Leader::acknowledged_by(const Policy& policy) const {
-    Lsn lsn = node_context_.log.durable;  // C2: this node's own copy counts only if it is synced
-    if (policy.k == 0) return lsn;
-    for (const auto* side : {&node_context_.config.members, &node_context_.config.leaving}) {
-        if (!side->empty()) lsn = std::min(lsn, kth_highest(policy.k, policy.level, *side));
-    }
-    return lsn;
+    return std::min(own, acked[policy.k - 1]);
 }
 
 void Leader::recompute_committed(Instant now, Actions& out) {

@@ -86,7 +86,6 @@ class Leader {
     void renew(Instant now, Actions& out);
     void recompute_lease(Instant now);
     void recompute_committed(Instant now, Actions& out);
-    Lsn kth_highest(uint8_t k, AckLevel level, const std::vector<Member>& side) const;
     Lsn acknowledged_by(const Policy& policy) const;
     void maybe_open(Instant now, Actions& out);
     void set_gate(Instant now, Actions& out);

@@ -132,8 +132,9 @@ using Message =
                  PolicyStored, Release, PromiseAsk, PromiseTold, EndAsk, EndTold>;
 const char* name_of(const Message& message);
 
-constexpr uint16_t kMessageVersion = 1;
-constexpr size_t kMessageBytesMax = 32u << 10;
+// False if the message has a position or a policy of an epoch after its own. Its receiver would
+// keep these, and no honest one could replace them. decode_message() refuses such a message.
+bool is_consistent(const Message& message);
 Bytes encode(const Message& message);
 // version: the message names both versions. corrupt: anything else.
 Result<Message> decode_message(ByteView bytes);

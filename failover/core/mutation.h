@@ -26,6 +26,7 @@ enum class Mutation : uint8_t {
     response_time,         // the lease counts from the answer
     handover_no_release,   // a switchover certificate leaves before the leader stopped
     same_generation,       // a manual election takes an epoch that the old leader can count up to
+    epoch_outlives_boot,   // a manual leader goes on in its epoch after a reboot
     epoch_before_config,   // voters that a forced promotion left out learn its epoch
     shared_epochs,         // two candidates may ask an authority for the same epoch
     series_no_wait,        // a node takes the authority's vote without waiting a promise

@@ -120,19 +120,15 @@ void Node::settle() {
 // Moves the messages to this node out of the actions, and delivers those that need not wait.
 bool Node::deliver_to_self() {
     const NodeKey self = node_context_.self();
-    Actions others;
-    for (Action& action : out_) {
-        auto* send = std::get_if<action::Send>(&action);
-        auto* after = std::get_if<action::SendAfterPersist>(&action);
-        if (send != nullptr && send->to == self) {
+    for (auto action = out_.begin(); action != out_.end();) {
+        auto* send = std::get_if<action::Send>(&*action);
+        auto* after = std::get_if<action::SendAfterPersist>(&*action);
+        const size_t before = own_.size();
+        if (send != nullptr && send->to == self)
             own_.push_back({0, self, std::move(send->message)});
-        } else if (after != nullptr && after->to == self) {
-            own_.push_back(std::move(*after));
-        } else {
-            others.push_back(std::move(action));
-        }
+        if (after != nullptr && after->to == self) own_.push_back(std::move(*after));
+        action = own_.size() > before ? out_.erase(action) : action + 1;
     }
-    out_ = std::move(others);
     bool heard = false;
     for (size_t i = 0; i < own_.size();) {
         if (!voter_.durable(own_[i].serial)) {
@@ -184,7 +180,8 @@ void Node::on(const event::Persisted& event) {
 
 void Node::on(const event::PersistFailed& event) {
     leader_.step_down("the ballot cannot be written: " + event.reason, out_);
-    out_.push_back(action::Report{"ALARM: stopped, the ballot cannot be written"});
+    out_.push_back(
+        action::Report{"ALARM: stopped, the ballot cannot be written", action::Report::alarm});
     out_.push_back(action::SetGate{Gate{GateState::closed, voter_.promised(), Instant{0}}});
     stopped_ = true;
 }
@@ -247,7 +244,8 @@ void Node::on(const event::Recover& event) {
 
 void Node::report(const Status& status, const char* what) {
     if (status.ok()) return;
-    out_.push_back(action::Report{std::string(what) + " refused: " + status.error().message});
+    out_.push_back(action::Report{std::string(what) + " refused: " + status.error().message,
+                                  action::Report::refusal});
 }
 
 // ---- messages
@@ -261,7 +259,15 @@ bool Node::was_forced_since(const ConfigId& theirs) const {
 }
 
 void Node::receive(const NodeKey& from, const Message& message) {
-    std::visit([&](const auto& m) { take(from, m); }, message);
+    const auto take_plausible = [&](const auto& m) {
+        if constexpr (requires { m.promised; }) {
+            if (!voter_.is_plausible(m.promised)) return;
+        }
+        take(from, m);
+    };
+    const auto* refuse = std::get_if<Refuse>(&message);
+    if (refuse != nullptr && refuse->token) static_cast<void>(voter_.adopt(*refuse->token, out_));
+    std::visit(take_plausible, message);
 }
 
 void Node::take(const NodeKey& from, const Renew& m) {
@@ -274,7 +280,7 @@ void Node::take(const NodeKey& from, const RenewAck& m) {
 }
 
 void Node::take(const NodeKey& from, const VoteAsk& m) {
-    if (was_forced_since(m.terms.config)) return;
+    if (was_forced_since(m.terms.config) || !voter_.is_plausible(m.terms.epoch)) return;
     candidate_.on_end_seen(from, m.terms.base.position, now_);
     voter_.on_vote_ask(from, m, now_, out_);
 }
@@ -289,7 +295,6 @@ void Node::take(const NodeKey& from, const VoteGrant& m) {
 }
 
 void Node::take(const NodeKey& from, const Refuse& m) {
-    if (m.token) static_cast<void>(voter_.adopt(*m.token, out_));
     if (leader_.active() && m.promised > leader_.epoch() && !leader_.believes(from, now_)) return;
     if (was_forced_since(m.config) && m.reason != RefuseReason::need_token) {
         if (m.promised > leader_.epoch())

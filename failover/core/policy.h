@@ -28,11 +28,5 @@ struct Policy {
 inline Policy configured_policy(const Config& config) {
     return {PolicyId{}, config.sync_k, config.level, false};
 }
-// True if `next` promises less than `now`. Such a policy must be stored before it is used.
-inline bool is_weaker(const Policy& next, const Policy& now) {
-    return next.k < now.k || next.level < now.level;
-}
-void encode(const Policy& policy, ByteWriter& out);
-Policy decode_policy(ByteReader& in);  // an invalid policy marks the reader as failed
 
 }  // namespace tanist::failover

@@ -7,16 +7,6 @@
 namespace tanist::failover {
 namespace {
 
-constexpr size_t kDomainBytes = 16;
-
-// Signed bytes begin with a domain, so that a signature of one kind is never valid for another.
-ByteWriter begin_signed(std::string_view domain, Bytes& bytes) {
-    ByteWriter out(bytes);
-    bytes.assign(domain.begin(), domain.end());
-    bytes.resize(kDomainBytes, 0);
-    return out;
-}
-
 bool is_operator(const Config& config, const NodeKey& key) {
     if (config.manual()) return config.votes(key) && !config.find(key)->nofailover;
     return std::find(config.operators.begin(), config.operators.end(), key) !=
@@ -45,32 +35,6 @@ const char* to_string(VoteKind kind) {
             return "again";
     }
     return "?";
-}
-
-Bytes signed_bytes(const GrantTerms& terms, const Grant& grant) {
-    Bytes bytes;
-    ByteWriter out = begin_signed("TANIST-GRANT-1", bytes);
-    encode(terms, out);
-    out.from(grant.voter.bytes);
-    out.u8(grant.is_data ? 1 : 0);
-    encode(grant.policy, out);
-    return bytes;
-}
-
-Bytes signed_bytes(const ReleaseCert& cert) {
-    Bytes bytes;
-    ByteWriter out = begin_signed("TANIST-RELEAS-1", bytes);
-    encode(cert, out);
-    bytes.resize(bytes.size() - cert.signature.bytes.size());
-    return bytes;
-}
-
-Bytes signed_bytes(const OperatorCert& cert) {
-    Bytes bytes;
-    ByteWriter out = begin_signed("TANIST-ORDER-1", bytes);
-    encode(cert, out);
-    bytes.resize(bytes.size() - cert.signature.bytes.size());
-    return bytes;
 }
 
 bool is_signed(const GrantTerms& terms, const Grant& grant, const Signer& signer) {

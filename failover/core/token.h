@@ -15,15 +15,11 @@
 #include <vector>
 
 #include "failover/core/policy.h"
+#include "replicator/base/keys.h"
 
 namespace tanist::failover {
 
-struct Signature {  // Ed25519
-    std::array<uint8_t, 64> bytes{};
-    bool operator==(const Signature&) const = default;
-};
-
-// Signs as this node, and verifies all signatures. Ed25519: failover/adapters/sodium_signer.h.
+// Signs as this node, and verifies all signatures. Ed25519: replicator/peer/peer_auth.h.
 class Signer {
   public:
     virtual ~Signer() = default;
@@ -143,17 +139,6 @@ bool has_quorum(const Token& token, const Config& config);
 Status verify(const Token& token, const Config& config, const Signer& signer);
 Status verify(const ReleaseCert& cert, const Config& config, const Signer& signer);
 Status verify(const OperatorCert& cert, const Config& config, const Signer& signer);
-
-void encode(const GrantTerms& terms, ByteWriter& out);
-void encode(const Grant& grant, ByteWriter& out);
-void encode(const ReleaseCert& cert, ByteWriter& out);
-void encode(const OperatorCert& cert, ByteWriter& out);
-void encode(const Token& token, ByteWriter& out);
-GrantTerms decode_terms(ByteReader& in);
-Grant decode_grant(ByteReader& in);
-ReleaseCert decode_release(ByteReader& in);
-OperatorCert decode_order(ByteReader& in);
-Result<Token> decode_token(ByteReader& in);
 
 // The file <db>-tanist/token: magic, version, length, token, checksum. See docs/failover.md.
 Bytes token_file(const Token& token);

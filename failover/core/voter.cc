@@ -12,6 +12,7 @@ namespace {
 // In rounds. A vote and the barrier after it take longer than the step from pre-vote to vote.
 constexpr int kGrantPatienceRounds = 10;
 constexpr int kEncouragedRounds = 2;
+constexpr Nanos kRemainingMax = std::chrono::hours(1);  // a manual leader's promise never ends
 
 }  // namespace
 
@@ -120,17 +121,15 @@ bool Voter::log_forbids(const LogPoint& base) const {
     return base.position < node_context_.log.end.position;  // epoch first, then LSN
 }
 
-// Candidates count on from this epoch, so one false word could use all epochs up. A node that has
-// really missed more learns the epoch from a token.
-void Voter::saw(Epoch epoch) {
+// Candidates count on from the epochs that they hear of, so one false word could use all epochs up.
+// A node that has really missed more learns the epoch from a token.
+bool Voter::is_plausible(Epoch epoch) const {
     constexpr uint64_t kGenerationsAhead = 256;
     constexpr uint64_t kElectionsAhead = 1u << 20;
-    const EpochParts named = parts_of(epoch);
-    const EpochParts own = parts_of(hard_state_.promised);
-    if (named.generation > own.generation + kGenerationsAhead ||
-        named.counter > own.counter + kElectionsAhead)
-        return;
-    highest_seen_ = std::max(highest_seen_, epoch);
+    const Epoch known = std::max(hard_state_.promised, node_context_.config.id.epoch);
+    const EpochParts named = parts_of(epoch), own = parts_of(known);
+    return epoch <= known || (named.generation <= own.generation + kGenerationsAhead &&
+                              named.counter <= own.counter + kElectionsAhead);
 }
 
 void Voter::on_vote_ask(const NodeKey& from, const VoteAsk& ask, Instant now, Actions& out) {
@@ -210,7 +209,7 @@ void Voter::refuse(const NodeKey& to, Epoch epoch, uint64_t nonce, bool pre, con
     refuse.promised = hard_state_.promised;
     refuse.end = node_context_.log.end.position;
     refuse.config = node_context_.config.id;
-    refuse.remaining = verdict.remaining;
+    refuse.remaining = std::min(verdict.remaining, kRemainingMax);
     if (refuse.reason == RefuseReason::stale && token_ && token_->epoch() > epoch) {
         refuse.token = token_;
     }
@@ -326,7 +325,8 @@ Status Voter::adopt(const Token& token, Actions& out) {
         // T2: some voter signed twice. This node cannot repair that.
         out.push_back(action::Report{
             "ALARM: two tokens for epoch " + std::to_string(token.epoch().value) + ", held by " +
-            to_string(token_->leader()) + " and " + to_string(token.leader())});
+                to_string(token_->leader()) + " and " + to_string(token.leader()),
+            action::Report::alarm});
         return Error{Errc::refused, "another token of this epoch is known"};
     }
     if (token.epoch() < hard_state_.promised) {

@@ -96,7 +96,10 @@ class Voter {
     Epoch promised() const { return hard_state_.promised; }
     Epoch highest_seen() const { return highest_seen_; }
     // Records an epoch that a member names without proof.
-    void saw(Epoch epoch);
+    void saw(Epoch epoch) {
+        if (is_plausible(epoch)) highest_seen_ = std::max(highest_seen_, epoch);
+    }
+    bool is_plausible(Epoch epoch) const;
     const HardState& hard_state() const { return hard_state_; }
     const std::optional<Token>& token() const { return token_; }
     bool knows_leader(Epoch epoch, const NodeKey& leader) const;

@@ -44,19 +44,6 @@ failover::NodeStart node_start(const FailoverStart& start, const failover::Store
 
 }  // namespace
 
-failover::Signature FailoverHost::IdentitySigner::sign(ByteView message) const {
-    failover::Signature signature;
-    signature.bytes = identity_.sign(message).bytes;
-    return signature;
-}
-
-bool FailoverHost::IdentitySigner::verify(const NodeKey& by, ByteView message,
-                                          const failover::Signature& is) const {
-    Signature signature;
-    signature.bytes = is.bytes;
-    return tanist::verify(by, message, signature);
-}
-
 Result<std::unique_ptr<FailoverHost>> FailoverHost::start(FailoverStart start, FailoverOwner& owner,
                                                           EpochGuard& epoch_guard) {
     std::unique_ptr<FailoverHost> host(new FailoverHost(std::move(start), owner, epoch_guard));
@@ -68,8 +55,7 @@ Result<std::unique_ptr<FailoverHost>> FailoverHost::start(FailoverStart start, F
 Status FailoverHost::open() {
     auto identity = Identity::load(start_.layout.identity());
     if (!identity) return std::move(identity).error();
-    identity_ = std::move(identity).value();
-    signer_ = std::make_unique<IdentitySigner>(*identity_);
+    signer_.emplace(*identity);
     TANIST_TRY(link_.open(start_.list));
     auto block = Control::open(start_.layout.control(), true, false);
     if (!block) return std::move(block).error();
@@ -307,7 +293,7 @@ void FailoverHost::act(failover::action::Follow& action) {
 }
 
 void FailoverHost::act(failover::action::Report& action) {
-    const bool alarm = action.what.starts_with("ALARM");
+    const bool alarm = action.kind == failover::action::Report::alarm;
     note(alarm ? NoteLevel::error : NoteLevel::info, "election", {{"event", action.what}});
     if (alarm) raise_alarm(start_.layout, "tanistd", action.what);
     owner_.ordered(election::Told{std::move(action.what)});

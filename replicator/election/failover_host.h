@@ -95,24 +95,13 @@ class FailoverHost {
     failover::NodeView view() const;
     bool manual() const { return start_.list.config.manual(); }
     const VoterList& list() const { return start_.list; }
-    const NodeKey& self() const { return identity_->key(); }
+    NodeKey self() const { return signer_->self(); }
     failover::OperatorCert sign(failover::OperatorCert order) const;
 
   private:
     struct Input {
         NodeKey from;  // sender of a message; else zero
         failover::Event event;
-    };
-    class IdentitySigner final : public failover::Signer {
-      public:
-        explicit IdentitySigner(const Identity& identity) : identity_(identity) {}
-        NodeKey self() const override { return identity_.key(); }
-        failover::Signature sign(ByteView message) const override;
-        bool verify(const NodeKey& by, ByteView message,
-                    const failover::Signature& is) const override;
-
-      private:
-        const Identity& identity_;
     };
 
     FailoverHost(FailoverStart start, FailoverOwner& owner, EpochGuard& epoch_guard)
@@ -150,8 +139,7 @@ class FailoverHost {
     FailoverStart start_;
     FailoverOwner& owner_;
     EpochGuard& epoch_guard_;
-    std::optional<Identity> identity_;
-    std::unique_ptr<IdentitySigner> signer_;
+    std::optional<IdentitySigner> signer_;
     Control control_;
     PromiseFile promise_;  // not open with manual failover
     VoteLink link_{start_.layout, start_.settings};

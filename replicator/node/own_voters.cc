@@ -65,9 +65,7 @@ Status prepare_member_list(const Layout& layout, const Settings& settings, Role 
 
 Status store_voters(const Layout& layout, const failover::Config& config) {
     const auto stored = change_member_list(layout, [&](MemberList& list, const NodeKey&) {
-        list.voters.clear();
-        ByteWriter out(list.voters);
-        failover::encode(config, out);
+        list.voters = failover::encode(config);
         return ok_status();
     });
     return stored ? ok_status() : stored.error();

@@ -37,8 +37,7 @@ bool would_be_overwritten(const Layout& layout) {
 }  // namespace
 
 Result<failover::Config> config_of(const MemberList& list) {
-    ByteReader in(list.voters);
-    return list.voters.empty() ? failover::Config{} : failover::decode_config(in);
+    return list.voters.empty() ? failover::Config{} : failover::decode_config(list.voters);
 }
 
 PeerAuth::PeerAuth(Layout layout, const Settings& settings)

@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "failover/core/config.h"
+#include "failover/core/token.h"
 #include "replicator/config/settings.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/member_list.h"
@@ -21,6 +21,19 @@ namespace tanist {
 
 // The voters of `list` and their rules. With manual failover there are none, and the id is zero.
 Result<failover::Config> config_of(const MemberList& list);
+
+class IdentitySigner final : public failover::Signer {
+  public:
+    explicit IdentitySigner(const Identity& identity) : identity_(identity) {}
+    NodeKey self() const override { return identity_.key(); }
+    Signature sign(ByteView message) const override { return identity_.sign(message); }
+    bool verify(const NodeKey& by, ByteView message, const Signature& is) const override {
+        return tanist::verify(by, message, is);
+    }
+
+  private:
+    Identity identity_;
+};
 
 class PeerAuth {
   public:

@@ -94,12 +94,9 @@ TEST_CASE_FIXTURE(Replay, "replay: a member that may not lead deposes nobody by 
 
 TEST_CASE_FIXTURE(Replay, "replay: voters from a member that is not the primary bring no keys") {
     MemberList list = read_member_list(Layout(db("c"))).value();
-    ByteReader in(list.voters);
-    failover::Config config = failover::decode_config(in).value();
+    failover::Config config = failover::decode_config(list.voters).value();
     ++config.id.version;
-    list.voters.clear();
-    ByteWriter out(list.voters);
-    encode(config, out);
+    list.voters = encode(config);
     REQUIRE(add_member(
                 list, {.name = "spare", .key = Identity::create()->key(), .rights = kPrimaryRights})
                 .ok());

@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "failover/adapters/hard_state_store.h"
-#include "failover/adapters/sodium_signer.h"
+#include "replicator/peer/peer_auth.h"
 #include "tests/support/daemons.h"
 
 using namespace tanist;
@@ -13,25 +13,24 @@ using namespace tanist::testing;
 using failover::Config;
 using failover::Grant;
 using failover::HardState;
-using failover::SodiumSigner;
 using failover::Token;
 
 namespace {
 
-std::unique_ptr<SodiumSigner> signer_of(uint8_t number) {
-    return std::move(SodiumSigner::from_seed(Bytes(32, number))).value();
+std::unique_ptr<IdentitySigner> new_signer() {
+    return std::make_unique<IdentitySigner>(*Identity::create());
 }
 
 // Three voters; the first holds epoch 4 by the grants of itself and the second.
 struct Elected {
     TempDir dir;
     std::string db = dir.path("app.db");
-    std::vector<std::unique_ptr<SodiumSigner>> voters;
+    std::vector<std::unique_ptr<IdentitySigner>> voters;
     Config config;
     Token token;
 
     Elected() {
-        for (uint8_t i = 1; i <= 3; ++i) voters.push_back(signer_of(i));
+        for (uint8_t i = 1; i <= 3; ++i) voters.push_back(new_signer());
         config.cluster.bytes.fill(1);
         config.group.bytes.fill(2);
         config.id = {Epoch(0), 1};

@@ -15,7 +15,7 @@ add_test(NAME sim_repeats COMMAND sim --seeds 60 --seed 5000 --twice)
 foreach(mutation no_log_check lsn_only majority_only ack_late vote_amnesia reuse_lsn solo_degrade
                  received_not_suspect no_barrier strengthen_early inherit_policy no_margin
                  forget_promise response_time handover_no_release same_generation
-                 epoch_before_config vm_pause)
+                 epoch_outlives_boot epoch_before_config vm_pause)
   add_test(NAME sim_notices_${mutation} COMMAND sim --mutation ${mutation} --quiet --seconds 60)
   list(APPEND sim_mutation_tests sim_notices_${mutation})
 endforeach()

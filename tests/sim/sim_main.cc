@@ -42,6 +42,7 @@ const std::map<std::string, Mutation>& mutations() {
         {"response_time", Mutation::response_time},
         {"handover_no_release", Mutation::handover_no_release},
         {"same_generation", Mutation::same_generation},
+        {"epoch_outlives_boot", Mutation::epoch_outlives_boot},
         {"epoch_before_config", Mutation::epoch_before_config},
         {"shared_epochs", Mutation::shared_epochs},
         {"series_no_wait", Mutation::series_no_wait},

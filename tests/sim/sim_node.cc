@@ -92,7 +92,8 @@ void SimNode::crash(bool reboot) {
         if (disk_.log.end().position.lsn < disk_.acked_end) disk_.lacks = true;
         disk_.applied = std::min(disk_.applied, disk_.log.end().position.lsn);
         disk_.promise.reset();
-        if (disk_.leads != Epoch(0)) disk_.leads = disk_.leads.next();
+        if (disk_.leads != Epoch(0) && !mutant(Mutation::epoch_outlives_boot))
+            disk_.leads = disk_.leads.next();
         ++disk_.boots;
         std::memcpy(disk_.boot.bytes.data() + 8, &disk_.boots, sizeof disk_.boots);
     }

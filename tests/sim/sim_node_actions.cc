@@ -83,6 +83,7 @@ void SimNode::perform(const action::Send& a) {
 // What the checkers want to know about a message that leaves.
 void SimNode::watch(const Message& message) {
     Oracle& oracle = world_.oracle();
+    if (!is_consistent(message)) oracle.fail("DECODABLE", name_of(message));
     if (const auto* grant = std::get_if<VoteGrant>(&message)) {
         oracle.on_grant(number_, *grant, disk_.lacks);
     } else if (const auto* release = std::get_if<Release>(&message)) {

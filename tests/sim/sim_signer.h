@@ -17,14 +17,14 @@ class SimSigner final : public failover::Signer {
   public:
     explicit SimSigner(int number) : self_(key_of(number)) {}
     NodeKey self() const override { return self_; }
-    failover::Signature sign(ByteView message) const override { return make(self_, message); }
-    bool verify(const NodeKey& by, ByteView message, const failover::Signature& is) const override {
+    Signature sign(ByteView message) const override { return make(self_, message); }
+    bool verify(const NodeKey& by, ByteView message, const Signature& is) const override {
         return make(by, message) == is;
     }
 
   private:
-    static failover::Signature make(const NodeKey& by, ByteView message) {
-        failover::Signature signature;
+    static Signature make(const NodeKey& by, ByteView message) {
+        Signature signature;
         signature.bytes.fill(by.bytes[0]);
         const uint64_t hash = hash64(message) ^ (by.bytes[0] * 0x9e3779b97f4a7c15u);
         std::memcpy(signature.bytes.data(), &hash, sizeof hash);

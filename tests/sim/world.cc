@@ -61,7 +61,8 @@ void World::step_until(int64_t end) {
         now_ = event.when;
         ++events_;
         dispatch(event);
-        oracle_.check_gates(facts());
+        const auto is_open = [](const auto& node) { return node->gate().state == GateState::open; };
+        if (std::ranges::count_if(nodes_, is_open) > 1) oracle_.check_gates(facts());
     }
     now_ = std::max(now_, end);
 }

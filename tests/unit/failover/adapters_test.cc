@@ -2,7 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "failover/adapters/hard_state_store.h"
-#include "failover/adapters/sodium_signer.h"
+#include "replicator/peer/peer_auth.h"
 #include "tests/support/temp_dir.h"
 #include "tests/unit/failover/failover_fixture.h"
 
@@ -10,11 +10,6 @@ using namespace tanist;
 using namespace tanist::failover;
 
 namespace {
-
-std::unique_ptr<SodiumSigner> signer_from(uint8_t seed) {
-    Bytes bytes(32, seed);
-    return *SodiumSigner::from_seed(bytes);
-}
 
 HardState hard_state_of(uint64_t serial, uint64_t promised) {
     HardState hard_state;
@@ -27,19 +22,15 @@ HardState hard_state_of(uint64_t serial, uint64_t promised) {
 
 }  // namespace
 
-TEST_CASE("sodium_signer: what one signs all others verify, and nothing else") {
-    const auto a = signer_from(1), b = signer_from(2);
+TEST_CASE("signer: what one signs all others verify, and nothing else") {
+    const IdentitySigner a(*Identity::create()), b(*Identity::create());
     const Bytes message = {1, 2, 3};
-    Signature signature = a->sign(message);
-    CHECK(b->verify(a->self(), message, signature));
-    CHECK_FALSE(b->verify(b->self(), message, signature));
-    CHECK_FALSE(b->verify(a->self(), Bytes{1, 2, 4}, signature));
+    Signature signature = a.sign(message);
+    CHECK(b.verify(a.self(), message, signature));
+    CHECK_FALSE(b.verify(b.self(), message, signature));
+    CHECK_FALSE(b.verify(a.self(), Bytes{1, 2, 4}, signature));
     signature.bytes[10] ^= 1;
-    CHECK_FALSE(b->verify(a->self(), message, signature));
-}
-
-TEST_CASE("sodium_signer: a seed of another length is refused") {
-    CHECK_FALSE(SodiumSigner::from_seed(Bytes(31, 1)).ok());
+    CHECK_FALSE(b.verify(a.self(), message, signature));
 }
 
 TEST_CASE("ballot_store: what was written is found, the newest of it") {

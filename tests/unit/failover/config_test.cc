@@ -102,19 +102,6 @@ TEST_CASE("quorum: S11 by counting, for all shapes up to five data members") {
     }
 }
 
-TEST_CASE("quorum: M1, a joint config needs both sides") {
-    Config config = config_of(3, 0, 1);
-    config.leaving = config.members;
-    config.members.erase(config.members.begin());  // 0 leaves
-    Member added;
-    added.node = key_of(5);
-    config.members.push_back(added);  // 1, 2, 5
-    CHECK(is_majority(config, nodes({1, 2})));
-    CHECK_FALSE(is_majority(config, nodes({0, 1})));
-    CHECK_FALSE(is_majority(config, nodes({2, 5})));
-    CHECK(config.voters().size() == 4);
-}
-
 TEST_CASE("epoch: elections count, a forced promotion outranks all of them") {
     const Epoch seven = make_epoch({0, 0, 7});
     CHECK(next_epoch(seven) == Epoch(8));

@@ -309,3 +309,15 @@ TEST_CASE_FIXTURE(Three, "node: a ballot that cannot be written stops the node")
     run(6s);
     CHECK(primary() != old);
 }
+
+TEST_CASE("node: an epoch far ahead gets no vote, and deposes nobody") {
+    ClusterFixture cluster;
+    cluster.make(config_of(3, 0, 1));
+    const Epoch far = make_epoch({60000, 0, 1});
+    cluster.send_to(1, 0, VoteAsk{terms_of(cluster.config, far.value, 1, {}), false, {}, {}});
+    CHECK(cluster.node(0).voter().promised() < far);
+    cluster.run(1s);
+    const int leader = cluster.primary();
+    cluster.send_to((leader + 1) % 3, leader, RenewAck{Epoch(1), 1, far});
+    CHECK(cluster.is_open(leader));
+}
