@@ -184,7 +184,10 @@ void Voter::grant(const NodeKey& to, const VoteAsk& ask, Instant now, Actions& o
     if (vote != hard_state_.voted) {
         promise_epoch(ask.terms.epoch);
         hard_state_.voted = vote;
-        promised_serial_ = persist(std::nullopt, out);
+        // A candidate's own vote counts only in its token, which is durable before it is used. If a
+        // manual candidate dies before, its vote must not depose a leader that nobody elects again.
+        const bool with_token = node_context_.config.manual() && to == node_context_.self();
+        if (!with_token) promised_serial_ = persist(std::nullopt, out);
     }
     promise_.reset();  // only the leader's first renewal begins a lease, not a grant
     be_patient(to, now + kGrantPatienceRounds * node_context_.config.timing.round);
@@ -339,7 +342,7 @@ Status Voter::adopt(const Token& token, Actions& out) {
     token_ = token;
     highest_seen_ = std::max(highest_seen_, token.epoch());
     const uint64_t serial = persist(token, out);
-    if (higher) promised_serial_ = serial;
+    if (higher || node_context_.config.manual()) promised_serial_ = serial;
     return ok_status();
 }
 
