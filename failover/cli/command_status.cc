@@ -5,7 +5,6 @@
 #include "failover/cli/commands.h"
 #include "failover/cli/node_command.h"
 #include "failover/cli/output.h"
-#include "failover/cli/status_ask.h"
 #include "failover/cli/status_screen.h"
 #include "failover/cli/way_on.h"
 #include "replicator/base/json_text.h"
@@ -289,17 +288,17 @@ Result<Json> ask_node(const std::string& target, const std::string& as) {
     if (!address) return std::move(address).error();
     Result<Identity> self = as.empty() ? Identity::create() : identity_of(as);
     if (!self) return std::move(self).error();
-    Result<std::string> answer = ask_status(*address, *self, kStatusPatience);
+    auto answer = ask_status(*address, &*self, kStatusPatience);
     if (!answer) return std::move(answer).error();
-    return parse_status(address->endpoint, *answer);
+    return parse_status(address->endpoint, answer->json);
 }
 
 Result<Json> status_of(const std::string& target, const std::string& as) {
     if (is_node_address(target)) return ask_node(target, as);
     if (target.find("://") != std::string::npos) {
-        Result<std::string> answer = ask_status(target, kStatusPatience);
+        auto answer = ask_status({{}, target, {}}, nullptr, kStatusPatience);
         if (!answer) return std::move(answer).error();
-        return parse_status(target, *answer);
+        return parse_status(target, answer->json);
     }
     const Layout layout(target);
     Result<NodeFile> node = read_node_file(layout.node());

@@ -6,15 +6,13 @@
 #include "replicator/base/json_text.h"
 #include "replicator/config/audit.h"
 #include "replicator/config/node_file.h"
-#include "replicator/members/node_address.h"
+#include "replicator/config/settings.h"
 #include "replicator/os/file.h"
 #include "replicator/os/layout.h"
-#include "replicator/os/random.h"
+#include "replicator/peer/call.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/wire/admin_endpoint.h"
 #include "replicator/wire/endpoint_probe.h"
-#include "replicator/wire/link.h"
-#include "replicator/wire/message.h"
 
 namespace tanist {
 namespace {
@@ -41,42 +39,23 @@ IsGone is_gone_from(const std::string& endpoint) {
     return [served, endpoint] { return served && refuses_connections(endpoint); };
 }
 
-// Sends one message and returns its answer; nothing if none came in time.
-Result<std::optional<std::string>> exchange(Link& link, LinkId to, const OperatorCommand& command,
-                                            Nanos patience, const IsGone& is_gone) {
-    Message message;
-    message.envelope.session = random_u64() | 1;
-    message.body = Command{operator_command_json(command)};
-    Bytes envelope;
-    Bytes body;
-    encode(message, envelope, body);
-    if (!link.send(to, envelope, std::move(body))) return std::optional<std::string>();
-    Instant deadline = boot_now() + patience;
-    Instant look = boot_now() + kLookEvery;
-    bool gone = false;
-    for (Instant now = boot_now(); now < deadline; now = boot_now()) {
-        link.wait({}, std::min(deadline, look) - now);
-        while (std::optional<Incoming> incoming = link.receive()) {
-            Result<Envelope> header = decode_envelope(incoming->envelope);
-            if (!header || header->session != message.envelope.session) continue;
-            Result<Body> answer = decode_body(*header, incoming->body);
-            if (!answer) return std::move(answer).error();
-            if (auto* refused = std::get_if<Refuse>(&*answer)) {
-                return Error{Errc::refused, refused->text};
-            }
-            if (auto* result = std::get_if<CommandResult>(&*answer)) {
-                return std::optional<std::string>(std::move(result->json));
-            }
-        }
-        if (gone || boot_now() < look) continue;
-        look = boot_now() + kLookEvery;
-        gone = is_gone();
-        if (gone) deadline = std::min(deadline, look);  // a last answer may be on its way
+// Sends the command and returns its answer.
+Result<std::string> exchange(Call& call, const CommandAsk& ask, const IsGone& is_gone) {
+    call.ask(Command{operator_command_json(ask.command)});
+    bool gone = false;  // one more look follows, because a last answer may be on its way
+    for (const Instant deadline = boot_now() + ask.patience; boot_now() < deadline;
+         gone = is_gone()) {
+        const Result<CommandResult> result = call.answer<CommandResult>(kLookEvery, "");
+        if (result) return result->json;
+        if (result.error().code != Errc::unreachable) return result.error();
+        if (!gone) continue;
+        return Error{Errc::unknown_outcome,
+                     "tanistd was told and has ended before it answered, so how it came out is not "
+                     "known; see: tanist status, of each member"};
     }
-    if (!gone) return std::optional<std::string>();
-    return Error{Errc::unknown_outcome,
-                 "tanistd was told and has ended before it answered, so how it came out is not "
-                 "known; see: tanist status, of each member"};
+    return Error{
+        Errc::unknown_outcome,
+        "tanistd took the command and did not answer in time; see: tanist status " + ask.target};
 }
 
 Result<Json> read_answer(const std::string& text) {
@@ -108,7 +87,7 @@ Result<AdminEndpoint> find_daemon(const CommandAsk& ask, const Layout& layout) {
 }
 
 // Asks through the admin socket.
-Result<std::optional<std::string>> ask_here(const CommandAsk& ask) {
+Result<std::string> ask_here(CommandAsk ask) {
     std::string endpoint = ask.target;
     Result<AdminEndpoint> found = Error{};
     IsGone is_gone;
@@ -123,19 +102,16 @@ Result<std::optional<std::string>> ask_here(const CommandAsk& ask) {
                      "over the network commands need a key: give the node's tanist://KEY@HOST:PORT "
                      "and --as with an operator's key; or, on its machine, its database"};
     }
-    Result<std::unique_ptr<Link>> link = Link::create();
-    if (!link) return std::move(link).error();
-    Result<LinkId> to = (*link)->connect(endpoint);
-    if (!to) return std::move(to).error();
-    OperatorCommand command = ask.command;
-    command.who = local_user();
+    Result<Call> call = Call::open(endpoint);
+    if (!call) return call.error();
+    ask.command.who = local_user();
     if (!is_gone) is_gone = is_gone_from(endpoint);
-    return exchange(**link, *to, command, ask.patience, is_gone);
+    return exchange(*call, ask, is_gone);
 }
 
 // Asks over CURVE. The first answer is a ticket, which proves that the node is there and accepts
 // our key. If there is no ticket, nothing has happened.
-Result<std::optional<std::string>> ask_there(const CommandAsk& ask) {
+Result<std::string> ask_there(CommandAsk ask) {
     Result<NodeAddress> address = parse_node_address(ask.target);
     if (!address) return std::move(address).error();
     if (ask.as.empty()) {
@@ -144,28 +120,17 @@ Result<std::optional<std::string>> ask_there(const CommandAsk& ask) {
                      "(tanist keys make)"};
     }
     Result<Identity> self = identity_of(ask.as);
-    if (!self) return std::move(self).error();
-    const std::optional<CurveKey> server = curve_key_of(address->key);
-    if (!server) return Error{Errc::invalid, ask.target + ": that is no public key"};
-    Result<std::unique_ptr<Link>> link = Link::create();
-    if (!link) return std::move(link).error();
-    TANIST_TRY((*link)->secure(self->curve(), {}));
-    Result<LinkId> to = (*link)->connect_secured(address->endpoint, *server);
-    if (!to) return std::move(to).error();
+    Result<Call> call = self ? Call::open(address->endpoint, &*self, address->key) : self.error();
+    if (!call) return call.error();
     const IsGone is_gone = is_gone_from(address->endpoint);
-    Result<std::optional<std::string>> given =
-        exchange(**link, *to, {}, kTicketPatience, [] { return false; });
-    if (!given) return std::move(given).error().in(address->endpoint);
-    const Json ticket = *given ? parse_outside_json<Json>(**given) : Json();
-    if (!ticket.is_object()) {
-        return Error{Errc::unreachable,
-                     "no node with that key answers us on " + address->endpoint +
-                         "; does its tanistd run there, and is " + to_string(self->key()) +
-                         " an operator's key on its list (tanist members list)?"};
-    }
-    OperatorCommand command = ask.command;
-    command.ticket = ticket.value("ticket", "");
-    return exchange(**link, *to, command, ask.patience, is_gone);
+    call->ask(Command{operator_command_json({})});
+    const Result<CommandResult> given = call->answer<CommandResult>(
+        kTicketPatience, "no node with that key answers us on " + address->endpoint +
+                             "; does its tanistd run there, and is " + to_string(self->key()) +
+                             " an operator's key on its list (tanist members list)?");
+    if (!given) return given.error();
+    ask.command.ticket = text(parse_outside_json<Json>(given->json), "ticket");
+    return exchange(*call, ask, is_gone);
 }
 
 }  // namespace
@@ -175,18 +140,25 @@ Result<Identity> identity_of(const std::string& as) {
     return Identity::load(path_exists(of_operator) ? of_operator : Layout(as).identity());
 }
 
+Result<StatusText> ask_status(const NodeAddress& node, const Identity* self, Nanos patience) {
+    if (self == nullptr) TANIST_TRY(check_endpoint(node.endpoint));
+    Result<Call> call = Call::open(node.endpoint, self, node.key);
+    if (!call) return call.error();
+    call->ask(StatusAsk{});
+    return call->answer<StatusText>(
+        patience, self == nullptr
+                      ? "nobody answers on " + node.endpoint +
+                            "; is tanistd running there, and is this its --listen endpoint?"
+                      : "no node with that key answers us on " + node.endpoint +
+                            "; is tanistd running there? Only members are answered, unless its "
+                            "status_open is true: --as DATABASE asks as a member");
+}
+
 Result<Json> command_node(const CommandAsk& ask, Json* whole) {
-    Result<std::optional<std::string>> answer =
-        is_node_address(ask.target) ? ask_there(ask) : ask_here(ask);
+    Result<std::string> answer = is_node_address(ask.target) ? ask_there(ask) : ask_here(ask);
     if (!answer) return std::move(answer).error();
-    if (!*answer) {
-        return Error{Errc::unknown_outcome,
-                     "tanistd took the command and did not answer in time; "
-                     "see: tanist status " +
-                         ask.target};
-    }
-    if (whole != nullptr) *whole = parse_outside_json<Json>(**answer);
-    return read_answer(**answer);
+    if (whole != nullptr) *whole = parse_outside_json<Json>(*answer);
+    return read_answer(*answer);
 }
 
 }  // namespace tanist

@@ -7,8 +7,10 @@
 
 #include "failover/cli/output.h"
 #include "replicator/members/identity.h"
+#include "replicator/members/node_address.h"
 #include "replicator/members/operator_command.h"
 #include "replicator/os/clock.h"
+#include "replicator/wire/message.h"
 
 namespace tanist {
 
@@ -41,5 +43,8 @@ Result<std::string> member_name(const std::string& target, const std::string& as
 
 // Starts `tanistd --engine --db DB` and returns when it has detached itself.
 Status start_engine(const std::string& db);
+
+// `self`: as in Call::open(). unreachable: no answer in time.
+Result<StatusText> ask_status(const NodeAddress& node, const Identity* self, Nanos patience);
 
 }  // namespace tanist

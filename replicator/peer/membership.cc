@@ -3,6 +3,7 @@
 #include "replicator/config/alarm.h"
 #include "replicator/members/node_address.h"
 #include "replicator/members/setup.h"
+#include "replicator/peer/call.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/peer/ship_lock.h"
 
@@ -13,37 +14,20 @@ constexpr Nanos kJoinPatience = std::chrono::seconds(8);
 
 // Hands `list` to a node that printed an invitation. There is no second attempt: the node may have
 // handled the first.
-Status join(const Layout& layout, const std::string& who, const NodeAddress& address,
-            const MemberList& list) {
+Result<Joined> join(const Layout& layout, const std::string& who, const NodeAddress& address,
+                    const MemberList& list) {
     const Result<Identity> self = Identity::load(layout.identity());
-    const Result<std::unique_ptr<Link>> created = Link::create();
-    if (!self || !created) return self ? created.error() : self.error();
-    Link& link = **created;
-    TANIST_TRY(link.secure(self->curve(), {}));
-    const Result<LinkId> to = link.connect_secured(address.endpoint, *curve_key_of(address.key));
-    if (!to) return to.error();
-    send_message(
-        link, *to, 0, Epoch{},
-        Join{address.invite.value_or(InviteSecret{}), self->key(), encode_member_list(list)});
-    const Instant deadline = boot_now() + kJoinPatience;
-    for (Instant now = boot_now(); now < deadline; now = boot_now()) {
-        link.wait({}, deadline - now);
-        while (std::optional<Incoming> incoming = link.receive()) {
-            const Result<Envelope> header = decode_envelope(incoming->envelope);
-            Result<Body> answer = header ? decode_body(*header, incoming->body) : header.error();
-            if (!answer) return std::move(answer).error().in(address.endpoint);
-            if (std::holds_alternative<Joined>(*answer)) return ok_status();
-            const auto* refused = std::get_if<Refuse>(&*answer);
-            if (refused == nullptr) continue;
-            const std::string why = address.endpoint + ": " + refused->text;
-            if (refused->code == RefuseCode::invitation_used) raise_alarm(layout, who, why);
-            return Error{Errc::refused, why};
-        }
-    }
-    return Error{Errc::unreachable,
-                 "no answer from a node with that key on " + address.endpoint +
-                     "; does its tanistd run there, is the port open, is its invitation still "
-                     "good? Then run the same command again, which is safe"};
+    Result<Call> call = self ? Call::open(address.endpoint, &*self, address.key) : self.error();
+    if (!call) return call.error();
+    call->ask(Join{address.invite.value_or(InviteSecret{}), self->key(), encode_member_list(list)});
+    Result<Joined> joined = call->answer<Joined>(
+        kJoinPatience,
+        "no answer from a node with that key on " + address.endpoint +
+            "; does its tanistd run there, is the port open, is its invitation still "
+            "good? Then run the same command again, which is safe");
+    if (call->refusal() == RefuseCode::invitation_used)
+        raise_alarm(layout, who, joined.error().message);
+    return joined;
 }
 
 // The new node joins first; this node's file follows. After a crash in between, repeating the

@@ -2,8 +2,8 @@
 
 #include "failover/cli/doctor/findings.h"
 #include "failover/cli/log_cipher_of.h"
+#include "failover/cli/node_command.h"
 #include "failover/cli/output.h"
-#include "failover/cli/status_ask.h"
 #include "replicator/archive/plan.h"
 #include "replicator/authority/self_test.h"
 #include "replicator/config/alarm.h"
@@ -163,15 +163,15 @@ std::vector<std::string> endpoints_of(const Layout& layout, Findings& findings) 
 }
 
 // If the member has a key, asks over CURVE with this node's identity.
-Result<std::string> ask_member(const Layout& layout, const std::string& endpoint) {
+Result<StatusText> ask_member(const Layout& layout, const std::string& endpoint) {
     Result<std::vector<Member>> members = read_other_members(layout);
     for (const Member& member : members ? *members : std::vector<Member>{}) {
         if (member.endpoint != endpoint || member.plain) continue;
         Result<Identity> self = Identity::load(layout.identity());
         if (!self) return std::move(self).error();
-        return ask_status(NodeAddress{member.key, endpoint, {}}, *self, kReplicaPatience);
+        return ask_status(NodeAddress{member.key, endpoint, {}}, &*self, kReplicaPatience);
     }
-    return ask_status(endpoint, kReplicaPatience);
+    return ask_status({{}, endpoint, {}}, nullptr, kReplicaPatience);
 }
 
 void find_alarm(const Layout& layout, Findings& findings) {
@@ -190,7 +190,7 @@ void find_replicas(const Layout& layout, Findings& findings) {
                  layout.db + " tcp://127.0.0.1:7401"});
     }
     for (const std::string& endpoint : endpoints) {
-        Result<std::string> answer = ask_member(layout, endpoint);
+        Result<StatusText> answer = ask_member(layout, endpoint);
         if (answer) {
             findings.push_back({"replicas", FindingLevel::ok, endpoint + " answers", ""});
         } else {

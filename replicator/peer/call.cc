@@ -1,0 +1,38 @@
+#include "replicator/peer/call.h"
+
+namespace tanist {
+
+Result<Call> Call::open(const std::string& endpoint, const Identity* self, const NodeKey& key) {
+    auto link = Link::create();
+    if (!link) return link.error();
+    const std::optional<CurveKey> server = curve_key_of(key);
+    if (self && !server) return Error{Errc::invalid, endpoint + ": that is no public key"};
+    if (self) TANIST_TRY((*link)->secure(self->curve(), {}));
+    const auto to = self ? (*link)->connect_secured(endpoint, *server) : (*link)->connect(endpoint);
+    if (!to) return to.error();
+    Call call;
+    call.endpoint_ = endpoint;
+    call.link_ = std::move(link).value();
+    call.to_ = *to;
+    return call;
+}
+
+Result<Body> Call::wait(Nanos patience, const std::string& silent) {
+    const Instant deadline = boot_now() + patience;
+    for (Instant now = boot_now(); now < deadline; now = boot_now()) {
+        link_->wait({}, deadline - now);
+        while (const std::optional<Incoming> incoming = link_->receive()) {
+            const Result<Envelope> header = decode_envelope(incoming->envelope);
+            if (header && header->session != session_) continue;
+            Result<Body> body = header ? decode_body(*header, incoming->body) : header.error();
+            if (!body) return std::move(body).error().in(endpoint_);
+            const auto* refused = std::get_if<Refuse>(&*body);
+            if (refused == nullptr) return body;
+            refusal_ = refused->code;
+            return Error{Errc::refused, endpoint_ + ": " + refused->text};
+        }
+    }
+    return Error{Errc::unreachable, silent};
+}
+
+}  // namespace tanist
