@@ -10,25 +10,7 @@ constexpr Nanos kPromotionPatience = 60s;
 
 void print_plan(const std::string& target, const Json& plan) {
     print_line("Plan: " + text(plan, "node") + " becomes the primary at " + text(plan, "end"));
-    std::vector<std::vector<std::string>> rows = {{"  MEMBER", "ENDPOINT", "ROLE", "LOG END"}};
-    for (const Json& member : plan.value("members", Json::array())) {
-        const bool reached = member.value("reached", false);
-        rows.push_back({"  " + text(member, "name"), text(member, "endpoint"),
-                        reached ? text(member, "role") : "cannot be asked",
-                        reached ? text(member, "end") : "unknown"});
-    }
-    if (rows.size() > 1) print_line(table(rows));
-    const uint64_t lost = plan.value("lost_commits_at_least", uint64_t{0});
-    print_line("  the old primary was last heard at LSN " +
-               std::to_string(plan.value("primary_end_last_heard", uint64_t{0})) +
-               (lost == 0 ? ", which is here"
-                          : ": at least " + std::to_string(lost) + " commits would be lost"));
-    for (const Json& reason : plan.value("unsafe", Json::array())) {
-        print_line("  NOT SAFE: " + reason.get<std::string>());
-    }
-    if (const std::string impossible = text(plan, "impossible"); !impossible.empty()) {
-        print_line("  IMPOSSIBLE: " + impossible);
-    }
+    print_survey(plan);
     print_line("  the epoch would be " + std::to_string(plan.value("next_epoch", uint64_t{0})));
     print_line("  Applications then write to " + target +
                "; connections without the extension must be opened anew there.");

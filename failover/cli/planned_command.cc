@@ -24,6 +24,31 @@ std::optional<int> show_and_ask(const PlannedCommand& command) {
 
 }  // namespace
 
+void print_survey(const Json& plan) {
+    std::vector<std::vector<std::string>> rows = {{"  MEMBER", "ENDPOINT", "ROLE", "LOG END"}};
+    for (const Json& member : plan.value("members", Json::array())) {
+        const bool reached = member.value("reached", false);
+        const char* doubt = member.value("lost_ballot", false) ? ", its ballot is lost"
+                            : member.value("suspect", false)   ? ", suspect"
+                                                               : "";
+        rows.push_back({"  " + text(member, "name"), text(member, "endpoint"),
+                        reached ? text(member, "role") + doubt : "cannot be asked",
+                        reached ? text(member, "end") : "unknown"});
+    }
+    if (rows.size() > 1) print_line(table(rows));
+    const uint64_t lost = plan.value("lost_commits_at_least", uint64_t{0});
+    print_line("  the old primary was last heard at LSN " +
+               std::to_string(plan.value("primary_end_last_heard", uint64_t{0})) +
+               (lost == 0 ? ", which is here"
+                          : ": at least " + std::to_string(lost) + " commits would be lost"));
+    for (const Json& reason : plan.value("unsafe", Json::array())) {
+        print_line("  NOT SAFE: " + reason.get<std::string>());
+    }
+    if (const std::string impossible = text(plan, "impossible"); !impossible.empty()) {
+        print_line("  IMPOSSIBLE: " + impossible);
+    }
+}
+
 PlannedEnd run_planned(const PlannedCommand& command) {
     if (command.dry_run || (!command.yes && !command.json)) {
         if (const auto over = show_and_ask(command)) return {*over, std::nullopt};

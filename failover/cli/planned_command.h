@@ -26,5 +26,7 @@ struct PlannedEnd {
 };
 
 PlannedEnd run_planned(const PlannedCommand& command);
+// Prints the members' answers, the loss, and the reasons against the plan.
+void print_survey(const Json& plan);
 
 }  // namespace tanist

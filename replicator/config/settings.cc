@@ -430,7 +430,9 @@ const Row kRows[] = {
     {"priority", Role::unknown, false,
      "Of this node: among equals, the higher is elected; 0 to 1000.", "\"100\"", set_priority},
     {"hand_over_on_stop", Role::unknown, false,
-     "With manual failover, too, a primary hands over when its tanistd is stopped.", "false",
+     "With manual failover: whether a primary hands over when its tanistd is stopped; by default\n"
+     "# it does, unless all replicas are on its own machine.",
+     "true",
      [](Settings& s, const std::string& text) {
          return set_parsed(s.failover.hand_over_on_stop, parse_flag, text);
      }},

@@ -54,9 +54,9 @@ struct FailoverSettings {
     bool release_on_app_exit = false;  // on_app_exit
     // max_lag_on_failover; 0: off. Nothing: kLagOnFailover if commits are asynchronous.
     std::optional<uint64_t> lag_commits_max;
-    uint16_t priority = 100;         // of this node: the higher, the sooner it asks for votes
-    bool nofailover = false;         // this node is never elected without an operator
-    bool hand_over_on_stop = false;  // with manual failover
+    uint16_t priority = 100;  // of this node: the higher, the sooner it asks for votes
+    bool nofailover = false;  // this node is never elected without an operator
+    std::optional<bool> hand_over_on_stop;  // manual failover; unset: unless all are local
     // An address (authority/address.h), which only tanistd and tanist parse; "off"; or "": not set.
     std::string authority;
 };

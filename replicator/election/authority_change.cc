@@ -9,25 +9,25 @@ constexpr Nanos kTestAuthorityEvery = std::chrono::seconds(10);
 
 // A missing setting takes no vote away: it may be forgotten on this node only. A single node gains
 // nothing by an authority, and would stop with it.
-Result<std::optional<VoterList>> AuthorityChange::next(const VoterList& now,
-                                                       const std::string& setting,
-                                                       bool all_follow) {
+Result<std::optional<failover::Config>> AuthorityChange::next(const failover::Config& now,
+                                                              const std::string& setting,
+                                                              bool all_follow) {
     const Result<AuthorityAddress> address = parse_authority_address(setting);
     const NodeKey wanted = address ? failover::authority_key(address->place) : NodeKey{};
-    const failover::Member* present = now.config.authority();
-    const bool alone = now.config.members.size() == (present != nullptr ? 2 : 1);
+    const failover::Member* present = now.authority();
+    const bool alone = now.members.size() == (present != nullptr ? 2 : 1);
     const bool drops =
         present != nullptr && (alone || (!setting.empty() && present->node != wanted));
-    const bool adds = address && !alone && !now.config.votes(wanted);
+    const bool adds = address && !alone && !now.votes(wanted);
     if (!adds) test_.reset();
-    if (!all_follow || (!adds && !drops)) return std::optional<VoterList>();
+    if (!all_follow || (!adds && !drops)) return std::optional<failover::Config>();
     if (adds) {
         if (!test_ && boot_now() >= test_again_) {
-            test_.emplace(*address, now.config.group, now.config.timing.lease);
+            test_.emplace(*address, now.group, now.timing.lease);
         }
         const Result<Nanos>* tested = test_ ? test_->result() : nullptr;
         if (tested == nullptr && failed_) return *failed_;
-        if (tested == nullptr) return std::optional<VoterList>();
+        if (tested == nullptr) return std::optional<failover::Config>();
         if (!*tested) {
             failed_ = tested->error();
             test_.reset();
@@ -36,15 +36,8 @@ Result<std::optional<VoterList>> AuthorityChange::next(const VoterList& now,
         }
         failed_.reset();
     }
-    std::optional<VoterList> next = now;
-    if (drops) {
-        next->config.members.pop_back();
-        next->addresses.pop_back();
-    } else {
-        next->config.members.push_back({.node = wanted, .witness = true});
-        next->addresses.push_back({wanted, false, "the authority", ""});
-    }
-    return next;
+    return std::optional(drops ? with_voter(now, present->node, {})
+                               : with_voter(now, {}, {.node = wanted, .witness = true}));
 }
 
 }  // namespace tanist

@@ -11,8 +11,8 @@ class AuthorityChange {
   public:
     // Returns the next list. Nothing: no change is due, or the test still runs. `all_follow`: the
     // nodes can elect by themselves. They must, because only an elected leader makes the record.
-    Result<std::optional<VoterList>> next(const VoterList& now, const std::string& setting,
-                                          bool all_follow);
+    Result<std::optional<failover::Config>> next(const failover::Config& now,
+                                                 const std::string& setting, bool all_follow);
 
   private:
     std::optional<AuthorityTest> test_;

@@ -20,20 +20,16 @@ constexpr int kAskRounds = 5;
 constexpr Nanos kListCountsFor = 10s;  // voters are asked every two seconds
 
 failover::NodeStart node_start(const FailoverStart& start, const failover::StoredState& found,
-                               const NodeKey& self, const PromiseFile& promise) {
+                               Epoch promised, const PromiseFile& promise) {
     failover::NodeStart node;
     node.config = start.list.config;
     node.voter.condition = found.hard_state.condition;
     if (found.hard_state.hard_state) node.voter.hard_state = *found.hard_state.hard_state;
-    node.voter.hard_state.node = self;
     node.voter.boot = boot_id();
-    if (!found.hard_state.hard_state) {
-        node.voter.hard_state.config = start.list.config;
-        node.voter.hard_state.boot = node.voter.boot;
-    }
     node.voter.token = found.token;
     if (start.list.config.manual()) {
-        node.voter.hard_state.promised = std::max(node.voter.hard_state.promised, start.epoch);
+        node.voter.hard_state.promised =
+            std::max({node.voter.hard_state.promised, start.epoch, promised});
         if (start.was_primary) node.leads = start.epoch;
     } else {
         node.voter.promise = promise.read();
@@ -72,7 +68,8 @@ Status FailoverHost::open() {
         note(NoteLevel::error, "this node does not know what it promised in elections",
              {{"reason", store->found().hard_state.reason}});
     }
-    failover::NodeStart start = node_start(start_, store->found(), self(), promise_);
+    failover::NodeStart start =
+        node_start(start_, store->found(), epoch_guard_.promised(), promise_);
     start.log = *log;
     const failover::Timing& timing = start_.list.config.timing;
     const Instant now = boot_now();
@@ -105,16 +102,12 @@ void FailoverHost::stop(bool for_good) {
     if (std::exchange(stopped_, true)) return;
     for_good_.store(for_good);
     stopping_.store(true);
-    inbox_.put({NodeKey{}, failover::event::Tick{}});
+    tell(failover::event::Tick{});
     if (thread_.joinable()) thread_.join();
     if (keeper_) keeper_->stop();
     std::lock_guard lock(epoch_guard_.mutex_);
     epoch_guard_.node_ = nullptr;
     epoch_guard_.wake_ = nullptr;
-}
-
-void FailoverHost::deliver(const NodeKey& from, failover::Message message) {
-    inbox_.put({from, failover::event::Received{from, std::move(message)}});
 }
 
 failover::NodeView FailoverHost::view() const {
@@ -157,10 +150,11 @@ Nanos FailoverHost::until_deadline(Instant now) const {
 
 // Events that arrive while a role changes wait: a decision needs a log in a known state.
 void FailoverHost::take_inbox() {
-    for (Input& input : inbox_.take()) deferred_.push_back(std::move(input));
-    for (Input& input : std::exchange(deferred_, {})) {
-        if (!input.from.is_zero()) link_.heard(input.from, boot_now());
-        if (!step(input.event)) deferred_.push_back(std::move(input));
+    for (failover::Event& input : inbox_.take()) deferred_.push_back(std::move(input));
+    for (failover::Event& input : std::exchange(deferred_, {})) {
+        if (const auto* received = std::get_if<failover::event::Received>(&input))
+            link_.heard(received->from, boot_now());
+        if (!step(input)) deferred_.push_back(std::move(input));
     }
     step(failover::event::Tick{});
 }
@@ -178,17 +172,19 @@ bool FailoverHost::step(const failover::Event& event) {
         std::optional<failover::LogState> log = owner_.log_state();
         if (!log && needs_log) return false;
         if (log && disk_fails_.load()) log->writable = false;
-        if (log && log != log_) {
-            log_ = log;
-            actions = node_->step(failover::event::LogMoved{*log}, now);
+        const auto give = [&](const failover::Event& one) {
+            std::ranges::move(node_->step(one, now), std::back_inserter(actions));
+        };
+        if (log && std::exchange(log_, log) != log) give(failover::event::LogMoved{*log});
+        if (manual() && std::exchange(greeted_, epoch_guard_.greeted_) != epoch_guard_.greeted_)
+            give(greeted_);
+        for (auto& [endpoint, acked] : std::exchange(epoch_guard_.acked_, {})) {
+            const Member* voter = start_.list.at(endpoint);
+            if (voter == nullptr) continue;
+            acked.from = voter->key;
+            give(acked);
         }
-        if (manual() && std::exchange(greeted_, epoch_guard_.greeted_) != epoch_guard_.greeted_) {
-            for (failover::Action& action : node_->step(greeted_, now))
-                actions.push_back(std::move(action));
-        }
-        take_acks(now, actions);
-        failover::Actions more = node_->step(event, now);
-        std::move(more.begin(), more.end(), std::back_inserter(actions));
+        give(event);
         for (const failover::Action& action : actions) {
             if (const auto* gate = std::get_if<failover::action::SetGate>(&action)) {
                 set_gate(gate->gate);
@@ -202,18 +198,6 @@ bool FailoverHost::step(const failover::Event& event) {
     perform(actions);
     if (!waiting_.empty()) send_persisted();
     return true;
-}
-
-// Requires: the EpochGuard's mutex.
-void FailoverHost::take_acks(Instant now, failover::Actions& actions) {
-    for (const auto& [endpoint, acked] : std::exchange(epoch_guard_.acked_, {})) {
-        const VoterAddress* address = start_.list.at(endpoint);
-        if (address == nullptr) continue;
-        const failover::event::Acknowledged event{address->node, acked.epoch, acked.point.received,
-                                                  acked.point.durable, acked.point.applied};
-        failover::Actions more = node_->step(event, now);
-        std::move(more.begin(), more.end(), std::back_inserter(actions));
-    }
 }
 
 void FailoverHost::perform(failover::Actions& actions) {
@@ -235,15 +219,11 @@ void FailoverHost::act(failover::action::SendAfterPersist& action) {
 }
 
 void FailoverHost::send_persisted() {
-    std::deque<failover::action::SendAfterPersist> still;
-    for (auto& message : std::exchange(waiting_, {})) {
-        if (!node_->voter().durable(message.serial)) {
-            still.push_back(std::move(message));
-            continue;
-        }
-        link_.send(message.to, message.message, boot_now());
-    }
-    waiting_ = std::move(still);
+    std::erase_if(waiting_, [this](const auto& message) {
+        const bool leaves = node_->voter().durable(message.serial);
+        if (leaves) link_.send(message.to, message.message, boot_now());
+        return leaves;
+    });
 }
 
 void FailoverHost::act(failover::action::NotePromise& action) {
@@ -260,10 +240,6 @@ void FailoverHost::act(failover::action::SetGate& action) {
     act(own);
 }
 
-void FailoverHost::act(failover::action::BeginEpoch& action) {
-    owner_.ordered(election::Begin{std::move(action.token)});
-}
-
 // A commit is in the log before it is confirmed. So once the writers know the stronger policy, the
 // next record follows all commits of the weaker one. The order makes sure that such a record comes.
 void FailoverHost::act(failover::action::AppendBarrier&) {
@@ -272,31 +248,30 @@ void FailoverHost::act(failover::action::AppendBarrier&) {
     if (!log) return;
     const Position end = log->end.position;
     tell(failover::event::BarrierAppended{{{end.epoch, end.lsn.next()}, {}}});
-    owner_.ordered(election::AppendBarrier{});
+    owner_.ordered(failover::action::AppendBarrier{});
 }
 
 // Writers need no such order: they see acknowledgements in the control block.
-void FailoverHost::act(failover::action::Committed&) {
-    if (node_->leader().phase() != failover::LeaderPhase::starting) return;
-    owner_.ordered(election::Confirmed{node_->leader().epoch()});
+void FailoverHost::act(failover::action::Committed& action) {
+    if (node_->leader().phase() == failover::LeaderPhase::starting) owner_.ordered(action);
 }
 
 void FailoverHost::act(failover::action::StepDown& action) {
     note(NoteLevel::warning, "this node gives its primacy up", {{"reason", action.reason}});
     steps_down_.store(manual());
-    owner_.ordered(election::StepDown{action.epoch, std::move(action.reason)});
+    owner_.ordered(std::move(action));
 }
 
 void FailoverHost::act(failover::action::Follow& action) {
     hopeful_until_ = Instant{0};
-    owner_.ordered(election::Follow{std::move(action.token)});
+    owner_.ordered(std::move(action));
 }
 
 void FailoverHost::act(failover::action::Report& action) {
     const bool alarm = action.kind == failover::action::Report::alarm;
     note(alarm ? NoteLevel::error : NoteLevel::info, "election", {{"event", action.what}});
     if (alarm) raise_alarm(start_.layout, "tanistd", action.what);
-    owner_.ordered(election::Told{std::move(action.what)});
+    owner_.ordered(std::move(action));
 }
 
 // Requires: the EpochGuard's mutex.
@@ -305,7 +280,7 @@ void FailoverHost::set_gate(const failover::Gate& gate) {
     const bool opens = gate.state == failover::GateState::open && gate_.state != gate.state;
     gate_ = gate;
     show_gate(boot_now());
-    if (opens) owner_.ordered(election::Opened{});
+    if (opens) owner_.ordered(failover::action::SetGate{gate});
 }
 
 void FailoverHost::show_gate(Instant now) {
@@ -336,7 +311,7 @@ void FailoverHost::publish_policy(const failover::NodeView& view) {
 std::vector<NodeKey> FailoverHost::following(Instant now) const {
     std::vector<NodeKey> voters = node_->leader().renewing(now);
     std::erase_if(voters, [&](const NodeKey& voter) {
-        const VoterAddress* address = start_.list.find(voter);
+        const Member* address = start_.list.find(voter);
         if (address == nullptr) return true;
         if (start_.list.config.find(voter)->witness) return false;
         const std::optional<PeerReport> report = control_.peer_at(address->endpoint);

@@ -27,41 +27,15 @@
 
 namespace tanist {
 
-// Orders from the elections to the node thread, in sequence.
-namespace election {
-struct Begin {
-    failover::Token token;
-};
-struct Confirmed {  // the barrier is committed, and the gate waits until it is applied
-    Epoch epoch;
-};
-struct StepDown {
-    Epoch epoch;
-    std::string reason;
-};
-struct Follow {
-    failover::Token token;
-};
-struct Drain {};
-struct Resume {};
-struct AppendBarrier {};
-struct Told {
-    std::string what;
-};
-struct Opened {};  // the gate is open
-}  // namespace election
-using ElectionOrder = std::variant<election::Begin, election::Confirmed, election::StepDown,
-                                   election::Follow, election::Drain, election::Resume,
-                                   election::AppendBarrier, election::Told, election::Opened>;
-
 class FailoverOwner {
   public:
     virtual ~FailoverOwner() = default;
     // Called on the host's thread. Nothing: a role is ending or beginning, so no decision may be
     // made yet.
     virtual std::optional<failover::LogState> log_state() = 0;
-    // Called on the host's thread. Returns at once.
-    virtual void ordered(ElectionOrder order) = 0;
+    // Called on the host's thread, for the actions that concern the role. Returns at once. SetGate
+    // comes only when the gate opens, Committed only for the barrier.
+    virtual void ordered(failover::Action order) = 0;
 };
 
 struct FailoverStart {
@@ -85,8 +59,7 @@ class FailoverHost {
     void stop(bool for_good);
 
     // Any thread.
-    void deliver(const NodeKey& from, failover::Message message);
-    void tell(failover::Event event) { inbox_.put({NodeKey{}, std::move(event)}); }
+    void tell(failover::Event event) { inbox_.put(std::move(event)); }
     // Manual failover: the node file has the end of the role, so a release may leave.
     void stepped_down() {
         steps_down_.store(false);
@@ -99,11 +72,6 @@ class FailoverHost {
     failover::OperatorCert sign(failover::OperatorCert order) const;
 
   private:
-    struct Input {
-        NodeKey from;  // sender of a message; else zero
-        failover::Event event;
-    };
-
     FailoverHost(FailoverStart start, FailoverOwner& owner, EpochGuard& epoch_guard)
         : start_(std::move(start)), owner_(owner), epoch_guard_(epoch_guard) {}
     Status open();
@@ -112,20 +80,17 @@ class FailoverHost {
     void take_inbox();
     // False: a role is changing, and the event must be repeated.
     bool step(const failover::Event& event);
-    void take_acks(Instant now, failover::Actions& actions);
     void perform(failover::Actions& actions);
     void act(failover::action::Persist& action);
     void act(failover::action::Send& action);
     void act(failover::action::SendAfterPersist& action);
     void act(failover::action::NotePromise& action);
     void act(failover::action::SetGate& action);  // step() has already set the gate
-    void act(failover::action::BeginEpoch& action);
     void act(failover::action::AppendBarrier&);
     void act(failover::action::Committed&);
     void act(failover::action::StepDown& action);
     void act(failover::action::Follow& action);
-    void act(failover::action::Drain&) { owner_.ordered(election::Drain{}); }
-    void act(failover::action::Resume&) { owner_.ordered(election::Resume{}); }
+    void act(auto& action) { owner_.ordered(std::move(action)); }
     void act(failover::action::AskAuthority& action) { authority_->ask(action); }
     void act(failover::action::Report& action);
     void set_gate(const failover::Gate& gate);
@@ -148,9 +113,9 @@ class FailoverHost {
     std::unique_ptr<HardStateKeeper> keeper_;
     std::deque<failover::action::SendAfterPersist> waiting_;  // until their hard state is durable
     std::optional<failover::LogState> log_;                   // the log state that the node knows
-    Mailbox<Input> inbox_;
+    Mailbox<failover::Event> inbox_;
     std::optional<AuthorityLink> authority_;  // puts its answers into inbox_
-    std::deque<Input> deferred_;              // events that wait while a role changes
+    std::deque<failover::Event> deferred_;    // events that wait while a role changes
     failover::Gate gate_;
     Instant hopeful_until_{0};  // until then, writers wait although the gate is closed
     Instant asks_until_{0};     // until then, this node waits for the other voters' lists

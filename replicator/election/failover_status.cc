@@ -91,7 +91,7 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
     for (const failover::Member& member : config.members) {
         if (member.node == facts.self) continue;
         if (std::count(facts.following.begin(), facts.following.end(), member.node) == 0) {
-            const VoterAddress& address = *facts.list.find(member.node);
+            const Member& address = *facts.list.find(member.node);
             missing += (missing.empty() ? "" : ", ") + address.name + " at " + address.endpoint;
         } else if (!member.witness) {
             ++data;
@@ -133,7 +133,7 @@ Json authority_json(const FailoverFacts& facts) {
     const AuthorityReport& report = facts.authority_report;
     Json record;
     if (view && view->record) {
-        const VoterAddress* holder = facts.list.find(view->record->holder);
+        const Member* holder = facts.list.find(view->record->holder);
         record = {{"epoch", view->record->promised.value},
                   {"holder", holder != nullptr ? holder->name : to_string(view->record->holder)},
                   {"base", to_string(view->record->base)}};
@@ -167,7 +167,7 @@ Json voters_json(const FailoverFacts& facts,
     Json voters = Json::array();
     for (const failover::Member& member : facts.list.config.members) {
         if (failover::is_authority(member.node)) continue;
-        const VoterAddress* address = facts.list.find(member.node);
+        const Member* address = facts.list.find(member.node);
         const Instant heard = heard_at(member.node);
         voters.push_back({{"name", address->name},
                           {"endpoint", address->endpoint},
@@ -184,7 +184,7 @@ Json voters_json(const FailoverFacts& facts,
 Json leader_json(const FailoverFacts& facts) {
     if (!facts.view.token) return Json();
     const NodeKey leader = facts.view.token->leader();
-    const VoterAddress* address = facts.list.find(leader);
+    const Member* address = facts.list.find(leader);
     return {{"name", address != nullptr ? address->name : ""},
             {"endpoint", address != nullptr ? address->endpoint : ""},
             {"key", to_string(leader)},
@@ -206,7 +206,7 @@ std::string failover_status(const FailoverFacts& facts,
     }
     Json refusals = Json::array();
     for (const auto& [node, reason] : view.refusals) {
-        const VoterAddress* address = facts.list.find(node);
+        const Member* address = facts.list.find(node);
         refusals.push_back({{"name", address != nullptr ? address->name : to_string(node)},
                             {"reason", failover::to_string(reason)}});
     }

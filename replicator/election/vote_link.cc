@@ -37,13 +37,13 @@ Status VoteLink::open(const VoterList& list) {
     link_ = std::move(link).value();
     TANIST_TRY(peer_auth_.open(*link_));
     list_id_ = list.config.id;
-    for (const VoterAddress& address : list.addresses) {
-        if (address.node == peer_auth_.identity().key() || failover::is_authority(address.node))
+    for (const Member& address : list.addresses) {
+        if (address.key == peer_auth_.identity().key() || failover::is_authority(address.key))
             continue;
-        Peer& peer = peers_[address.node];
+        Peer& peer = peers_[address.key];
         peer.address = address;
         peer.patience = kSilentAfter;
-        const failover::Member* member = list.config.find(address.node);
+        const failover::Member* member = list.config.find(address.key);
         peer.witness = member != nullptr && member->witness;
     }
     return ok_status();
@@ -55,7 +55,7 @@ void VoteLink::reopen(Peer& peer, Instant now) {
     peer.opened = now;
     peer.asked = peer.held = Instant{0};
     peer.used = false;
-    NodeKey key = peer.address.secured ? peer.address.node : NodeKey{};
+    NodeKey key = peer.address.server_key();
     if (const Member* node = rotating(peer)) {
         key = peer.attempts++ % 2 == 0 ? node->key : node->old_key;
         if (node->holds(peer.speaks_as)) key = peer.speaks_as;
@@ -66,8 +66,8 @@ void VoteLink::reopen(Peer& peer, Instant now) {
 
 // Returns the voter's entry in the member list if its key is in a rotation, else null.
 const Member* VoteLink::rotating(const Peer& peer) const {
-    if (!peer.address.secured) return nullptr;
-    const Member* node = peer_auth_.list().node_of(peer.address.node);
+    if (peer.address.plain) return nullptr;
+    const Member* node = peer_auth_.list().node_of(peer.address.key);
     return node == nullptr || node->old_key.is_zero() ? nullptr : node;
 }
 
@@ -114,7 +114,7 @@ Instant VoteLink::heard_at(const NodeKey& voter) const {
 }
 
 bool VoteLink::may_lead(const Peer& peer) const {
-    return !peer.witness && peer_auth_.may_lead(peer.address.node);
+    return !peer.witness && peer_auth_.may_lead(peer.address.key);
 }
 
 bool VoteLink::all_told_their_lists() const {
@@ -196,59 +196,6 @@ void VoteLink::look_at_keys(Instant now) {
     if (now - keys_looked_ < kLookAtKeysEvery) return;
     keys_looked_ = now;
     peer_auth_.reload(*link_);
-}
-
-VoterAnswers ask_who(const Layout& layout, const Settings& settings,
-                     const std::vector<Member>& members, Nanos patience,
-                     const std::atomic<bool>* give_up, const Event* wake) {
-    VoterAnswers answers(members.size());
-    auto link = Link::create();
-    PeerAuth peer_auth(layout, settings);
-    if (!link || !peer_auth.open(**link)) return answers;
-    std::map<LinkId, size_t> asked;
-    for (size_t i = 0; i < members.size(); ++i) {
-        auto to = peer_auth.connect(**link, members[i].endpoint, members[i].server_key());
-        if (!to) continue;
-        const Voters question{peer_auth.identity().key(), {}};
-        if (send_message(**link, *to, 0, Epoch{}, question)) asked[*to] = i;
-    }
-    std::vector<int> wakes;
-    if (wake != nullptr) wakes.push_back(wake->fd());
-    const Instant deadline = boot_now() + patience;
-    for (Instant now = boot_now(); now < deadline && !asked.empty(); now = boot_now()) {
-        (*link)->wait(wakes, deadline - now);
-        if (give_up != nullptr && give_up->load()) break;
-        while (auto incoming = (*link)->receive()) {
-            auto at = asked.find(incoming->from);
-            auto envelope = decode_envelope(incoming->envelope);
-            if (at == asked.end() || !envelope || envelope->type != MessageType::voters_have) {
-                continue;
-            }
-            if (auto body = decode_body(*envelope, incoming->body.bytes())) {
-                answers[at->second] = std::get<VotersHave>(*body);
-            }
-            asked.erase(at);
-        }
-    }
-    return answers;
-}
-
-VoterInquiry::VoterInquiry(const Layout& layout, const Settings& settings,
-                           std::vector<Member> members, Nanos patience)
-    : members_(std::move(members)),
-      answers_(std::async(std::launch::async, [this, &layout, &settings, patience] {
-          return ask_who(layout, settings, members_, patience, &given_up_, &wake_);
-      })) {}
-
-// The destructor of `answers_` waits for the thread.
-VoterInquiry::~VoterInquiry() {
-    given_up_.store(true);
-    wake_.signal();
-}
-
-std::optional<VoterAnswers> VoterInquiry::take() {
-    if (answers_.wait_for(0s) != std::future_status::ready) return std::nullopt;
-    return answers_.get();
 }
 
 }  // namespace tanist

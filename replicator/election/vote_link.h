@@ -8,8 +8,6 @@
 // on.
 #pragma once
 
-#include <atomic>
-#include <future>
 #include <map>
 #include <memory>
 #include <optional>
@@ -18,7 +16,6 @@
 #include "failover/core/message.h"
 #include "replicator/election/voter_list.h"
 #include "replicator/members/member_list.h"
-#include "replicator/os/event.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/link.h"
 
@@ -44,7 +41,7 @@ class VoteLink {
 
   private:
     struct Peer {
-        VoterAddress address;
+        Member address;
         bool witness = false;
         LinkId link = 0;
         Instant opened{0};
@@ -75,35 +72,6 @@ class VoteLink {
     Instant first_tended_{0};
     std::map<NodeKey, Peer> peers_;
     Instant keys_looked_{0};
-};
-
-// Each member's answer about itself; nothing if it did not answer.
-using VoterAnswers = std::vector<std::optional<VotersHave>>;
-// Asks which nodes are at these endpoints. Returns when all have answered or after `patience`.
-// Returns at once if `give_up` is true; `wake` must be signalled then. Both may be null.
-VoterAnswers ask_who(const Layout& layout, const Settings& settings,
-                     const std::vector<Member>& members, Nanos patience,
-                     const std::atomic<bool>* give_up, const Event* wake);
-
-// The same on its own thread, so that a silent or distant member blocks nobody. The destructor
-// cancels the inquiry. `layout` and `settings` must outlive the object.
-class VoterInquiry {
-  public:
-    VoterInquiry(const Layout& layout, const Settings& settings, std::vector<Member> members,
-                 Nanos patience);
-    ~VoterInquiry();
-    VoterInquiry(const VoterInquiry&) = delete;
-    VoterInquiry& operator=(const VoterInquiry&) = delete;
-
-    const std::vector<Member>& members() const { return members_; }
-    // Returns the answers, once. Nothing: the inquiry is still running.
-    std::optional<VoterAnswers> take();
-
-  private:
-    std::vector<Member> members_;
-    std::atomic<bool> given_up_{false};
-    Event wake_;
-    std::future<VoterAnswers> answers_;
 };
 
 }  // namespace tanist

@@ -43,15 +43,15 @@ Status take_commit_rule(const CommitPolicy& commit, uint32_t replicas, failover:
 
 }  // namespace
 
-const VoterAddress* VoterList::find(const NodeKey& node) const {
-    for (const VoterAddress& address : addresses) {
-        if (address.node == node) return &address;
+const Member* VoterList::find(const NodeKey& node) const {
+    for (const Member& address : addresses) {
+        if (address.key == node) return &address;
     }
     return nullptr;
 }
 
-const VoterAddress* VoterList::at(const std::string& endpoint) const {
-    for (const VoterAddress& address : addresses) {
+const Member* VoterList::at(const std::string& endpoint) const {
+    for (const Member& address : addresses) {
         if (address.endpoint == endpoint) return &address;
     }
     return nullptr;
@@ -61,11 +61,11 @@ VoterList voters_of(const failover::Config& config, const MemberList& list,
                     const VoterList& older) {
     VoterList voters{config, {}};
     for (const failover::Member& voter : config.members) {
-        VoterAddress address{voter.node, false, to_string(voter.node), ""};
+        Member address{.name = to_string(voter.node), .key = voter.node, .plain = true};
         if (failover::is_authority(voter.node)) address.name = "the authority";
-        if (const VoterAddress* known = older.find(voter.node)) address = *known;
+        if (const Member* known = older.find(voter.node)) address = *known;
         if (const Member* member = list.node_of(voter.node))
-            address = {voter.node, !member->plain, member->name, member->endpoint};
+            address = {member->name, member->endpoint, voter.node, {}, {}, member->plain};
         voters.addresses.push_back(std::move(address));
     }
     return voters;
@@ -87,11 +87,9 @@ VoterList manual_voters(const MemberList& list, const GroupId& group, const Node
         if (member.witness || (member.endpoint.empty() && !member.holds(self))) continue;
         NodeKey key = member.holds(self) ? self : member.key;
         if (key.is_zero()) key.bytes = digest(view_of(member.name));  // it counts, and cannot vote
-        config.members.push_back(
-            {.node = key, .nofailover = list.binds(self) && !list.may_lead(key)});
+        config = with_voter(config, {},
+                            {.node = key, .nofailover = list.binds(self) && !list.may_lead(key)});
     }
-    std::sort(config.members.begin(), config.members.end(),
-              [](const auto& a, const auto& b) { return a.node < b.node; });
     // A connection may wait for one replica, whatever the settings say. If the primary is no voter,
     // a commit is on one voter less. Beyond a minority, a larger k would ease no election.
     const auto voters = static_cast<uint32_t>(config.members.size());
@@ -105,42 +103,44 @@ VoterList manual_voters(const MemberList& list, const GroupId& group, const Node
     return voters_of(config, list);
 }
 
-void replace_voter(VoterList& list, const NodeKey& old_key, const NodeKey& new_key) {
-    auto& members = list.config.members;
-    for (auto& member : members) {
-        if (member.node == old_key) member.node = new_key;
-    }
-    for (VoterAddress& address : list.addresses) {
-        if (address.node == old_key) address.node = new_key;
-    }
-    auto& operators = list.config.operators;
-    std::replace(operators.begin(), operators.end(), old_key, new_key);
-    std::sort(members.begin(), members.end(),
-              [](const auto& a, const auto& b) { return a.node < b.node; });
-    std::sort(list.addresses.begin(), list.addresses.end(),
-              [](const auto& a, const auto& b) { return a.node < b.node; });
+failover::Member voter_of(const Member& member, const MemberList& list) {
+    return {member.key, member.priority, member.witness,
+            member.nofailover || !list.may_lead(member.key)};
 }
 
-VoterList step_towards(const VoterList& wanted, const VoterList& now, Epoch epoch,
-                       failover::ConfigId own) {
-    VoterList next = now.config.id == own ? wanted : now;
-    next.config.id = {epoch, now.config.id.version + 1};
+failover::Config with_voter(failover::Config config, const NodeKey& replaced,
+                            const failover::Member& voter) {
+    std::erase_if(config.members, [&](const auto& member) { return member.node == replaced; });
+    if (!voter.node.is_zero()) config.members.push_back(voter);
+    std::ranges::sort(config.members, {}, &failover::Member::node);
+    // An operator who commands a data member's daemon may order its promotion.
+    config.operators.clear();
+    for (const failover::Member& member : config.members) {
+        if (member.syncs() && config.operators.size() < failover::kOperatorsMax)
+            config.operators.push_back(member.node);
+    }
+    return config;
+}
+
+failover::Config step_towards(const failover::Config& wanted, const failover::Config& now,
+                              Epoch epoch, failover::ConfigId own) {
+    failover::Config next = now.id == own ? wanted : now;
+    next.id = {epoch, now.id.version + 1};
     return next;
 }
 
-std::optional<VoterList> with_k_again(const VoterList& now, const AckRule& ack) {
-    const uint32_t most = failover::k_max(now.config);
-    const bool was_forced = failover::parts_of(now.config.id.epoch).generation > 0;
-    const bool asynchronous = now.config.lag_max_on_failover > 0;
+std::optional<failover::Config> with_k_again(const failover::Config& now, const AckRule& ack) {
+    const uint32_t most = failover::k_max(now);
+    const bool was_forced = failover::parts_of(now.id.epoch).generation > 0;
+    const bool asynchronous = now.lag_max_on_failover > 0;
     if (!was_forced || asynchronous || ack.level < AckLevel::durable) return std::nullopt;
-    VoterList raised = now;
-    raised.config.sync_k = static_cast<uint8_t>(std::min(replicas_needed(ack, most), most));
-    if (raised.config.sync_k <= now.config.sync_k) return std::nullopt;
+    failover::Config raised = now;
+    raised.sync_k = static_cast<uint8_t>(std::min(replicas_needed(ack, most), most));
+    if (raised.sync_k <= now.sync_k) return std::nullopt;
     return raised;
 }
 
-CommitPolicy commit_policy_of(const VoterList& list, CommitPolicy own) {
-    const failover::Config& config = list.config;
+CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own) {
     if (own.rule.waits() || config.sync_k == 0) return own;
     own.rule = AckRule{AckLevel::durable, config.sync_k, false};
     if (config.on_unavailable == failover::OnUnavailable::degrade) {
@@ -151,33 +151,16 @@ CommitPolicy commit_policy_of(const VoterList& list, CommitPolicy own) {
     return own;
 }
 
-Result<VoterList> found_voters(const ClusterId& cluster, const GroupId& group,
-                               failover::ConfigId id, const Settings& settings,
-                               std::vector<VoterFacts> voters) {
-    std::sort(voters.begin(), voters.end(), [](const VoterFacts& a, const VoterFacts& b) {
-        return a.address.node < b.address.node;
-    });
-    VoterList list;
-    failover::Config& config = list.config;
-    config.cluster = cluster;
+Result<failover::Config> found_voters(const MemberList& list, const GroupId& group,
+                                      const Settings& settings) {
+    failover::Config config;
+    config.cluster = list.cluster;
     config.group = group;
-    config.id = id;
+    config.id = {Epoch(0), 1};
     config.timing = failover::timing_of(profile_of(settings.failover.profile));
-    uint32_t data_members = 0;
-    for (const VoterFacts& voter : voters) {
-        config.members.push_back({.node = voter.address.node,
-                                  .priority = voter.priority,
-                                  .witness = voter.witness,
-                                  .nofailover = voter.nofailover});
-        list.addresses.push_back(voter.address);
-        if (voter.witness) continue;
-        ++data_members;
-        // An operator who commands a data member's daemon may order its promotion.
-        if (config.operators.size() < failover::kOperatorsMax) {
-            config.operators.push_back(voter.address.node);
-        }
-    }
-    TANIST_TRY(take_commit_rule(settings.commit, data_members - 1, config));
+    for (const Member& member : list.others({}))
+        config = with_voter(config, {}, voter_of(member, list));
+    TANIST_TRY(take_commit_rule(settings.commit, failover::k_max(config), config));
     config.lease_mode = settings.failover.writes_only ? failover::LeaseMode::writes_only
                                                       : failover::LeaseMode::full;
     config.on_app_exit = settings.failover.release_on_app_exit ? failover::OnAppExit::release
@@ -187,7 +170,7 @@ Result<VoterList> found_voters(const ClusterId& cluster, const GroupId& group,
     if (std::string why = failover::why_invalid(config); !why.empty()) {
         return Error{Errc::refused, why};
     }
-    return list;
+    return config;
 }
 
 }  // namespace tanist

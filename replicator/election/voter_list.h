@@ -12,19 +12,11 @@
 
 namespace tanist {
 
-struct VoterAddress {
-    NodeKey node;
-    bool secured = false;  // connections use CURVE with this key
-    std::string name;
-    std::string endpoint;
-    bool operator==(const VoterAddress&) const = default;
-};
-
 struct VoterList {
     failover::Config config;
-    std::vector<VoterAddress> addresses;  // one for each member of the config, in the same order
-    const VoterAddress* find(const NodeKey& node) const;
-    const VoterAddress* at(const std::string& endpoint) const;
+    std::vector<Member> addresses;  // one for each member of the config, in the same order
+    const Member* find(const NodeKey& node) const;
+    const Member* at(const std::string& endpoint) const;
     bool operator==(const VoterList&) const = default;
 };
 
@@ -37,37 +29,31 @@ VoterList voters_of(const failover::Config& config, const MemberList& list,
 VoterList manual_voters(const MemberList& list, const GroupId& group, const NodeKey& self,
                         const Settings& settings);
 
-// Gives the vote of `old_key` to `new_key`; changes nothing else. Requires: `old_key` is in the
-// list.
-void replace_voter(VoterList& list, const NodeKey& old_key, const NodeKey& new_key);
+// The vote that `member` gets.
+failover::Member voter_of(const Member& member, const MemberList& list);
+// Returns `config` with `voter` in the place of `replaced`. A zero key on either side means nobody.
+failover::Config with_voter(failover::Config config, const NodeKey& replaced,
+                            const failover::Member& voter);
 
 // Returns the next list on the way from `now` to `wanted`, made by the leader of `epoch`. `own` is
 // the id of the list that this leader made last. If another leader made `now`, the same voters are
 // first listed again under this epoch. Otherwise two leaders could each change the same list, and
 // majorities of the two results might share no voter. A majority that has a list of this epoch
 // elects no candidate with a list of an earlier epoch (rule G3).
-VoterList step_towards(const VoterList& wanted, const VoterList& now, Epoch epoch,
-                       failover::ConfigId own);
+failover::Config step_towards(const failover::Config& wanted, const failover::Config& now,
+                              Epoch epoch, failover::ConfigId own);
 
 // A forced promotion lowers k, the number of confirmations per commit, to what its voters can give.
 // Returns `now` with k raised again to the leader's setting `ack`, as far as its data members can
 // confirm. Nothing: k is high enough, or the list does not stem from a forced promotion.
-std::optional<VoterList> with_k_again(const VoterList& now, const AckRule& ack);
+std::optional<failover::Config> with_k_again(const failover::Config& now, const AckRule& ack);
 
 // Returns the commit policy for connections on the primary. Elections rely on the group's k. So if
 // the primary's own settings `own` do not make commits wait, the group's policy applies.
-CommitPolicy commit_policy_of(const VoterList& list, CommitPolicy own);
+CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own);
 
-// A voter's report on itself, and its address.
-struct VoterFacts {
-    VoterAddress address;
-    uint16_t priority = 100;
-    bool witness = false;
-    bool nofailover = false;
-};
 // Returns the first list of a group. refused: the message has the reason.
-Result<VoterList> found_voters(const ClusterId& cluster, const GroupId& group,
-                               failover::ConfigId id, const Settings& settings,
-                               std::vector<VoterFacts> voters);
+Result<failover::Config> found_voters(const MemberList& list, const GroupId& group,
+                                      const Settings& settings);
 
 }  // namespace tanist

@@ -36,6 +36,9 @@ std::string list_text(const MemberList& list, const Signature& signature) {
         text +=
             node.plain ? "plain = true\n" : "rights = " + std::to_string(node.rights.bits) + "\n";
         if (node.witness) text += "witness = true\n";
+        if (node.priority != Member{}.priority)
+            text += "priority = " + std::to_string(node.priority) + "\n";
+        if (node.nofailover) text += "nofailover = true\n";
         if (node.of_settings) text += "of_settings = true\n";
     }
     return text;
@@ -61,7 +64,8 @@ struct ListField {
         return take("name", node.name) || take("endpoint", node.endpoint) ||
                take_hex("key", node.key.bytes) || take_hex("old_key", node.old_key.bytes) ||
                take("rights", node.rights.bits) || take("plain", node.plain) ||
-               take("witness", node.witness) || take("of_settings", node.of_settings);
+               take("witness", node.witness) || take("of_settings", node.of_settings) ||
+               take("priority", node.priority) || take("nofailover", node.nofailover);
     }
     bool take(MemberList& list) const {
         if (std::string text; take("voters", text)) list.voters.resize(text.size() / 2);

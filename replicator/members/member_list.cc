@@ -21,9 +21,7 @@ Status check_member(const Member& member) {
                                         " has no port: a member is connected to, so "
                                         "its real port is needed"};
     }
-    const auto is_graphic = [](char c) { return c > ' ' && c < 0x7f; };
-    if (member.name.empty() || member.name.size() > kNameBytesMax ||
-        !std::all_of(member.name.begin(), member.name.end(), is_graphic)) {
+    if (!is_member_name(member.name)) {
         return Error{Errc::invalid, "a member's name has at most " + std::to_string(kNameBytesMax) +
                                         " printable characters and no spaces"};
     }
@@ -89,6 +87,11 @@ std::vector<AllowedKey> MemberList::allowed() const {
         }
     }
     return keys;
+}
+
+bool is_member_name(const std::string& name) {
+    return !name.empty() && name.size() <= kNameBytesMax &&
+           std::ranges::all_of(name, [](char c) { return c > ' ' && c < 0x7f; });
 }
 
 Status add_member(MemberList& list, Member member) {

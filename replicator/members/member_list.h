@@ -20,7 +20,7 @@ constexpr uint64_t kListVersionStepMax = 1u << 20;
 constexpr Rights kPrimaryRights = Rights{}.with(Right::lead).with(Right::admit);
 
 struct Member {
-    std::string name = {};      // unique; by default HOST:PORT
+    std::string name = {};      // unique; by default the host name, or HOST:PORT if that is taken
     std::string endpoint = {};  // "": an operator, or a primary that does not listen
     NodeKey key = {};           // zero: a plain member that has not answered yet
     NodeKey old_key = {};       // also accepted during a rotation; zero: none
@@ -28,6 +28,8 @@ struct Member {
     bool plain = false;        // on the primary's machine; its key identifies it and admits nobody
     bool witness = false;      // holds no data
     bool of_settings = false;  // stays only while the primary's setting `replicas` names it
+    uint16_t priority = 100;   // this and the next are the member's own settings
+    bool nofailover = false;
 
     bool holds(const NodeKey& asked) const {
         return !asked.is_zero() && (asked == key || asked == old_key);
@@ -62,6 +64,7 @@ struct MemberList {
     bool operator==(const MemberList&) const = default;
 };
 
+bool is_member_name(const std::string& name);
 // invalid: a field breaks its limits. refused: the list is full, or has that name, endpoint or key.
 Status add_member(MemberList& list, Member member);
 // Returns the entry of the node of `layout`, whose key is `self`. Adds it if it is missing.

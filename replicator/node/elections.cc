@@ -70,7 +70,7 @@ const MemberList& Elections::list() {
         list_ = read ? *read : MemberList{};
         file_ = encode_member_list(list_);
     } else if (const Result<File> lock = lock_directory(site_.layout.directory)) {
-        static_cast<void>(write_member_list(site_.layout, list_));  // the next look tries again
+        show_list_write(site_.layout, write_member_list(site_.layout, list_));
     }
     return list_;
 }
@@ -102,14 +102,14 @@ void Elections::adopt(const node_order::NewVoters& news) {
         next.voters = news.list.voters;
         sign_copy(next, *identity);
     }
-    if (auto adopted = adopt(voters_of(config, next, voters_), news.from, &next); !adopted) {
+    if (auto adopted = adopt(config, news.from, &next); !adopted) {
         note(NoteLevel::error, "list of voters not adopted", {{"reason", adopted.error().message}});
     }
 }
 
 // Writes the first hard state. `founder` leads first: this node makes it a promise, as if it had
 // renewed its lease.
-Status Elections::begin_voting(const VoterList& list, const NodeKey& founder) {
+Status Elections::begin_voting(const failover::Config& config, const NodeKey& founder) {
     auto store = failover::HardStateStore::open(site_.layout.directory, self_, false, Epoch(0));
     if (!store) return std::move(store).error();
     failover::HardState hard_state;
@@ -117,11 +117,11 @@ Status Elections::begin_voting(const VoterList& list, const NodeKey& founder) {
     hard_state.node = self_;
     hard_state.promised = std::max(role_.file().epoch, site_.host.epoch_guard().promised());
     hard_state.boot = boot_id();
-    hard_state.config = list.config;
+    hard_state.config = config;
     TANIST_TRY(store->write(hard_state, std::nullopt));
     auto promise = PromiseFile::open(site_.layout.promise());
     if (!promise) return std::move(promise).error();
-    const Instant until = boot_now() + list.config.timing.promise;
+    const Instant until = boot_now() + config.timing.promise;
     return promise->write({founder, role_.file().epoch, until});
 }
 
@@ -136,30 +136,31 @@ void Elections::stop_for_new_list() {
 
 // Writes the voter's own files before the list that makes this node a voter. After a crash in
 // between, the node does not vote yet.
-Status Elections::adopt(const VoterList& list, const NodeKey& founder, const MemberList* told) {
-    if (list.config.id <= list_id_ || list.config.id < at_least_) return ok_status();
+Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
+                        const MemberList* told) {
+    if (config.id <= list_id_ || config.id < at_least_) return ok_status();
     const bool was_manual = manual();
     site_.host.epoch_guard().begin();
     stop_for_new_list();
     if (was_manual) TANIST_TRY(remove_hard_state(site_.layout));
-    if (!path_exists(site_.layout.directory + "/ballot")) TANIST_TRY(begin_voting(list, founder));
+    if (!path_exists(site_.layout.directory + "/ballot")) TANIST_TRY(begin_voting(config, founder));
     if (told == nullptr) {
-        TANIST_TRY(store_voters(site_.layout, list.config));
+        TANIST_TRY(store_voters(site_.layout, config));
     } else {
         const Result<File> lock = lock_directory(site_.layout.directory);
         TANIST_TRY(lock ? write_member_list(site_.layout, *told) : lock.error());
     }
     {
         std::lock_guard lock(mutex_);
-        list_id_ = list.config.id;
+        list_id_ = config.id;
     }
-    TANIST_TRY(keep_promise(site_.layout, voters_, list));
-    auto renewed = take_voting_key(site_.layout, list, self_);
+    TANIST_TRY(keep_promise(site_.layout, voters_, voters_of(config, list(), voters_)));
+    auto renewed = take_voting_key(site_.layout, config, self_);
     if (!renewed) return std::move(renewed).error();
     if (*renewed) key_changed_();
-    const std::string what = "list " + std::to_string(list.config.id.epoch.value) + "." +
-                             std::to_string(list.config.id.version) + ", " +
-                             std::to_string(list.config.members.size()) + " voters";
+    const std::string what = "list " + std::to_string(config.id.epoch.value) + "." +
+                             std::to_string(config.id.version) + ", " +
+                             std::to_string(config.members.size()) + " voters";
     note(NoteLevel::info, "this node votes", {{"database", site_.layout.db}, {"voters", what}});
     TANIST_TRY(audit(site_.layout, {"tanistd", "voters", site_.layout.db, what}));
     if (!std::exchange(missing_, "").empty()) site_.control.set_problem("");
@@ -243,7 +244,7 @@ Status Elections::start_manual() {
     return start_host();
 }
 
-void Elections::take(node_order::Vote& vote) {
+void Elections::take(failover::event::Received& vote) {
     --votes_queued_;
     if (!manual() || role_.file().role == Role::witness) return;
     const failover::NodeRole does = host_ ? host_->view().role : failover::NodeRole::stopped;
@@ -251,7 +252,7 @@ void Elections::take(node_order::Vote& vote) {
                           (list().nodes != started_with_ || !voters_.config.votes(vote.from));
     if ((does == failover::NodeRole::stopped || outdated) && !start_manual()) return;
     needed_ = boot_now();
-    host_->deliver(vote.from, std::move(vote.message));
+    host_->tell(std::move(vote));
 }
 
 Status Elections::start_host() {
@@ -277,7 +278,7 @@ void Elections::stop(bool for_good) {
 }
 
 void Elections::maintain(bool busy) {
-    if (!role_.engine()) inquiry_.reset();
+    if (!busy) enter_answers();
     found_voters_when_due();
     if (manual()) {
         if (busy) needed_ = boot_now();
@@ -289,8 +290,6 @@ void Elections::maintain(bool busy) {
     watch_application();
     revive();
 }
-
-bool Elections::is_attentive() const { return watches_application() || inquiry_; }
 
 // If the hard state cannot be written, the failover node stops for good. The next one continues
 // from the state on the disk, as after a restart of the daemon. It writes that state before
@@ -329,14 +328,14 @@ void Elections::watch_application() {
     host_->tell(failover::event::AppGone{});
 }
 
-void Elections::deliver(const NodeKey& from, failover::Message message) {
+void Elections::deliver(failover::event::Received vote) {
     if (manual()) {
         if (votes_queued_.load() >= kVotesQueuedMax) return;
         ++votes_queued_;
-        return orders_.put(node_order::Vote{from, std::move(message)});
+        return orders_.put(std::move(vote));
     }
     std::lock_guard lock(mutex_);
-    if (host_) host_->deliver(from, std::move(message));
+    if (host_) host_->tell(std::move(vote));
 }
 
 // -- members
@@ -391,23 +390,16 @@ std::optional<Member> Elections::best_successor(const std::vector<Member>& membe
     for (const Member& member : members) {
         const std::optional<PeerReport> report = site_.control.peer_at(member.endpoint);
         if (!report || report->state != PeerState::streaming) continue;
-        if (!list_.may_lead(member.key)) continue;
-        const VoterAddress* voter = host_ ? host_->list().at(member.endpoint) : nullptr;
-        const auto* rules = voter == nullptr ? nullptr : host_->list().config.find(voter->node);
-        if (host_ && (rules == nullptr || rules->nofailover)) continue;
-        ranked.insert(
-            {{rules == nullptr ? uint16_t{0} : rules->priority, report->applied}, member});
+        const Member* voter = voters_.at(member.endpoint);
+        if (voter == nullptr || voters_.config.find(voter->key)->nofailover ||
+            voter_of(member, list_).nofailover)
+            continue;
+        ranked.insert({{member.priority, report->applied}, member});
     }
     std::optional<Member> later;
     for (const auto& [rank, member] : ranked) {
         const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
-        if (!said.reached || said.late || said.suspect) continue;
-        if (manual()) {
-            // Only automatic failover notes a member's settings in the list.
-            const auto own =
-                ask_who(site_.layout, site_.settings, {member}, kPollPatience, nullptr, nullptr)[0];
-            if (!own || own->nofailover || said.key.empty()) continue;
-        }
+        if (!said.reached || said.late || said.suspect || (manual() && said.key.empty())) continue;
         if (said.withholds <= Nanos(0)) return member;
         if (!later) later = member;
     }

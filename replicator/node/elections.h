@@ -38,12 +38,13 @@ class Elections final : FailoverOwner {
     bool manual() const { return !site_.host.epoch_guard().votes(); }
     // With manual failover: starts a host with the present members and role, in place of any other.
     Status start_manual();
-    void take(node_order::Vote& vote);
+    void take(failover::event::Received& vote);
+    void take(const MemberSaid& said);
     void stop(bool for_good);  // see FailoverHost
     // Changes the list of voters, restarts the host, and looks at the application, if due. `busy`:
     // an operator's command waits for the voters, so their list must stay.
     void maintain(bool busy);
-    bool is_attentive() const;  // maintain() is due again in a moment
+    bool watches_application() const;  // maintain() is due again in a moment
 
     FailoverHost* host() const { return host_.get(); }  // null: this node does not vote just now
     // Why a node that has voted has no list of voters; "": it has one, or never voted.
@@ -56,8 +57,7 @@ class Elections final : FailoverOwner {
     Status move(const std::string& name, const std::string& endpoint);
 
     // Reads the member list again. If a voter's file is lost, or has other voters than those in
-    // force,
-    // the last good list is written back.
+    // force, the last good list is written back.
     const MemberList& list();
     std::vector<Member> other_members() { return list().others(self_); }
     const NodeKey& self() const { return self_; }
@@ -65,21 +65,22 @@ class Elections final : FailoverOwner {
     Result<Member> successor(const std::string& name);
 
     // -- network thread
-    void deliver(const NodeKey& from, failover::Message message);
+    void deliver(failover::event::Received vote);
+    bool seeks_voters() const { return seeks_voters_.load(); }  // see RoleHost
     // Answers with this node's own facts, and passes a newer list to the node thread.
     void take_voters(const Incoming& incoming, const Envelope& envelope);
 
   private:
     std::optional<failover::LogState> log_state() override { return role_.log_state(); }
-    void ordered(ElectionOrder order) override { orders_.put(std::move(order)); }
-    Status begin_voting(const VoterList& list, const NodeKey& founder);
+    void ordered(failover::Action order) override { orders_.put(std::move(order)); }
+    Status begin_voting(const failover::Config& list, const NodeKey& founder);
     // `told`: the member list that has these voters; null: this node makes it.
-    Status adopt(const VoterList& voters, const NodeKey& founder, const MemberList* told = nullptr);
+    Status adopt(const failover::Config& voters, const NodeKey& founder,
+                 const MemberList* told = nullptr);
     void follow_addresses();
     void stop_for_new_list();
     void revive();
     Status start_host();
-    bool watches_application() const;
     void watch_application();
     std::optional<Member> best_successor(const std::vector<Member>& members) const;
 
@@ -87,13 +88,13 @@ class Elections final : FailoverOwner {
     void found_voters_when_due();
     void change_voters_when_due();
     void tell(const std::string& problem, const Status& done);
-    std::optional<VoterAnswers> answers_of(const std::vector<Member>& members);
-    Result<std::optional<VoterList>> gather_voters();
-    Result<std::optional<VoterList>> next_voters(const VoterList& now);
-    std::optional<VoterList> with_k_when_all_follow(const VoterList& now) const;
-    bool all_follow(const VoterList& list, Lsn end) const;
-    bool all_hold_the_log(const VoterList& list) const;
-    Status change_voters(const VoterList& now, const VoterList& wanted);
+    void enter_answers();
+    Status check_answer(const Member& member) const;
+    Status found();
+    Result<std::optional<failover::Config>> next_voters(const failover::Config& now);
+    bool all_follow(const failover::Config& list, Lsn end) const;
+    bool all_hold_the_log(const failover::Config& list) const;
+    Status change_voters(const failover::Config& now, const failover::Config& wanted);
 
     const Site& site_;
     RunningRole& role_;
@@ -108,12 +109,12 @@ class Elections final : FailoverOwner {
     bool was_away_ = false;        // this node voted before its start, and no host has run since
     failover::ConfigId at_least_;  // older lists are not accepted
     failover::ConfigId own_;       // the last list that this process made
-    std::optional<VoterInquiry> inquiry_;  // members are being asked
-    Instant tried_{0};                     // when the list was last to be created or changed
-    std::string told_;                     // why that failed
-    Instant compared_{0};                  // when the voters were last asked for their keys
-    Instant needed_{0};                    // when a manual host was last needed
-    std::vector<Member> started_with_;     // the members of that host
+    std::map<std::string, MemberSaid> answers_;  // the newest, by endpoint
+    std::atomic<bool> seeks_voters_{false};
+    Instant tried_{0};                  // when the list was last to be created or changed
+    std::string told_;                  // why that failed
+    Instant needed_{0};                 // when a manual host was last needed
+    std::vector<Member> started_with_;  // the members of that host
     std::atomic<int> votes_queued_{0};
     Instant revived_{0};     // when the host was last started again
     bool app_seen_ = false;  // an application has used the primary...

@@ -35,6 +35,13 @@ void Handover::carry_out(node_order::Leave& order) {
     const FailoverHost* host = elections_.host();
     const bool leads = host != nullptr && host->view().leader == failover::LeaderPhase::open;
     if (!elections_.manual() && (!leads || host->view().policy.paused)) return order.done(false);
+    // A replica on this machine ends with it, and the application would only lose its database.
+    const auto is_local = [](const Member& m) {
+        return m.witness || is_local_endpoint(m.endpoint);
+    };
+    if (elections_.manual() && !site_.settings.failover.hand_over_on_stop &&
+        std::ranges::all_of(elections_.other_members(), is_local))
+        return order.done(false);
     node_order::Command command{
         .asked = {.kind = Kind::switchover, .who = "tanistd, which is asked to end"},
         .answer = [done = std::move(order.done)](const std::string& answer) {
@@ -127,7 +134,7 @@ Json Handover::begin_pause(PendingCommand& begun) {
                                     " was not elected since it started; see: tanist status " +
                                     site_.layout.db});
         }
-        const VoterAddress* leader =
+        const Member* leader =
             view.token ? elections_.host()->list().find(view.token->leader()) : nullptr;
         return failure({Errc::refused, site_.layout.db +
                                            " is not the primary; run this on its machine" +
@@ -156,6 +163,7 @@ void Handover::finish(const Status& outcome) {
         change_.resume();
     }
     if (!outcome) {
+        if (role_.engine()) role_.engine()->keep_open(false);
         Json failed = failure(outcome.error());
         if (done.result.contains("plan")) failed["plan"] = done.result["plan"];
         return done.answer(dump(failed));
@@ -208,7 +216,7 @@ void Handover::give_up() {
                           ? "it was elected, and no replica confirmed its first record in time"
                           : "the voters did not agree in time";
     for (const auto& [node, reason] : view.refusals) {
-        const VoterAddress* voter = elections_.host()->list().find(node);
+        const Member* voter = elections_.host()->list().find(node);
         why += std::string("; ") + (voter != nullptr ? voter->name : to_string(node)) + ": " +
                failover::to_string(reason);
     }
@@ -220,7 +228,7 @@ void Handover::give_up() {
 
 // -- orders of the elections
 
-void Handover::carry_out(ElectionOrder& order) {
+void Handover::carry_out(failover::Action& order) {
     if (!elections_.host()) return;
     elections_.list();  // an engine reads the file
     std::visit([this](auto& o) { on(o); }, order);
@@ -228,7 +236,7 @@ void Handover::carry_out(ElectionOrder& order) {
 
 // A leader that handed over had committed its whole log. If commits wait for no replica, readers
 // always see commits that a failover may discard.
-void Handover::on(election::Begin& order) {
+void Handover::on(failover::action::BeginEpoch& order) {
     const Epoch next = order.token.epoch();
     if (elections_.host()->view().promised > next) return;
     change_.end_shipping_barrier();
@@ -243,11 +251,11 @@ void Handover::on(election::Begin& order) {
     if (elections_.manual() && !unconfirmed) opened();
 }
 
-void Handover::on(election::Confirmed& order) {
-    if (!role_.shipper() || role_.file().epoch != order.epoch) return;
+void Handover::on(failover::action::Committed& order) {
+    if (!role_.shipper() || role_.file().epoch != order.watermark.epoch) return;
     change_.end_shipping_barrier();
-    if (elections_.host()->view().promised > order.epoch) return;
-    const Status done = lead(order.epoch);
+    if (elections_.host()->view().promised > order.watermark.epoch) return;
+    const Status done = lead(order.watermark.epoch);
     if (done && elections_.manual()) opened();
     if (done) return elections_.host()->tell(failover::event::Tick{});
     cannot_lead(done.error());
@@ -273,18 +281,20 @@ void Handover::cannot_lead(const Error& why) {
     if (elections_.manual()) elections_.stop(false);
 }
 
-void Handover::on(election::StepDown& order) {
+void Handover::on(failover::action::StepDown& order) {
     const bool hands_over = pending_ && pending_->asked.kind == Kind::switchover;
     std::string successor;
     if (elections_.manual()) {
         // Otherwise the role ends only by a higher promise: see RoleChange::maintain().
         const bool releases =
             hands_over && elections_.host()->view().leader == failover::LeaderPhase::releasing;
-        if (const Status gone = releases ? change_.give_up() : Error{Errc::refused, order.reason};
+        if (const Status gone =
+                releases ? change_.give_up(order.epoch.next()) : Error{Errc::refused, order.reason};
             !gone) {
             finish(gone);
             return elections_.stop(false);
         }
+        role_.show(Role::fenced);
         elections_.host()->stepped_down();
         successor = elections_.host()->list().find(pending_->node)->endpoint;
     }
@@ -292,7 +302,7 @@ void Handover::on(election::StepDown& order) {
     change_.give_way(order.reason, successor);
 }
 
-void Handover::on(election::Follow& order) {
+void Handover::on(failover::action::Follow& order) {
     // With manual failover a change is complete when the new primary greets: see maintain().
     if (elections_.manual()) return;
     const Epoch theirs = order.token.epoch();
@@ -318,31 +328,29 @@ void Handover::elected(Epoch epoch, const NodeKey& leader) {
     finish(wanted ? ok_status() : Status(Error{Errc::refused, "another node was elected"}));
 }
 
-void Handover::on(election::Drain&) {
+void Handover::on(failover::action::Drain&) {
     if (change_.drain(elections_.host()->list().config.timing.drain)) {
         elections_.host()->tell(failover::event::Drained{});
     }
 }
 
-void Handover::on(election::Resume&) {
+void Handover::on(failover::action::Resume&) {
     change_.resume();
     finish(Error{Errc::unreachable,
                  "nothing was changed: the writers did not come to rest, or the member did not "
                  "catch up in time"});
 }
 
-void Handover::on(election::AppendBarrier&) {
+void Handover::on(failover::action::AppendBarrier&) {
     if (role_.engine()) role_.engine()->append_barrier();
 }
 
-void Handover::on(election::Told& order) {
-    if (order.what.find(" refused: ") != std::string::npos) {
+void Handover::on(failover::action::Report& order) {
+    if (order.kind == failover::action::Report::refusal) {
         return finish(Error{Errc::refused, order.what});
     }
     maintain();
 }
-
-void Handover::on(election::Opened&) { opened(); }
 
 void Handover::opened() {
     const bool began = std::exchange(opened_, role_.file().epoch) != role_.file().epoch;

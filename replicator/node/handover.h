@@ -13,8 +13,14 @@
 #include "replicator/node/elections.h"
 #include "replicator/node/node_order.h"
 #include "replicator/node/role_change.h"
+#include "replicator/peer/status_poll.h"
 
 namespace tanist {
+
+// Asks `members`, and begins the plan for a node whose log ends at `end`. A node of another group
+// counts as not reached.
+std::vector<PolledStatus> survey(const Site& site, const RunningRole& role,
+                                 const std::vector<Member>& members, Position end, Json& plan);
 
 class Handover {
   public:
@@ -24,7 +30,7 @@ class Handover {
 
     void carry_out(node_order::Command& command);
     void carry_out(node_order::Leave& order);
-    void carry_out(ElectionOrder& order);
+    void carry_out(failover::Action& order);
     bool is_busy() const { return pending_.has_value(); }  // a command waits for the voters
     void maintain();  // answers that command if it is done or too late
 
@@ -44,15 +50,16 @@ class Handover {
         Instant give_up{0};
     };
 
-    void on(election::Begin& order);
-    void on(election::Confirmed& order);
-    void on(election::StepDown& order);
-    void on(election::Follow& order);
-    void on(election::Drain& order);
-    void on(election::Resume& order);
-    void on(election::AppendBarrier& order);
-    void on(election::Told& order);
-    void on(election::Opened& order);
+    void on(failover::action::BeginEpoch& order);
+    void on(failover::action::Committed& order);
+    void on(failover::action::StepDown& order);
+    void on(failover::action::Follow& order);
+    void on(failover::action::Drain& order);
+    void on(failover::action::Resume& order);
+    void on(failover::action::AppendBarrier& order);
+    void on(failover::action::Report& order);
+    void on(failover::action::SetGate&) { opened(); }
+    void on(auto&) {}  // the host performs the others
     Status lead(Epoch next);
     void cannot_lead(const Error& why);
 

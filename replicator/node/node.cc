@@ -67,9 +67,10 @@ struct Node::Parts final : RoleHost {
         if (!take_copy_command(site, role, command)) handover.carry_out(command);
     }
     void handle(node_order::Leave& order) { handover.carry_out(order); }
-    void handle(node_order::Vote& vote) { elections.take(vote); }
+    void handle(failover::event::Received& vote) { elections.take(vote); }
     void handle(node_order::NewVoters& news) { elections.adopt(news); }
-    void handle(ElectionOrder& order) { handover.carry_out(order); }
+    void handle(failover::Action& order) { handover.carry_out(order); }
+    void handle(MemberSaid& said) { elections.take(said); }
     void handle(Superseded& news) { change.supersede(news); }
     void handle(Divergence& found) { change.save_diverged(found); }
 
@@ -87,6 +88,8 @@ struct Node::Parts final : RoleHost {
     void superseded(const Superseded& news) override {
         if (!votes.votes()) orders.put(news);
     }
+    bool seeks_voters() const override { return elections.seeks_voters(); }
+    void heard(MemberSaid said) override { orders.put(std::move(said)); }
     void diverged(const Divergence& found) override { orders.put(found); }
 
     void take_vote(const Incoming& incoming, const Envelope& envelope);
@@ -162,8 +165,8 @@ Status Node::Parts::start() {
 
 void Node::Parts::run() {
     while (!stopping.load()) {
-        for (NodeOrder& order :
-             orders.wait(elections.is_attentive() || handover.is_busy() ? kLookSoon : kLookEvery)) {
+        for (NodeOrder& order : orders.wait(
+                 elections.watches_application() || handover.is_busy() ? kLookSoon : kLookEvery)) {
             if (stopping.load()) return;
             // A replica's network thread may have written a new cluster id or epoch to the file.
             if (role.replica()) static_cast<void>(role.read_again());
@@ -207,7 +210,7 @@ void Node::Parts::take_vote(const Incoming& incoming, const Envelope& envelope) 
     const Vote& vote = std::get<Vote>(*body);
     if (!keys.is_genuine(*bound, incoming, envelope, *body)) return;
     auto message = failover::decode_message(vote.message);
-    if (message) elections.deliver(vote.from, std::move(*message));
+    if (message) elections.deliver({vote.from, std::move(*message)});
 }
 
 // The sender acts as this node's primary. The node with the lower epoch learns the higher one here.
@@ -247,8 +250,8 @@ Node::Node(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Node::~Node() { stop(Nanos(0)); }
 
 void Node::hand_over(Nanos patience) {
-    const bool told_to =
-        parts_->options.settings.failover.hand_over_on_stop && !parts_->options.leave_when_idle;
+    const bool told_to = parts_->options.settings.failover.hand_over_on_stop != false &&
+                         !endpoints().empty() && !parts_->options.leave_when_idle;
     if (!(parts_->votes.votes() || told_to) || role() != Role::primary) return;
     for (const Instant give_up = boot_now() + patience; boot_now() < give_up;) {
         const auto told = std::make_shared<std::promise<bool>>();

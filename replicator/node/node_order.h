@@ -22,18 +22,15 @@ struct Command {
 struct Leave {
     std::function<void(bool again)> done;  // called once; `again`: a replica can take over soon
 };
-// With manual failover: a message of an election, for which the failover host may have to start.
-struct Vote {
-    NodeKey from;
-    failover::Message message;
-};
 // A list with newer voters, from a member that may lead.
 struct NewVoters {
     MemberList list;
     NodeKey from;
 };
 }  // namespace node_order
-using NodeOrder = std::variant<node_order::Command, node_order::Leave, node_order::Vote,
-                               node_order::NewVoters, ElectionOrder, Superseded, Divergence>;
+// Received: with manual failover, the failover host may have to start for a message.
+using NodeOrder =
+    std::variant<node_order::Command, node_order::Leave, failover::event::Received,
+                 node_order::NewVoters, failover::Action, MemberSaid, Superseded, Divergence>;
 
 }  // namespace tanist

@@ -81,6 +81,18 @@ Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self) {
     return Epoch(0);
 }
 
+Result<bool> amend_hard_state(const Layout& layout, const NodeKey& self, Epoch log_epoch,
+                              const std::function<void(failover::HardState&)>& amend) {
+    auto store = failover::HardStateStore::open(layout.directory, self, true, log_epoch);
+    if (!store) return store.error();
+    std::optional<failover::HardState> hard_state = store->found().hard_state.hard_state;
+    if (!hard_state) return false;
+    ++hard_state->serial;
+    amend(*hard_state);
+    TANIST_TRY(store->write(*hard_state, std::nullopt));
+    return true;
+}
+
 Status remove_hard_state(const Layout& layout) {
     TANIST_TRY(remove_path(layout.directory + "/token"));
     return remove_path(layout.directory + "/ballot");

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "failover/core/hard_state.h"
 #include "replicator/base/result.h"
 #include "replicator/election/voter_list.h"
 #include "replicator/os/layout.h"
@@ -26,6 +27,9 @@ Status store_voters(const Layout& layout, const failover::Config& config);
 // With manual failover: what this node has promised. A hard state that is lost, or of an earlier
 // key, is removed: the node file has every epoch whose primary has been here.
 Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self);
+// Stores a change of the hard state. False: it is lost, and stays so. Requires: no host runs.
+Result<bool> amend_hard_state(const Layout& layout, const NodeKey& self, Epoch log_epoch,
+                              const std::function<void(failover::HardState&)>& amend);
 Status remove_hard_state(const Layout& layout);
 // Converts a member list of format 1. A plain node sets a damaged list aside, if others will hand
 // it theirs. A node with keys would then admit nobody, so its operator must act.
@@ -35,13 +39,13 @@ Status prepare_member_list(const Layout& layout, const Settings& settings, Role 
 
 // For the primary: the list of voters with the first new key; nothing if no key changes. `kept`:
 // the version of the member list that all members keep. busy: it does not have that key yet.
-Result<std::optional<VoterList>> rotated_voters(const MemberList& list, const VoterList& now,
-                                                uint64_t kept);
+Result<std::optional<failover::Config>> rotated_voters(const MemberList& list,
+                                                       const failover::Config& now, uint64_t kept);
 // A promise to a leader whose key changed now counts for its new key.
 Status keep_promise(const Layout& layout, const VoterList& before, const VoterList& after);
 // If `list` has this node's announced key instead of the present one, uses the new key from now on,
 // and sets `self` to it. The caller must tell the network thread. Requires: `list` is on the disk.
-Result<bool> take_voting_key(const Layout& layout, const VoterList& list, NodeKey& self);
+Result<bool> take_voting_key(const Layout& layout, const failover::Config& voters, NodeKey& self);
 // Completes an interrupted key change, before anything is bound or opened.
 Status finish_key_change(const Layout& layout);
 

@@ -41,6 +41,8 @@ Json member_json(const Member& member, const PolledStatus& answer) {
     json["end"] = to_string(answer.log_end);
     json["durable"] = answer.durable.value;
     json["applied"] = answer.applied.value;
+    json["suspect"] = answer.suspect;
+    json["lost_ballot"] = answer.lost_hard_state;
     return json;
 }
 
@@ -49,21 +51,17 @@ Json member_json(const Member& member, const PolledStatus& answer) {
 Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const Site& site,
                   const RunningRole& role, const FailoverHost& host) {
     const Position end = site.control.captured().position;
-    const std::vector<PolledStatus> answers =
-        poll_status(site.layout, site.settings, members, kPollPatience);
+    const std::vector<PolledStatus> answers = survey(site, role, members, end, plan.json);
     const failover::Config& config = host.list().config;
     Epoch highest = std::max(role.file().epoch, host.view().promised);
     PolledStatus own;
     read_status(status_json(site.layout), Epoch{}, own);
-    Json list = Json::array();
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
-        list.push_back(member_json(members[i], answer));
-        const bool ours = answer.cluster == to_string(role.file().cluster) &&
-                          answer.group == to_string(role.file().group);
-        if (!answer.reached || !ours) continue;
+        if (!answer.reached) continue;
         if (config.manual() && answer.key.empty()) {
-            list.back()["role"] = answer.role + " of an earlier version, without a vote";
+            plan.json["members"][i]["role"] =
+                answer.role + " of an earlier version, without a vote";
         } else {
             plan.answering.push_back(members[i]);
         }
@@ -93,7 +91,6 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
     const size_t all = members.size() + 1 + authority.has_value();  // with this node
     const size_t reached = plan.answering.size() + 1 + (authority && authority->would_elect);
     plan.needed = config.manual() ? all - config.sync_k : all / 2 + 1;
-    plan.json["members"] = list;
     plan.json["reached"] = reached;
     plan.json["voters"] = all;
     plan.json["needed"] = plan.needed;
@@ -125,12 +122,6 @@ bool may_write(const failover::NodeView& view) {
 PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Elections& elections) {
     PromotionPlan plan;
     const FailoverHost* host = elections.host();
-    const Position end = site.control.captured().position;
-    const Lsn heard{site.control->primary_lsn.load()};
-    plan.json = {{"node", site.layout.db},
-                 {"end", to_string(end)},
-                 {"applied", site.control->applied_lsn.load()},
-                 {"primary_end_last_heard", heard.value}};
     std::vector<Member> members = elections.other_members();
     std::erase_if(members, [&](const Member& member) {
         return (host->manual() && member.witness) || member.endpoint == site.host.own_endpoint();
@@ -141,8 +132,7 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Election
             "this node does not know the other members, so one of them may be a primary");
     }
     if (!host->manual()) count_replicas(plan, host->list().config);
-    const uint64_t lost = heard > end.lsn ? heard.value - end.lsn.value : 0;
-    plan.json["lost_commits_at_least"] = lost;
+    const uint64_t lost = plan.json["lost_commits_at_least"];
     if (lost > 0) {
         plan.unsafe.push_back("the primary had " + std::to_string(lost) +
                               " more commits when it was last heard; they would be lost");
@@ -164,7 +154,11 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Election
     }
     if (elections.list().binds(elections.self()) && !elections.list().may_lead(elections.self()))
         plan.impossible = kMayNotLead;
-    const auto next = failover::forced_epoch(highest, static_cast<uint16_t>(random_u64() | 1));
+    // Its place in the list keeps this node from the epoch of another that is forced meanwhile.
+    const std::vector<Member>& nodes = elections.list().nodes;
+    const auto place = std::ranges::find(nodes, elections.self(), &Member::key) - nodes.begin();
+    const auto next =
+        failover::forced_epoch(highest, static_cast<uint16_t>(random_u64() << 7 | place));
     if (!next) plan.impossible = "there is no higher epoch left";
     plan.next = next.value_or(Epoch{});
     plan.json["next_epoch"] = plan.next.value;
@@ -187,6 +181,24 @@ std::string why_refused(const PromotionPlan& plan, const OperatorCommand& asked,
 }
 
 }  // namespace
+
+std::vector<PolledStatus> survey(const Site& site, const RunningRole& role,
+                                 const std::vector<Member>& members, Position end, Json& plan) {
+    const uint64_t heard = site.control->primary_lsn.load();
+    plan = {{"node", site.layout.db},
+            {"end", to_string(end)},
+            {"applied", site.control->applied_lsn.load()},
+            {"primary_end_last_heard", heard},
+            {"lost_commits_at_least", heard - std::min(heard, end.lsn.value)},
+            {"members", Json::array()}};
+    auto answers = poll_status(site.layout, site.settings, members, kPollPatience);
+    for (size_t i = 0; i < answers.size(); ++i) {
+        plan["members"].push_back(member_json(members[i], answers[i]));
+        answers[i].reached &= answers[i].cluster == to_string(role.file().cluster) &&
+                              answers[i].group == to_string(role.file().group);
+    }
+    return answers;
+}
 
 // Checks the plan first. Then the voters are asked and decide by their rules.
 Json Handover::begin_promotion(PendingCommand& begun) {

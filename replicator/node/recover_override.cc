@@ -15,16 +15,6 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Nanos kDonePatience = 5s;
 
-Json row_of(const Member& member, const PolledStatus& answer) {
-    Json json{{"name", member.name}, {"endpoint", member.endpoint}, {"reached", answer.reached}};
-    if (!answer.reached) return json;
-    json["role"] = answer.role;
-    json["end"] = to_string(answer.log_end);
-    json["suspect"] = answer.suspect;
-    json["lost_ballot"] = answer.lost_hard_state;
-    return json;
-}
-
 // The plan of `tanist recover`. `needed`: log suspect or hard state lost. `impossible`: why it
 // must not. `more_at`: a node with more of the history, so that this node's log does not count.
 struct RecoveryPlan {
@@ -40,28 +30,14 @@ RecoveryPlan plan_recovery(const Site& site, const RunningRole& role, Elections&
     const failover::NodeView view = elections.host()->view();
     const auto log = role.log_state();
     const Position end = log ? log->end.position : Position{};
-    const Lsn heard{site.control->primary_lsn.load()};
     const bool is_witness = role.file().role == Role::witness;
     plan.word = {.seen = view.promised,
                  .nonce = static_cast<uint16_t>(random_u64() | 1),
                  .log_counts = !is_witness};
     plan.needed = view.suspect || view.lost_hard_state;
-    const bool has_all = is_witness || heard <= end.lsn;
-    plan.json = {{"node", site.layout.db},
-                 {"end", to_string(end)},
-                 {"suspect", view.suspect},
-                 {"lost_ballot", view.lost_hard_state},
-                 {"primary_end_last_heard", heard.value},
-                 {"lost_commits_at_least", has_all ? 0 : heard.value - end.lsn.value}};
-    const std::vector<Member> members = elections.other_members();
-    Json rows = Json::array();
-    const auto answers = poll_status(site.layout, site.settings, members, kPollPatience);
-    for (size_t i = 0; i < answers.size(); ++i) {
-        const PolledStatus& answer = answers[i];
-        rows.push_back(row_of(members[i], answer));
-        const bool ours = answer.cluster == to_string(role.file().cluster) &&
-                          answer.group == to_string(role.file().group);
-        if (!answer.reached || !ours) continue;
+    for (const PolledStatus& answer :
+         survey(site, role, elections.other_members(), end, plan.json)) {
+        if (!answer.reached) continue;
         plan.word.seen = std::max({plan.word.seen, answer.epoch, answer.elected});
         if (answer.leads) {
             plan.impossible = answer.endpoint + " is the primary: it gives this node what it lacks";
@@ -73,7 +49,8 @@ RecoveryPlan plan_recovery(const Site& site, const RunningRole& role, Elections&
     if (plan.impossible.empty() && !plan.more_at.empty() && !view.lost_hard_state) {
         plan.impossible = "more of the history is at " + plan.more_at + "; promote that node";
     }
-    plan.json["members"] = rows;
+    plan.json["suspect"] = view.suspect;
+    plan.json["lost_ballot"] = view.lost_hard_state;
     plan.json["log_counts"] = plan.word.log_counts;
     plan.json["more_at"] = plan.more_at;
     plan.json["impossible"] = plan.impossible;

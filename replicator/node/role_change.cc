@@ -144,12 +144,7 @@ Result<bool> RoleChange::unfence(const std::string& who) {
 void RoleChange::supersede(const Superseded& news) {
     if (role_.file().role == Role::replica || news.epoch <= role_.file().epoch) return;
     drained_.reset();
-    if (auto demoted = demote(news); !demoted) {
-        note(NoteLevel::error, "cannot become a replica yet",
-             {{"reason", demoted.error().message}});
-        site_.control.set_problem("it is to become a replica, but " + demoted.error().message);
-        role_.end_daemon_without_role(demoted.error());
-    }
+    if (const Status demoted = demote(news); !demoted) cannot_follow("superseded", demoted.error());
 }
 
 // A primary with a higher epoch exists: stops all writes and becomes a replica. After a crash the
@@ -164,23 +159,18 @@ Status RoleChange::demote(const Superseded& news) {
           {"epoch", std::to_string(role_.file().epoch.value)},
           {"newer", std::to_string(news.epoch.value)},
           {"by", news.by}});
-    NodeFile next = role_.file();
-    next.role = Role::fenced;
-    next.superseded_by = news.epoch;
-    TANIST_TRY(role_.write(next));
+    TANIST_TRY(give_up(news.epoch));
     if (shown == Role::primary) role_.run_hook(HookEvent::fence, news.by, "superseded", 0);
     TANIST_TRY(become_replica(std::nullopt));
     role_.run_hook(HookEvent::demote, news.by, "superseded", 0);
     return ok_status();
 }
 
-Status RoleChange::give_up() {
+Status RoleChange::give_up(Epoch successor) {
     NodeFile next = role_.file();
     next.role = Role::fenced;
-    next.superseded_by = next.epoch.next();
-    TANIST_TRY(role_.write(next));
-    role_.show(Role::fenced);
-    return ok_status();
+    next.superseded_by = successor;
+    return role_.write(next);
 }
 
 void RoleChange::give_way(const std::string& why, const std::string& successor) {
@@ -194,51 +184,48 @@ void RoleChange::give_way(const std::string& why, const std::string& successor) 
         return role_.run_hook(HookEvent::demote, successor,
                               successor.empty() ? "elected" : "switchover", 0);
     demotion_due_ = role_.engine() != nullptr;
-    if (std::exchange(demotion_told_, done.error().message) != done.error().message) {
-        note(NoteLevel::error, "cannot become a replica yet", {{"reason", done.error().message}});
+    cannot_follow(why, done.error());
+}
+
+void RoleChange::cannot_follow(const std::string& why, const Error& error) {
+    if (std::exchange(demotion_told_, error.message) != error.message) {
+        note(NoteLevel::error, "cannot become a replica yet", {{"reason", error.message}});
     }
-    site_.control.set_problem("it is to become a replica (" + why + "), but " +
-                              done.error().message);
-    role_.end_daemon_without_role(done.error());
+    site_.control.set_problem("it is to become a replica (" + why + "), but " + error.message);
+    role_.end_daemon_without_role(error);
 }
 
 bool RoleChange::drain(Nanos patience) {
     if (!role_.engine()) return false;
-    const Instant give_up = boot_now() + patience;
     auto held = site_.hold_writers(patience);
     if (!held) {
         note(NoteLevel::warning, "writers did not rest", {{"reason", held.error().message}});
         return false;
     }
     drained_ = std::move(held).value();
-    for (; boot_now() < give_up; pause_for(kRoleChangeLook)) {
-        site_.control.wake_engine(true);
-        auto even = log_is_even(*drained_);
-        if (even && *even) return role_.engine()->sync_log().ok();
-    }
-    return false;
+    return all_is_captured(*drained_) && role_.engine()->sync_log();
 }
 
-// If a writer died while its commit was held back, that commit is only in the log, until an ABORT
-// record takes it back.
-Result<bool> RoleChange::log_is_even(WriteHold& hold) {
-    const bool settled = role_.engine()->settle_under_write_lock().ok();
-    auto visible = hold.visible_change();
-    if (!visible) return std::move(visible).error();
-    const CapturedPoint captured = site_.control.captured();
-    return settled && captured.change == *visible &&
-           role_.engine()->log_end().position == captured.position;
+void RoleChange::resume() {
+    drained_.reset();
+    if (role_.engine()) role_.engine()->keep_open(false);
 }
 
-// Waits until log_is_even(). A visible commit that is missing in the log could not be saved as
-// diverged, and its pages would stay in the database. An invisible commit in the log would count as
-// applied.
+// Waits until the log has all visible commits and no others. A visible commit that is missing in
+// the log could not be saved as diverged, and its pages would stay in the database. An invisible
+// commit in the log would count as applied.
 Status RoleChange::all_is_captured(WriteHold& hold) {
+    role_.engine()->keep_open(true);
     const Instant give_up = boot_now() + kCapturePatience;
     for (;;) {
-        auto even = log_is_even(hold);
-        if (!even) return std::move(even).error();
-        if (*even) return ok_status();
+        // The commit of a writer that died while it was held back is taken back here.
+        const bool settled = role_.engine()->settle_under_write_lock().ok();
+        const Result<uint32_t> visible = hold.visible_change();
+        if (!visible) return visible.error();
+        const CapturedPoint captured = site_.control.captured();
+        if (settled && captured.change == *visible &&
+            role_.engine()->log_end().position == captured.position)
+            return ok_status();
         if (boot_now() >= give_up) {
             const std::string problem = site_.control.problem();
             return Error{Errc::busy, "what was committed last is not in its log yet" +

@@ -50,16 +50,15 @@ class RoleChange {
     // until it succeeds.
     void give_way(const std::string& why, const std::string& successor = "");
     // Notes durably that this node leads no more. After an error it still does.
-    Status give_up();
+    Status give_up(Epoch successor);
 
     // Stops new writers until resume() or give_way(). True: every visible commit is in the log and
     // synced.
     bool drain(Nanos patience);
-    void resume() { drained_.reset(); }
+    void resume();
 
   private:
-    // Requires: `hold` blocks writers. True if the log has all visible commits and no others.
-    Result<bool> log_is_even(WriteHold& hold);
+    void cannot_follow(const std::string& why, const Error& error);
     Status demote(const Superseded& news);
     Status finish_opening();
     Result<bool> is_untouched(WriteHold& hold) const;

@@ -1,8 +1,8 @@
 #include "replicator/node/running_role.h"
 
-#include "failover/adapters/hard_state_store.h"
 #include "replicator/config/primary_endpoint.h"
 #include "replicator/election/voter_list.h"
+#include "replicator/node/own_voters.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {
@@ -45,7 +45,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch, 
     const Result<MemberList> list = read_member_list(site_.layout);
     if (const auto config = list ? config_of(*list) : list.error();
         config && !list->voters.empty()) {
-        start.settings.commit = commit_policy_of({*config, {}}, start.settings.commit);
+        start.settings.commit = commit_policy_of(*config, start.settings.commit);
     }
     start.leave_when_idle = options_.leave_when_idle && !votes;
     start.host = &site_.host;
@@ -141,20 +141,11 @@ void RunningRole::end_daemon_without_role(const Error& why) {
 // -- others
 
 Status RunningRole::suspect_short_log(const NodeKey& voter) {
-    using failover::HardStateCondition;
-    using failover::HardStateStore;
     if (replica_ && replica_->had_all()) log_was_short_ = false;
     if (!log_was_short_) return ok_status();
     const auto log = log_state();
-    auto store = HardStateStore::open(site_.layout.directory, voter, true,
-                                      log ? log->end.position.epoch : Epoch(0));
-    if (!store) return std::move(store).error();
-    if (store->found().hard_state.condition == HardStateCondition::good) {
-        failover::HardState hard_state = *store->found().hard_state.hard_state;
-        ++hard_state.serial;
-        hard_state.suspect = true;
-        TANIST_TRY(store->write(hard_state, std::nullopt));
-    }
+    TANIST_TRY(amend_hard_state(site_.layout, voter, log ? log->end.position.epoch : Epoch(0),
+                                [](auto& state) { state.suspect = true; }));
     log_was_short_ = false;
     note(NoteLevel::error, "the log has lost records; until it has them again, it decides nothing",
          {{"database", site_.layout.db}});

@@ -58,7 +58,7 @@ Json Handover::begin_switchover(PendingCommand& begun) {
     const OperatorCommand& asked = begun.asked;
     auto target = elections_.successor(asked.to);
     if (!target) return failure(target.error());
-    const VoterAddress* voter = elections_.host()->list().at(target->endpoint);
+    const Member* voter = elections_.host()->list().at(target->endpoint);
     if (!role_.engine() || elections_.host()->view().leader != failover::LeaderPhase::open) {
         return failure({Errc::refused, site_.layout.db +
                                            " is no primary that takes writes; run this on "
@@ -93,15 +93,17 @@ Json Handover::begin_switchover(PendingCommand& begun) {
     if (asked.dry_run) return begun.result;
     Status logged = audit(site_.layout, {asked.who, "switchover", target->name, "begun"});
     if (!logged) return failure(logged.error());
-    begun.node = voter->node;
+    // The engine may just be closing an unused database. That must not use up the time to drain.
+    role_.engine()->keep_open(true);
+    begun.node = voter->key;
     begun.target = target->name;
     begun.give_up = boot_now() + kTakeOverPatience;
     if (elections_.manual()) {
         // The host has just started, and a replica that has everything acknowledges nothing new.
         elections_.host()->tell(failover::event::Acknowledged{
-            voter->node, begun.before, report->received, report->durable, report->applied});
+            voter->key, begun.before, report->received, report->durable, report->applied});
     }
-    elections_.host()->tell(failover::event::SwitchOver{voter->node});
+    elections_.host()->tell(failover::event::SwitchOver{voter->key});
     return Json();
 }
 

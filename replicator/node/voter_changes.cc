@@ -16,64 +16,11 @@ namespace tanist {
 namespace {
 
 using namespace std::chrono_literals;
-constexpr Nanos kFoundEvery = 1s;
 constexpr Nanos kChangeEvery = 2s;
-// A new connection needs five round trips until the answer. The node thread does not block
-// meanwhile.
-constexpr Nanos kAskPatience = 3s;
-constexpr Nanos kCompareEvery = 10s;  // voters are asked for their keys
-constexpr Nanos kHoldPatience = 1s;   // writers wait at most this long for a change
+// A voter that has died since its answer could cost the group its majority.
+constexpr Nanos kFreshAnswer = 1500ms;
+constexpr Nanos kHoldPatience = 1s;  // writers wait at most this long for a change
 constexpr Nanos kVoterChangeLook = 1ms;
-
-// An operator who commands a data member's daemon may order its promotion.
-void name_operators(failover::Config& config) {
-    config.operators.clear();
-    for (const failover::Member& member : config.members) {
-        if (member.witness || config.operators.size() >= failover::kOperatorsMax) continue;
-        config.operators.push_back(member.node);
-    }
-}
-
-void remove_voter(VoterList& list, const NodeKey& node) {
-    std::erase_if(list.config.members, [&](const auto& member) { return member.node == node; });
-    std::erase_if(list.addresses, [&](const auto& address) { return address.node == node; });
-    name_operators(list.config);
-}
-
-void add_voter(VoterList& list, const VoterFacts& facts) {
-    list.config.members.push_back({.node = facts.address.node,
-                                   .priority = facts.priority,
-                                   .witness = facts.witness,
-                                   .nofailover = facts.nofailover});
-    list.addresses.push_back(facts.address);
-    std::sort(list.config.members.begin(), list.config.members.end(),
-              [](const auto& a, const auto& b) { return a.node < b.node; });
-    std::sort(list.addresses.begin(), list.addresses.end(),
-              [](const auto& a, const auto& b) { return a.node < b.node; });
-    name_operators(list.config);
-}
-
-// Combines a member's own answer with this node's record of it. unreachable: the member does not
-// answer.
-Result<VoterFacts> facts_of(const MemberList& keys, const Member& member,
-                            const std::optional<VotersHave>& answer) {
-    if (!answer) return Error{Errc::unreachable, member.name + " does not answer"};
-    if (const Member* same = keys.node_of(answer->node);
-        same == nullptr || same->name != member.name) {
-        return Error{
-            Errc::refused,
-            member.name + " answers with the key of another member; remove one of the two"};
-    }
-    if (answer->witness != member.witness) {
-        return Error{Errc::refused,
-                     member.name + (answer->witness ? " is a witness; add it with --witness"
-                                                    : " holds data; add it without --witness")};
-    }
-    return VoterFacts{.address = {answer->node, !member.plain, member.name, member.endpoint},
-                      .priority = answer->priority,
-                      .witness = answer->witness,
-                      .nofailover = answer->nofailover || !keys.may_lead(answer->node)};
-}
 
 }  // namespace
 
@@ -88,144 +35,134 @@ void Elections::tell(const std::string& problem, const Status& done) {
     if (!why.empty()) note(NoteLevel::warning, why);
 }
 
-// -- founding
+// -- what members say of themselves
 
-// Returns nothing while the members are being asked; call again.
-std::optional<VoterAnswers> Elections::answers_of(const std::vector<Member>& members) {
-    if (!inquiry_ || inquiry_->members() != members) {
-        inquiry_.emplace(site_.layout, site_.settings, members, kAskPatience);
-    }
-    auto answers = inquiry_->take();
-    if (!answers) return answers;
-    inquiry_.reset();
-    // A plain member that lost its disk has a new key. Its old key is then no member's, and loses
-    // its vote.
-    static_cast<void>(change_member_list(site_.layout, [&](MemberList& next, const NodeKey&) {
-        for (size_t i = 0; i < members.size(); ++i) {
-            if ((*answers)[i]) enter_key(next, members[i].endpoint, (*answers)[i]->node);
-        }
-        return ok_status();
-    }));
-    list();
-    return answers;
+void Elections::take(const MemberSaid& said) {
+    answers_[said.endpoint] = said;
+    if (!voters_.config.votes(said.facts.node)) tried_ = Instant{0};
 }
 
-Result<std::optional<VoterList>> Elections::gather_voters() {
+// A plain member that lost its disk has a new key. Its old key is then no member's, and loses its
+// vote.
+void Elections::enter_answers() {
+    if (!role_.engine()) return answers_.clear();
+    if (answers_.empty()) return;
+    const auto enter = [this](MemberList& next, const NodeKey&) {
+        for (const auto& [endpoint, said] : answers_) {
+            enter_key(next, endpoint, said.facts.node);
+            Member* member = next.named(endpoint);
+            if (member == nullptr || !member->holds(said.facts.node)) continue;
+            member->priority = said.facts.priority;
+            member->nofailover = said.facts.nofailover;
+        }
+        return ok_status();
+    };
+    if (MemberList next = list(); enter(next, self_) && next != list_) {
+        const auto stored = change_member_list(site_.layout, enter);
+        show_list_write(site_.layout, stored ? ok_status() : stored.error());
+    } else if (manual() && !seeks_voters()) {
+        answers_.clear();
+    }
+}
+
+Status Elections::check_answer(const Member& member) const {
+    const auto said = answers_.find(member.endpoint);
+    if (said == answers_.end() || boot_now() - said->second.at > kFreshAnswer)
+        return Error{Errc::unreachable, member.name + " does not answer"};
+    if (!member.holds(said->second.facts.node)) {
+        return Error{
+            Errc::refused,
+            member.name + " answers with the key of another member; remove one of the two"};
+    }
+    if (said->second.facts.witness == member.witness) return ok_status();
+    return Error{Errc::refused,
+                 member.name + (member.witness ? " holds data; add it without --witness"
+                                               : " is a witness; add it with --witness")};
+}
+
+// -- founding
+
+Status Elections::found() {
+    const std::vector<std::string>& own = site_.host.endpoints();
+    if (own.empty())
+        return Error{Errc::refused, "failover = \"automatic\" needs a tanistd with --listen"};
+    if (is_wildcard(own.front()) && site_.settings.advertise.empty()) {
+        return Error{Errc::refused, "nobody can connect to " + own.front() +
+                                        "; set `advertise` to this node's own address"};
+    }
     const std::vector<Member> members = other_members();
     if (members.empty()) return Error{Errc::refused, "there is no other member yet"};
-    const auto heard = answers_of(members);
-    if (!heard) return std::optional<VoterList>();
-    const VoterAnswers& answers = *heard;
-    std::vector<VoterFacts> voters;
-    const bool keyed = list_.binds(self_);
-    voters.push_back(
-        {.address = {self_, keyed, own_name(site_.layout, self_), site_.host.own_endpoint()},
-         .priority = site_.settings.failover.priority,
-         .witness = false,
-         .nofailover = site_.settings.failover.nofailover || !list_.may_lead(self_)});
-    for (size_t i = 0; i < members.size(); ++i) {
-        auto facts = facts_of(list_, members[i], answers[i]);
-        if (!facts) return std::move(facts).error();
-        voters.push_back(std::move(facts).value());
-    }
-    auto list = found_voters(role_.file().cluster, role_.file().group, {Epoch(0), 1},
-                             site_.settings, std::move(voters));
-    if (!list) return std::move(list).error();
-    return std::optional<VoterList>(std::move(list).value());
+    for (const Member& member : members) TANIST_TRY(check_answer(member));
+    const auto config = found_voters(list_, role_.file().group, site_.settings);
+    if (!config) return config.error();
+    if (!config->votes(self_))
+        return Error{Errc::busy, "the member list lacks this node's address or key"};
+    TANIST_TRY(adopt(*config, self_));
+    own_ = config->id;
+    return ok_status();
 }
 
 void Elections::found_voters_when_due() {
     const bool wanted = site_.settings.failover.automatic && !site_.host.epoch_guard().votes() &&
                         role_.engine() && role_.file().role == Role::primary;
     if (!wanted && manual()) tell("", ok_status());
-    if (!wanted || (!inquiry_ && boot_now() - tried_ < kFoundEvery)) return;
-    tried_ = boot_now();
-    Status founded = ok_status();
-    if (site_.host.endpoints().empty()) {
-        founded = Error{Errc::refused, "failover = \"automatic\" needs a tanistd with --listen"};
-    } else if (is_wildcard(site_.host.endpoints().front()) && site_.settings.advertise.empty()) {
-        founded = Error{Errc::refused, "nobody can connect to " + site_.host.endpoints().front() +
-                                           "; set `advertise` to this node's own address"};
-    } else if (auto list = gather_voters(); list) {
-        if (!*list) return;
-        founded = adopt(**list, self_);
-        if (founded) own_ = (*list)->config.id;
-    } else {
-        founded = std::move(list).error();
-    }
-    tell("failover is not automatic yet", founded);
+    if (!wanted) return;
+    seeks_voters_.store(true);
+    tell("failover is not automatic yet", found());
 }
 
 // -- changes
 
-// Returns the list with the first difference to the members applied. Nothing: no difference,
-// or members are still being asked.
-Result<std::optional<VoterList>> Elections::next_voters(const VoterList& now) {
-    const std::vector<Member> members = other_members();
+// Returns the voters with the first difference to the members applied. Nothing: no difference.
+Result<std::optional<failover::Config>> Elections::next_voters(const failover::Config& now) {
+    std::vector<Member> missing = other_members();
     auto rotated = rotated_voters(list_, now, role_.engine()->members_kept());
     if (rotated && *rotated) return rotated;
-    std::vector<Member> missing;
-    for (const Member& member : members) {
-        if (!now.config.votes(member.key) && !now.config.votes(member.old_key))
-            missing.push_back(member);
-    }
-    VoterList next = now;
-    for (const VoterAddress& address : now.addresses) {
-        if (failover::is_authority(address.node)) continue;
-        if (address.node == self_ || list_.node_of(address.node) != nullptr) continue;
-        remove_voter(next, address.node);
+    std::erase_if(missing,
+                  [&](const Member& m) { return now.votes(m.key) || now.votes(m.old_key); });
+    seeks_voters_.store(!missing.empty());
+    for (const failover::Member& voter : now.members) {
+        if (voter.node == self_ || failover::is_authority(voter.node)) continue;
+        if (const Member* member = list_.node_of(voter.node)) {
+            const failover::Member wanted = voter_of(*member, list_);
+            const bool same_seat = wanted.node == voter.node && wanted.witness == voter.witness;
+            if (same_seat && wanted != voter && answers_.contains(member->endpoint) &&
+                all_follow(now, Lsn(0)))
+                return std::optional(with_voter(now, voter.node, wanted));
+            continue;
+        }
+        const failover::Config next = with_voter(now, voter.node, {});
         // If commits need this replica, its successor gets a vote first.
-        if (failover::why_invalid(next.config).empty() || missing.empty())
-            return std::optional<VoterList>(next);
-        next = now;
-    }
-    if (missing.empty()) {
-        if (boot_now() - compared_ >= kCompareEvery && answers_of(members)) compared_ = boot_now();
-        // A pending key rotation must not block other changes: it may need the removal of a member.
-        auto raised = with_k_when_all_follow(now);
-        return raised ? raised : std::move(rotated);
+        if (failover::why_invalid(next).empty() || missing.empty()) return std::optional(next);
     }
     // If commits wait for no replica (k = 0), an election needs the logs of all data members. The
     // member that was added last may still be catching up.
-    if (now.config.sync_k == 0 && !all_follow(now, Lsn(0))) {
+    if (!missing.empty() && now.sync_k == 0 && !all_follow(now, Lsn(0))) {
         return Error{Errc::busy, "an election needs all data members, and not all of them follow"};
     }
-    const auto answers = answers_of(missing);
-    if (!answers) return std::optional<VoterList>();
-    // A member that does not answer must not block the others.
-    std::optional<Error> why;
-    for (size_t i = 0; i < missing.size(); ++i) {
-        auto facts = facts_of(list_, missing[i], (*answers)[i]);
-        if (!facts) {
-            if (!why) why = std::move(facts).error();
-        } else if (now.find(facts->address.node) == nullptr) {
-            add_voter(next, *facts);
-            return std::optional<VoterList>(next);
-        }
+    // Neither a silent member nor a pending key rotation may block other changes.
+    for (const Member& member : missing) {
+        const Status answered = check_answer(member);
+        if (answered) return std::optional(with_voter(now, {}, voter_of(member, list_)));
+        rotated = answered.error();
     }
-    if (auto raised = with_k_when_all_follow(now)) return raised;
-    if (why) return std::move(*why);
-    return rotated;
-}
-
-// Writers wait during this change, so try it only if it can succeed.
-std::optional<VoterList> Elections::with_k_when_all_follow(const VoterList& now) const {
-    auto raised = with_k_again(now, site_.settings.commit.rule);
-    return raised && all_follow(*raised, Lsn(0)) ? raised : std::nullopt;
+    // Writers wait during a change, so try it only if it can succeed.
+    const auto raised = with_k_again(now, site_.settings.commit.rule);
+    return raised && all_follow(*raised, Lsn(0)) ? raised : rotated;
 }
 
 // True if each data member of `list` follows and has everything up to `end` on its disk.
-bool Elections::all_follow(const VoterList& list, Lsn end) const {
-    for (const failover::Member& member : list.config.members) {
+bool Elections::all_follow(const failover::Config& list, Lsn end) const {
+    for (const failover::Member& member : list.members) {
         if (member.witness || member.node == self_) continue;
-        const auto report = site_.control.peer_at(list.find(member.node)->endpoint);
+        const auto report = site_.control.peer_at(voters_.find(member.node)->endpoint);
         if (!report || report->state != PeerState::streaming || report->durable < end) return false;
     }
     return true;
 }
 
 // Requires: writers are held. True if each data member of `list` has every confirmed commit.
-bool Elections::all_hold_the_log(const VoterList& list) const {
+bool Elections::all_hold_the_log(const failover::Config& list) const {
     const Instant give_up = boot_now() + kHoldPatience;
     for (; boot_now() < give_up; pause_for(kVoterChangeLook)) {
         if (all_follow(list, role_.engine()->log_end().position.lsn)) return true;
@@ -234,14 +171,12 @@ bool Elections::all_hold_the_log(const VoterList& list) const {
 }
 
 void Elections::change_voters_when_due() {
-    const bool due = inquiry_ || boot_now() - tried_ >= kChangeEvery;
+    const bool due = boot_now() - tried_ >= kChangeEvery;
     if (!host_ || !role_.engine() || !due) return;
     tried_ = boot_now();
     if (host_->view().leader != failover::LeaderPhase::open) return;
-    const VoterList now = host_->list();
+    const failover::Config now = voters_.config;
     auto next = next_voters(now);
-    if (next && !*next && inquiry_) return;
-    inquiry_.reset();
     if (!next || !*next) {
         auto other =
             authority_.next(now, site_.settings.failover.authority, all_follow(now, Lsn(0)));
@@ -259,22 +194,22 @@ void Elections::change_voters_when_due() {
     tell("the voters are not changed yet", changed);
 }
 
-Status Elections::change_voters(const VoterList& now, const VoterList& wanted) {
-    const VoterList next = step_towards(wanted, now, role_.file().epoch, own_);
-    if (std::string why = failover::why_invalid(next.config); !why.empty()) {
+Status Elections::change_voters(const failover::Config& now, const failover::Config& wanted) {
+    const failover::Config next = step_towards(wanted, now, role_.file().epoch, own_);
+    if (std::string why = failover::why_invalid(next); !why.empty()) {
         return Error{Errc::refused, why};
     }
     auto hold = site_.hold_writers(kHoldPatience);
     if (!hold) return std::move(hold).error();
-    const bool removes = next.config.members.size() < now.config.members.size();
-    const bool relies_on_more = next.config.sync_k > now.config.sync_k;
+    const bool removes = next.members.size() < now.members.size();
+    const bool relies_on_more = next.sync_k > now.sync_k;
     if ((removes || relies_on_more) && !all_hold_the_log(next)) {
         return Error{Errc::busy, removes ? "a removal waits until all others hold the whole log"
                                          : "commits wait for more replicas again as soon as all "
                                            "of them hold the whole log"};
     }
     TANIST_TRY(adopt(next, self_));
-    own_ = next.config.id;
+    own_ = next.id;
     return ok_status();
 }
 
@@ -293,14 +228,12 @@ Status Elections::change_voters(const VoterList& now, const VoterList& wanted) {
 // lacks them gets no grant from it (G6). accept_loss only replaces the grants of members that do
 // not answer.
 Status Elections::force_voters(Epoch forced, const std::vector<Member>& answering) {
-    const VoterList now = host_->list();
-    VoterList next = now;
-    for (const VoterAddress& address : now.addresses) {
-        const auto same = [&](const Member& m) { return m.holds(address.node); };
+    failover::Config config = voters_.config;
+    for (const Member& address : voters_.addresses) {
+        const auto same = [&](const Member& m) { return m.holds(address.key); };
         const bool answers = std::any_of(answering.begin(), answering.end(), same);
-        if (address.node != self_ && !answers) remove_voter(next, address.node);
+        if (address.key != self_ && !answers) config = with_voter(config, address.key, {});
     }
-    failover::Config& config = next.config;
     config.id = {forced, 1};
     config.sync_k = std::min(config.sync_k, failover::k_max(config));
     if (config.sync_k == 0) config.lease_mode = failover::LeaseMode::full;
@@ -309,19 +242,14 @@ Status Elections::force_voters(Epoch forced, const std::vector<Member>& answerin
     }
     stop(false);
     const std::optional<failover::LogState> log = role_.log_state();
-    auto store = failover::HardStateStore::open(site_.layout.directory, self_, true,
-                                                log ? log->end.position.epoch : Epoch(0));
-    if (!store) return std::move(store).error();
-    if (!store->found().hard_state.hard_state) {
-        return Error{Errc::refused, "this node does not know what it promised: " +
-                                        store->found().hard_state.reason};
-    }
-    failover::HardState hard_state = *store->found().hard_state.hard_state;
-    ++hard_state.serial;
-    hard_state.promised = std::max(hard_state.promised, forced);
-    hard_state.config = config;
-    TANIST_TRY(store->write(hard_state, std::nullopt));
-    return adopt(next, self_);
+    const auto amended = amend_hard_state(
+        site_.layout, self_, log ? log->end.position.epoch : Epoch(0), [&](auto& state) {
+            state.promised = std::max(state.promised, forced);
+            state.config = config;
+        });
+    if (!amended) return amended.error();
+    if (*amended) return adopt(config, self_);
+    return Error{Errc::refused, "this node does not know what it promised; see: tanist recover"};
 }
 
 }  // namespace tanist

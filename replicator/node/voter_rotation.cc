@@ -9,7 +9,6 @@
 //
 // Crash points of the node whose key changes: the list of voters is written first. If a start finds
 // the new key in the list and not the present one, it moves the hard state and the identity.
-#include "failover/adapters/hard_state_store.h"
 #include "replicator/config/audit.h"
 #include "replicator/election/promise_file.h"
 #include "replicator/members/identity.h"
@@ -18,44 +17,22 @@
 #include "replicator/peer/peer_auth.h"
 
 namespace tanist {
-namespace {
 
-// Stores the hard state under the new key; promises and vote are unchanged. A lost hard state stays
-// lost.
-Status move_hard_state(const std::string& directory, const NodeKey& old_key,
-                       const NodeKey& new_key) {
-    using failover::HardStateCondition;
-    using failover::HardStateStore;
-    auto moved = HardStateStore::open(directory, new_key, true, Epoch(0));
-    if (!moved) return std::move(moved).error();
-    if (moved->found().hard_state.condition == HardStateCondition::good) return ok_status();
-    auto store = HardStateStore::open(directory, old_key, true, Epoch(0));
-    if (!store) return std::move(store).error();
-    if (store->found().hard_state.condition != HardStateCondition::good) return ok_status();
-    failover::HardState hard_state = *store->found().hard_state.hard_state;
-    ++hard_state.serial;
-    hard_state.node = new_key;
-    return store->write(hard_state, std::nullopt);
-}
-
-}  // namespace
-
-Result<std::optional<VoterList>> rotated_voters(const MemberList& list, const VoterList& now,
-                                                uint64_t kept) {
-    for (const VoterAddress& address : now.addresses) {
-        const Member* node = list.node_of(address.node);
-        if (node == nullptr || node->old_key != address.node) continue;
+Result<std::optional<failover::Config>> rotated_voters(const MemberList& list,
+                                                       const failover::Config& now, uint64_t kept) {
+    for (failover::Member voter : now.members) {
+        const Member* node = list.node_of(voter.node);
+        if (node == nullptr || node->old_key != voter.node) continue;
         if (kept < list.version) {
             return Error{Errc::busy,
                          node->name +
                              " has a new key, and not every member knows it; bring them "
                              "up, or remove those that are gone (tanist members remove)"};
         }
-        VoterList next = now;
-        replace_voter(next, node->old_key, node->key);
-        return std::optional<VoterList>(next);
+        voter.node = node->key;
+        return std::optional(with_voter(now, node->old_key, voter));
     }
-    return std::optional<VoterList>();
+    return std::optional<failover::Config>();
 }
 
 // If another node took over a leader's endpoint, a leader of a later epoch admitted it. The promise
@@ -65,21 +42,22 @@ Status keep_promise(const Layout& layout, const VoterList& before, const VoterLi
     if (!file_of_promise) return std::move(file_of_promise).error();
     std::optional<failover::Promise> promise = file_of_promise->read();
     if (!promise || after.find(promise->leader) != nullptr) return ok_status();
-    const VoterAddress* old = before.find(promise->leader);
-    const VoterAddress* same = old == nullptr ? nullptr : after.at(old->endpoint);
+    const Member* old = before.find(promise->leader);
+    const Member* same = old == nullptr ? nullptr : after.at(old->endpoint);
     if (same == nullptr) return ok_status();
-    promise->leader = same->node;
+    promise->leader = same->key;
     return file_of_promise->write(*promise);
 }
 
-Result<bool> take_voting_key(const Layout& layout, const VoterList& list, NodeKey& self) {
+Result<bool> take_voting_key(const Layout& layout, const failover::Config& voters, NodeKey& self) {
     if (!path_exists(layout.next_identity())) return false;
     auto present = Identity::load(layout.identity());
     if (!present) return std::move(present).error();
     auto next = Identity::load(layout.next_identity());
     if (!next) return std::move(next).error();
-    if (list.find(present->key()) != nullptr || list.find(next->key()) == nullptr) return false;
-    TANIST_TRY(move_hard_state(layout.directory, present->key(), next->key()));
+    if (voters.votes(present->key()) || !voters.votes(next->key())) return false;
+    TANIST_TRY(amend_hard_state(layout, present->key(), {},
+                                [&](auto& state) { state.node = next->key(); }));
     TANIST_TRY(rename_path(layout.next_identity(), layout.identity()));
     TANIST_TRY(sync_directory(layout.directory));
     self = next->key();
@@ -93,7 +71,7 @@ Status finish_key_change(const Layout& layout) {
     const Result<failover::Config> config = list ? config_of(*list) : list.error();
     if (!config) return config.error();
     NodeKey self;
-    auto taken = take_voting_key(layout, voters_of(*config, *list), self);
+    auto taken = take_voting_key(layout, *config, self);
     return taken ? ok_status() : Status(std::move(taken).error());
 }
 

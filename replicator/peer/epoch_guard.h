@@ -72,7 +72,8 @@ class EpochGuard {
     void count(Epoch epoch, const std::string& endpoint, const AckPoint& point, Count count) {
         std::lock_guard lock(mutex_);
         if (votes() ? node_ == nullptr || !holds(epoch) : epoch < promised()) return;
-        if (node_ != nullptr) acked_[endpoint] = {epoch, point};
+        if (node_ != nullptr)
+            acked_[endpoint] = {{}, epoch, point.received, point.durable, point.applied};
         count();
         if (eager_ && wake_) wake_();
     }
@@ -85,17 +86,13 @@ class EpochGuard {
         return leader.active() && leader.phase() != LeaderPhase::releasing &&
                leader.epoch() == epoch;
     }
-    struct Acked {
-        Epoch epoch;
-        AckPoint point;
-    };
 
     std::atomic<bool> votes_{false};
     std::atomic<uint64_t> promised_{0};  // changes under the mutex, or before the threads start
     mutable std::mutex mutex_;  // guards all members below, and every step of the failover node
     failover::Node* node_ = nullptr;
     failover::event::Greeted greeted_;
-    std::map<std::string, Acked> acked_;  // by endpoint; not yet told to the node
+    std::map<std::string, failover::event::Acknowledged> acked_;  // by endpoint; not yet told
     bool eager_ = false;  // the failover node waits for acknowledgements: wake it at once
     std::function<void()> wake_;
 };

@@ -2,6 +2,7 @@
 
 #include "replicator/config/alarm.h"
 #include "replicator/config/audit.h"
+#include "replicator/config/host_name.h"
 #include "replicator/config/reachable.h"
 #include "replicator/members/key_rotation.h"
 #include "replicator/members/setup.h"
@@ -37,7 +38,8 @@ Result<std::vector<std::string>> JoinHandler::invite(Link& link,
     TANIST_TRY(write_invitation(peer_auth_.layout().invitation(), invitation));
     invitation_ = invitation;
     peer_auth_.set_inviting(link, true);
-    for (const std::string& endpoint : endpoints) {
+    const std::string& told = peer_auth_.advertised();
+    for (const std::string& endpoint : told.starts_with("tcp://") ? std::vector{told} : endpoints) {
         if (!endpoint.starts_with("tcp://")) continue;
         addresses.push_back(
             to_string(NodeAddress{peer_auth_.identity().key(), reachable(endpoint), secret}));
@@ -84,7 +86,7 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
     }
     note(NoteLevel::info, "joined a cluster", {{"by", who}});
     send_message(link, incoming.from, envelope.session, Epoch{},
-                 Joined{peer_auth_.identity().key(), name_});
+                 Joined{peer_auth_.identity().key(), host_name()});
 }
 
 // A member that may admit needs no invitation. It repeats a join whose answer may have been lost.
@@ -145,7 +147,9 @@ Status JoinHandler::store(Link& link, MemberList offered, const Followed& follow
     const bool concerned = followed.votes || config->votes(self) || (held && held->votes(self));
     const bool first_keys = !peer_auth_.keyed() && offered.binds(self);
     if (concerned && !first_keys && offered.voters != peer_auth_.list().voters) return ok_status();
-    TANIST_TRY(write_member_list(peer_auth_.layout(), offered));
+    const Status written = write_member_list(peer_auth_.layout(), offered);
+    show_list_write(peer_auth_.layout(), written);
+    if (!written) return written;
     note(NoteLevel::info, "member list", {{"version", std::to_string(offered.version)}});
     return peer_auth_.take_list(link, std::move(offered));
 }
@@ -166,7 +170,9 @@ std::string JoinHandler::why_refused(const Caller& from, const MemberList& offer
         if (offered.binds(peer_auth_.identity().key())) return "keys come only by an invitation";
         if (followed.session) return "";
         const bool newer = offered.cluster == held.cluster && offered.epoch >= held.epoch;
-        return newer && !from.other_user ? "" : "it is not from this witness's primary";
+        return (newer || held.version == 0) && !from.other_user
+                   ? ""
+                   : "it is not from this witness's primary";
     }
     if (!is_primary(from, followed)) {
         return "key " + to_string(from.node) + " is not the primary, which alone changes the list";

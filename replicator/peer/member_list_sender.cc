@@ -54,7 +54,17 @@ void MemberListSender::send_list(Link& link, const MemberLink& member) {
                  MembersList{encode_member_list(peer_auth_.list())});
 }
 
+void MemberListSender::ask(Link& link, const MemberLink& member) {
+    if (host_ == nullptr) return;
+    asked_.insert(member.endpoint);
+    send_message(link, member.link, 0, Epoch{}, Voters{peer_auth_.identity().key(), {}});
+}
+
 bool MemberListSender::takes(Link& link, const MemberLink& member, const Body& body) {
+    if (const auto* facts = std::get_if<VotersHave>(&body)) {
+        if (asked_.erase(member.endpoint) != 0) host_->heard({member.endpoint, *facts});
+        return true;
+    }
     if (const auto* have = std::get_if<MembersHave>(&body)) {
         if (!member.server.is_zero()) kept_[member.server] = have->version;
         sent_[member.link].kept = have->version == sent_[member.link].version;
@@ -148,6 +158,9 @@ void MemberListSender::look(Link& link, const std::vector<Member>& members,
         looked_ = now;
         peer_auth_.reload(link);
         finish_own(link, members);
+        for (const MemberLink& member : links) {
+            if (host_ != nullptr && host_->seeks_voters()) ask(link, member);
+        }
     }
     std::erase_if(sent_, [&](const auto& entry) {
         return std::none_of(links.begin(), links.end(),

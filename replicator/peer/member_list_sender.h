@@ -8,11 +8,13 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "replicator/members/member_list.h"
 #include "replicator/peer/peer_auth.h"
+#include "replicator/peer/role_host.h"
 
 namespace tanist {
 
@@ -21,11 +23,15 @@ struct MemberLink {
     LinkId link = 0;
     uint64_t session = 0;
     NodeKey server;  // the key that the connection was opened to; zero: no CURVE
+    std::string endpoint = {};
 };
 
 class MemberListSender {
   public:
-    explicit MemberListSender(PeerAuth& peer_auth) : peer_auth_(peer_auth) {}
+    MemberListSender(PeerAuth& peer_auth, RoleHost* host) : peer_auth_(peer_auth), host_(host) {}
+
+    // Asks a member about itself. The host, if there is one, gets the answer.
+    void ask(Link& link, const MemberLink& member);
 
     // Returns the key to connect to. During a member's rotation this alternates between its new and
     // its old key.
@@ -53,7 +59,9 @@ class MemberListSender {
     void finish_own(Link& link, const std::vector<Member>& members);
 
     PeerAuth& peer_auth_;
-    std::map<NodeKey, uint64_t> kept_;           // by the key a connection was opened to
+    RoleHost* host_;
+    std::set<std::string> asked_;       // endpoints; an answer may cost a sync, so only one counts
+    std::map<NodeKey, uint64_t> kept_;  // by the key a connection was opened to
     static constexpr uint64_t kNewKeysMax = 16;  // for each list sent; a rotation takes one
     struct Sent {
         uint64_t version = 0;

@@ -47,8 +47,18 @@ Status add_by_address(const Layout& layout, const OperatorCommand& command) {
     };
     Result<MemberList> list = draft_member_list(layout, add);
     if (!list) return list.error();
-    TANIST_TRY(join(layout, command.who, *address, *list));
-    list = change_member_list(layout, add);
+    const Result<Joined> joined = join(layout, command.who, *address, *list);
+    if (!joined) return joined.error();
+    list = change_member_list(layout, [&](MemberList& next, const NodeKey& self) -> Status {
+        TANIST_TRY(add(next, self));
+        // An earlier version answers with a path.
+        if (!command.name.empty() || !is_member_name(joined->name) || joined->name[0] == '/' ||
+            next.named(joined->name) != nullptr)
+            return ok_status();
+        next.nodes.back().name = joined->name;
+        ++next.version;  // the node holds a version without that name
+        return ok_status();
+    });
     return list ? ok_status() : list.error();
 }
 

@@ -6,6 +6,7 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
+#include "replicator/shm/control_block.h"
 
 namespace tanist {
 namespace {
@@ -40,8 +41,16 @@ Result<failover::Config> config_of(const MemberList& list) {
     return list.voters.empty() ? failover::Config{} : failover::decode_config(list.voters);
 }
 
+void show_list_write(const Layout& layout, const Status& outcome) {
+    const std::string problem = "the member list is not stored: ";
+    Result<Control> control = Control::open(layout.control(), true, false);
+    if (!control || !(control->problem().empty() || control->problem().starts_with(problem)))
+        return;
+    control->set_problem(outcome ? "" : problem + outcome.error().message);
+}
+
 PeerAuth::PeerAuth(Layout layout, const Settings& settings)
-    : layout_(std::move(layout)), curve_(settings.curve) {
+    : layout_(std::move(layout)), curve_(settings.curve), advertised_(settings.advertise) {
     policy_.runs_as_root = acting_user() == 0;
     policy_.status_local = settings.status_open.value_or(true);
     policy_.status_strangers = settings.status_open.value_or(false);

@@ -22,6 +22,10 @@ namespace tanist {
 // The voters of `list` and their rules. With manual failover there are none, and the id is zero.
 Result<failover::Config> config_of(const MemberList& list);
 
+// For a write of the member list that no operator waits for. A failure is the status's problem
+// until a write succeeds. The caller tries again.
+void show_list_write(const Layout& layout, const Status& outcome);
+
 class IdentitySigner final : public failover::Signer {
   public:
     explicit IdentitySigner(const Identity& identity) : identity_(identity) {}
@@ -55,6 +59,7 @@ class PeerAuth {
     bool is_genuine(Link& link, const Incoming& incoming, const Envelope& envelope,
                     const Body& body);
 
+    const std::string& advertised() const { return advertised_; }
     const Layout& layout() const { return layout_; }
     const Identity& identity() const { return *identity_; }
     const MemberList& list() const { return list_; }
@@ -91,6 +96,7 @@ class PeerAuth {
 
     Layout layout_;
     bool curve_;
+    std::string advertised_;
     std::optional<Identity> identity_;
     MemberList list_;
     Bytes file_;  // as reload() saw it last

@@ -29,6 +29,13 @@ struct Divergence {
     std::string primary;
 };
 
+// A member's answer about itself.
+struct MemberSaid {
+    std::string endpoint;
+    VotersHave facts;
+    Instant at = boot_now();
+};
+
 class RoleHost {
   public:
     virtual ~RoleHost() = default;
@@ -50,6 +57,8 @@ class RoleHost {
     virtual bool changes_members() const = 0;
     // The decisions of the election rules. Any thread.
     virtual EpochGuard& epoch_guard() = 0;
+    virtual bool seeks_voters() const = 0;    // any thread; true: members are to be asked again
+    virtual void heard(MemberSaid said) = 0;  // any thread
     // Any thread. Both functions return at once. The role is stopped soon after.
     virtual void superseded(const Superseded& news) = 0;
     virtual void diverged(const Divergence& found) = 0;

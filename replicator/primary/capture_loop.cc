@@ -124,6 +124,7 @@ void CaptureLoop::stop() {
     const bool in_use = has_company();
     if (capturer_->check_file(in_use) == FileChange::restored && !in_use) drop_wal();
     if (!capturer_) return;
+    if (keeps_open_.load()) return detach();
     if (auto closed = capturer_->close_cleanly(); !closed) {
         note(NoteLevel::warning, "clean stop not recorded", {{"reason", closed.error().message}});
         // The last connection to close writes back what it knows of the WAL, which other programs
@@ -228,6 +229,13 @@ void CaptureLoop::sync_from_here() {
         wake();
     else if (capturer_)
         sync_as_asked(true);
+}
+
+void CaptureLoop::keep_open(bool keeps) {
+    keeps_open_.store(keeps);
+    const std::lock_guard lock(looking_);
+    // If this fails, settle_under_write_lock() says why.
+    if (keeps && !capturer_ && !attach({.busy_timeout_ms = 5000})) detach();
 }
 
 Status CaptureLoop::settle_under_write_lock() {

@@ -86,6 +86,9 @@ class CaptureLoop {
     // commits found here.
     void look_here();
     void sync_from_here();
+    // For a change of role, whose write lock makes each attempt to close the database fail slowly.
+    // Waits for an attempt that is under way.
+    void keep_open(bool keeps);
     // See Capturer::settle_under_write_lock().
     Status settle_under_write_lock();
     FileWatch& watch() { return watch_; }
@@ -161,6 +164,7 @@ class CaptureLoop {
     FileUse file_use_;
     bool leaves_readers_ = false;  // readers of the former file must close first
     std::atomic<bool> at_rest_{false};
+    std::atomic<bool> keeps_open_{false};
     std::atomic<bool> stopping_{false};
     std::atomic<uint64_t> barriers_asked_{0};
     std::atomic<bool> epoch_record_due_{false};

@@ -76,7 +76,7 @@ CaptureLoop::Company CaptureLoop::come_to_rest(bool somebody_waits) {
     leave_moved_file();
     if (!capturer_) return Company::unknown;
     const Instant now = boot_now();
-    if (has_company()) {
+    if (keeps_open_.load() || has_company()) {
         alone_since_ = {};
         return Company::others;
     }

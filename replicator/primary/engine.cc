@@ -466,6 +466,8 @@ Status Engine::sync_log() {
 
 Status Engine::settle_under_write_lock() { return state_->capture->settle_under_write_lock(); }
 
+void Engine::keep_open(bool keeps) { state_->capture->keep_open(keeps); }
+
 void Engine::append_barrier() { state_->capture->request_epoch_record(); }
 
 void Engine::verify(std::function<void(Result<std::string>)> answer) {

@@ -62,6 +62,7 @@ class Engine {
     failover::LogState log_state() const;  // for elections; any thread
     bool log_was_short() const;        // elected primary: the log was gone, or cut, at the start
     Status sync_log();                 // syncs everything in the log now
+    void keep_open(bool keeps);        // see CaptureLoop
     Status settle_under_write_lock();  // see Capturer
     void append_barrier();             // appends an EPOCH record of this epoch soon
     // Compares the replicas' databases with this one. `answer` gets the report as a JSON object, on

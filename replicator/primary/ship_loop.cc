@@ -44,7 +44,7 @@ Status ShipLoop::start() {
         peer_auth_ = own_peer_auth_.get();
         TANIST_TRY(peer_auth_->open(*link_));
     }
-    member_list_sender_ = std::make_unique<MemberListSender>(*peer_auth_);
+    member_list_sender_ = std::make_unique<MemberListSender>(*peer_auth_, options_.host);
     witness_links_ = std::make_unique<WitnessLinks>(*peer_auth_, *member_list_sender_);
     // libzmq's threads start with the first socket and inherit the priority of the creating thread.
     std::thread([this] {
@@ -195,7 +195,7 @@ void ShipLoop::maintain_keys() {
     for (const auto& peer : peers_) {
         members.push_back(peer->member);
         if (peer->progress->view().state >= PeerState::syncing && peer->main != 0)
-            links.push_back({peer->main, peer->session, peer->server});
+            links.push_back({peer->main, peer->session, peer->server, peer->member.endpoint});
     }
     for (auto& peer : peers_) {
         if (peer->main != 0 &&
@@ -246,7 +246,7 @@ void ShipLoop::receive_all() {
             step(peer, replica_progress_event::LinkFailed{body.error().message});
             continue;
         }
-        const MemberLink member{incoming->from, peer.session, peer.server};
+        const MemberLink member{incoming->from, peer.session, peer.server, peer.member.endpoint};
         if (member_list_sender_->takes(*link_, member, *body)) continue;
         if (const auto* welcome = std::get_if<Welcome>(&*body)) {
             if (envelope->session != peer.session) continue;
@@ -400,6 +400,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Connect&) {
     peer.main = *link;
     peer.deltas = {};
     by_link_[peer.main] = &peer;
+    member_list_sender_->ask(*link_, {peer.main, 0, peer.server, peer.member.endpoint});
 }
 
 void ShipLoop::act(Peer& peer, replica_progress_action::Disconnect&) {

@@ -47,6 +47,8 @@ void ShipLoop::complete(MemberList& list) const {
         list.voters.empty() && !endpoints_.empty() &&
         (!options_.settings.advertise.empty() || !is_wildcard(endpoints_.front()));
     if (self.endpoint.empty() || knows_better) self.endpoint = own_endpoint_;
+    self.priority = options_.settings.failover.priority;
+    self.nofailover = options_.settings.failover.nofailover;
     for (const auto& peer : peers_) {
         if (!peer->answered_as.is_zero()) enter_key(list, peer->member.endpoint, peer->answered_as);
     }
@@ -64,7 +66,7 @@ void ShipLoop::reload_members() {
     if (!bytes && has_members_ && peer_auth_->list().version != 0) {
         const Result<File> lock = lock_directory(layout.directory);
         if (lock && !path_exists(layout.members()))
-            (void)write_member_list(layout, peer_auth_->list());
+            show_list_write(layout, write_member_list(layout, peer_auth_->list()));
         return;
     }
     const Result<MemberList> held = read_member_list(layout);
@@ -78,8 +80,7 @@ void ShipLoop::reload_members() {
             complete(next);
             return ok_status();
         });
-        if (!stored)
-            peer_auth_->report_refused("a change of the member list", stored.error().message);
+        show_list_write(layout, stored ? ok_status() : stored.error());
         if (stored && may_take_list()) peer_auth_->reload(*link_);
     }
     has_members_ = true;

@@ -8,6 +8,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kSayEvery = std::chrono::seconds(1);
+constexpr int kListsUnansweredMax = 3;
 
 }  // namespace
 
@@ -22,7 +23,6 @@ void WitnessLinks::maintain(Link& link, const std::vector<Member>& witnesses, In
         return !stays;
     });
     for (const Member& witness : witnesses) {
-        if (witness.key.is_zero()) continue;
         Peer& peer = peers_[witness.endpoint];
         if (peer.said.ns != 0 && now - peer.said < kSayEvery) continue;
         peer.said = now;
@@ -31,11 +31,13 @@ void WitnessLinks::maintain(Link& link, const std::vector<Member>& witnesses, In
 }
 
 void WitnessLinks::say(Link& link, const Member& witness, Peer& peer) {
-    if (peer.link != 0 && !peer.answered) {
+    // A distant witness needs five round trips. During a rotation the other key is tried sooner.
+    if (peer.link != 0 &&
+        peer.unanswered >= (witness.old_key.is_zero() ? kListsUnansweredMax : 1)) {
         link.close(peer.link);
         peer.link = 0;
     }
-    peer.answered = false;
+    peer.unanswered = peer.link == 0 ? 1 : peer.unanswered + 1;
     if (peer.link == 0) {
         peer.server = member_list_sender_.key_for(witness.server_key(), peer.attempts++);
         peer.session = random_u64() | 1;
@@ -43,7 +45,9 @@ void WitnessLinks::say(Link& link, const Member& witness, Peer& peer) {
         if (!opened) return;
         peer.link = *opened;
     }
-    member_list_sender_.say_list(link, {peer.link, peer.session, peer.server});
+    const MemberLink member{peer.link, peer.session, peer.server, witness.endpoint};
+    member_list_sender_.ask(link, member);
+    member_list_sender_.say_list(link, member);
 }
 
 bool WitnessLinks::takes(Link& link, const Incoming& incoming, const Envelope& envelope) {
@@ -54,8 +58,8 @@ bool WitnessLinks::takes(Link& link, const Incoming& incoming, const Envelope& e
     Peer& peer = found->second;
     auto body = decode_body(envelope, incoming.body.bytes());
     if (!body) return true;
-    peer.answered = true;
-    const MemberLink member{peer.link, peer.session, peer.server};
+    peer.unanswered = 0;
+    const MemberLink member{peer.link, peer.session, peer.server, found->first};
     member_list_sender_.takes(link, member, *body);
     member_list_sender_.answered(link, member);
     return true;

@@ -1,4 +1,4 @@
-// The primary's connections to the witnesses that have keys. Nothing is shipped to a witness. But a
+// The primary's connections to the witnesses. Nothing is shipped to a witness. But a
 // witness must know the cluster's keys like every member, and it announces a new key of its own. So
 // each witness regularly gets the signed member list. If it does not answer, the primary connects
 // anew.
@@ -32,7 +32,7 @@ class WitnessLinks {
         NodeKey server;  // the key that the connection expects
         unsigned attempts = 0;
         Instant said{0};
-        bool answered = true;  // the last list that was sent
+        int unanswered = 0;  // lists on this connection, in a row
     };
     void say(Link& link, const Member& witness, Peer& peer);
 

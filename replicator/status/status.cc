@@ -320,13 +320,15 @@ Status add_members(Json& json, const Layout& layout, Role role, const Control* c
                             : member.witness   ? "witness"
                             : report           ? to_string(report->state)
                                                : "unknown";
-        members.insert(&member == primary ? members.begin() : members.end(),
-                       Json{{"name", member.name},
-                            {"endpoint", member.endpoint},
-                            {"witness", member.witness},
-                            {"may_lead", !member.witness && list->may_lead(member.key)},
-                            {"key", member.plain ? Json() : Json(to_string(member.key))},
-                            {"state", state}});
+        members.insert(
+            &member == primary ? members.begin() : members.end(),
+            Json{{"name", member.name},
+                 {"endpoint", member.endpoint},
+                 {"witness", member.witness},
+                 {"priority", member.priority},
+                 {"may_lead", !member.witness && !member.nofailover && list->may_lead(member.key)},
+                 {"key", member.plain ? Json() : Json(to_string(member.key))},
+                 {"state", state}});
     }
     json["key"] = to_string(self->key());
     json["member_list"] = {

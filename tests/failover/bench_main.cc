@@ -320,7 +320,6 @@ int play(Arguments& arguments, const std::string& directory) {
     const int64_t mebibytes = arguments.number("mebibytes", 1024);
     const int64_t seconds = arguments.number("seconds", 60);
     arguments.finish(0, "failover_bench --build DIR --part switchover; see docs/testing.md");
-    if (part == "stop") options.settings += "hand_over_on_stop = true\n";
     if (part == "rejoin") options.disk_bytes = "";
     Cluster cluster(options, directory);
     if (part == "rejoin") {

@@ -56,8 +56,8 @@ struct Correspondence : Home {
         other.bytes[0] = 7;
         VoterList list;
         list.config.id = {Epoch(1), 1};
-        list.addresses = {{.node = self, .name = "a", .endpoint = "tcp://127.0.0.1:1"},
-                          {.node = other, .name = "b", .endpoint = port.endpoint}};
+        list.addresses = {{.name = "a", .endpoint = "tcp://127.0.0.1:1", .key = self},
+                          {.name = "b", .endpoint = port.endpoint, .key = other, .plain = true}};
         REQUIRE(link.open(list).ok());
     }
     // It sends, and hears the other one, again and again.
@@ -73,12 +73,12 @@ struct Correspondence : Home {
 // A voter that says which list it has.
 struct Voter {
     std::unique_ptr<Link> link = std::move(Link::create()).value();
-    VoterAddress address;
+    Member address{.plain = true};
     failover::ConfigId has;
     bool got_list = false;
 
     explicit Voter(uint8_t key) {
-        address.node.bytes[0] = key;
+        address.key.bytes[0] = key;
         address.endpoint = link->bind("tcp://127.0.0.1:*").value();
     }
     void answer() {
@@ -88,8 +88,7 @@ struct Voter {
             auto body = decode_body(*envelope, incoming->body.bytes());
             got_list |= !std::get<Voters>(*body).list.empty();
             Message have;
-            have.body =
-                VotersHave{.node = address.node, .epoch = has.epoch, .version = has.version};
+            have.body = VotersHave{.node = address.key, .epoch = has.epoch, .version = has.version};
             Bytes head;
             Bytes text;
             encode(have, head, text);
@@ -107,13 +106,13 @@ struct Handing : Home {
     Handing() {
         list.config.id = {Epoch(3), 1};
         list.addresses = {
-            {.node = self, .name = "a", .endpoint = "tcp://127.0.0.1:1"},
+            {.name = "a", .endpoint = "tcp://127.0.0.1:1", .key = self},
             data.address,
             witness.address,
         };
         list.config.members = {{.node = self},
-                               {.node = data.address.node},
-                               {.node = witness.address.node, .witness = true}};
+                               {.node = data.address.key},
+                               {.node = witness.address.key, .witness = true}};
         REQUIRE(link.open(list).ok());
     }
     // It is asked, and its answer arrives.
@@ -123,7 +122,7 @@ struct Handing : Home {
             link.wait({}, 1ms);
             data.answer();
             witness.answer();
-            return link.heard_at(voter.address.node) == now;
+            return link.heard_at(voter.address.key) == now;
         }));
     }
     void hear_both_after(Nanos pause) {

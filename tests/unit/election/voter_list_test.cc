@@ -8,6 +8,7 @@
 #include "tests/support/temp_dir.h"
 
 using namespace tanist;
+using failover::Config;
 
 namespace {
 
@@ -17,20 +18,19 @@ NodeKey key(uint8_t first) {
     return made;
 }
 
-VoterFacts voter(uint8_t first, bool witness = false) {
+Member voter(uint8_t first, bool witness = false) {
     const std::string name(1, static_cast<char>('a' + first));
-    return {.address = {key(first), first % 2 == 0, name, "ipc:///run/" + name + ".sock"},
-            .priority = 100,
-            .witness = witness,
-            .nofailover = false};
+    return {.name = name,
+            .endpoint = "ipc:///run/" + name + ".sock",
+            .key = key(first),
+            .plain = true,
+            .witness = witness};
 }
 
-Result<VoterList> found(const Settings& settings, std::vector<VoterFacts> voters) {
-    ClusterId cluster;
-    cluster.bytes[0] = 1;
-    GroupId group;
-    group.bytes[0] = 2;
-    return found_voters(cluster, group, {Epoch(0), 1}, settings, std::move(voters));
+Result<Config> found(const Settings& settings, std::vector<Member> voters) {
+    MemberList list;
+    list.nodes = std::move(voters);
+    return found_voters(list, {}, settings);
 }
 
 Settings waits_for(const std::string& ack) {
@@ -42,26 +42,22 @@ Settings waits_for(const std::string& ack) {
 }  // namespace
 
 TEST_CASE("voter list: a voter that has a new key is the same in everything else") {
-    const VoterList before =
+    const Config before =
         found(waits_for("durable:1"), {voter(3), voter(1), voter(2, true)}).value();
-    for (const VoterAddress& old : before.addresses) {
-        VoterList after = before;
-        NodeKey fresh = old.node;
-        fresh.bytes[0] = static_cast<uint8_t>(fresh.bytes[0] ^ 0xff);  // sorted elsewhere
-        replace_voter(after, old.node, fresh);
-        CHECK(failover::why_invalid(after.config).empty());
-        CHECK(after.find(old.node) == nullptr);
-        REQUIRE(after.find(fresh) != nullptr);
-        CHECK(after.find(fresh)->endpoint == old.endpoint);
-        CHECK(voters_of(after.config, {}, after) == after);  // members and addresses in one order
-        replace_voter(after, fresh, old.node);
-        CHECK(after == before);
+    for (const failover::Member& old : before.members) {
+        failover::Member fresh = old;
+        fresh.node.bytes[0] ^= 0xff;  // sorted elsewhere
+        const Config after = with_voter(before, old.node, fresh);
+        CHECK(failover::why_invalid(after).empty());
+        CHECK_FALSE(after.votes(old.node));
+        CHECK(with_voter(after, fresh.node, old) == before);
     }
 }
 
 TEST_CASE("voter list: a voter is found by its key, and a removed one keeps its last address") {
-    const VoterList old = found(waits_for("durable:1"), {voter(1), voter(2), voter(3)}).value();
     MemberList list;
+    list.nodes = {voter(1), voter(2), voter(3)};
+    const VoterList old = voters_of(found(waits_for("durable:1"), list.nodes).value(), list);
     list.nodes = {{.name = "moved", .endpoint = "ipc:///new", .key = key(9), .old_key = key(1)}};
     CHECK(voters_of(old.config, list, old).find(key(1))->endpoint == "ipc:///new");
     CHECK(*voters_of(old.config, list, old).find(key(2)) == *old.find(key(2)));
@@ -69,26 +65,26 @@ TEST_CASE("voter list: a voter is found by its key, and a removed one keeps its 
 }
 
 TEST_CASE("voter list: the confirmations that elections count on are those of `ack`") {
-    const std::vector<VoterFacts> three = {voter(1), voter(2), voter(3)};
-    CHECK(found(waits_for("durable:2"), three)->config.sync_k == 2);
-    CHECK(found(waits_for("durable:majority"), three)->config.sync_k == 1);
-    CHECK(found(waits_for("async"), three)->config.sync_k == 0);
+    const std::vector<Member> three = {voter(1), voter(2), voter(3)};
+    CHECK(found(waits_for("durable:2"), three)->sync_k == 2);
+    CHECK(found(waits_for("durable:majority"), three)->sync_k == 1);
+    CHECK(found(waits_for("async"), three)->sync_k == 0);
     CHECK_FALSE(found(waits_for("received:1"), three).ok());
     // A witness confirms nothing.
     CHECK_FALSE(found(waits_for("durable:2"), {voter(1), voter(2), voter(3, true)}).ok());
 }
 
 TEST_CASE("voter list: only an asynchronous group may lose commits in an election") {
-    const std::vector<VoterFacts> three = {voter(1), voter(2), voter(3)};
-    CHECK(found(waits_for("async"), three)->config.lag_max_on_failover == kLagOnFailover);
-    CHECK(found(waits_for("durable:1"), three)->config.lag_max_on_failover == 0);
+    const std::vector<Member> three = {voter(1), voter(2), voter(3)};
+    CHECK(found(waits_for("async"), three)->lag_max_on_failover == kLagOnFailover);
+    CHECK(found(waits_for("durable:1"), three)->lag_max_on_failover == 0);
     Settings off = waits_for("async");
     REQUIRE(apply_setting(off, "max_lag_on_failover", "off").ok());
-    CHECK(found(off, three)->config.lag_max_on_failover == 0);
+    CHECK(found(off, three)->lag_max_on_failover == 0);
 }
 
 TEST_CASE("voter list: a primary that was told of no rule takes the one of its group") {
-    const VoterList list = found(waits_for("durable:1"), {voter(1), voter(2), voter(3)}).value();
+    const Config list = found(waits_for("durable:1"), {voter(1), voter(2), voter(3)}).value();
     CHECK(to_string(commit_policy_of(list, {}).rule) == "durable:1");
     CHECK(to_string(commit_policy_of(list, waits_for("durable:2").commit).rule) == "durable:2");
 }
@@ -96,15 +92,15 @@ TEST_CASE("voter list: a primary that was told of no rule takes the one of its g
 // With less than it was founded with, the group elects nobody by itself.
 TEST_CASE("voter list: k that a force lowered rises to the primary's ack, as the members allow") {
     const AckRule two = waits_for("durable:2").commit.rule;
-    VoterList list = found(waits_for("durable:2"), {voter(1), voter(2), voter(3)}).value();
-    list.config.sync_k = 0;
+    Config list = found(waits_for("durable:2"), {voter(1), voter(2), voter(3)}).value();
+    list.sync_k = 0;
     CHECK_FALSE(with_k_again(list, two).has_value());  // nobody forced that
-    list.config.id.epoch = *failover::forced_epoch(Epoch(7), 5);
-    CHECK(with_k_again(list, two)->config.sync_k == 2);
+    list.id.epoch = *failover::forced_epoch(Epoch(7), 5);
+    CHECK(with_k_again(list, two)->sync_k == 2);
     CHECK_FALSE(with_k_again(list, waits_for("async").commit.rule).has_value());
-    list.config.members.back().witness = true;
+    list.members.back().witness = true;
     const auto raised = with_k_again(list, two);
-    CHECK(raised->config.sync_k == 1);
+    CHECK(raised->sync_k == 1);
     CHECK_FALSE(with_k_again(*raised, two).has_value());
 }
 
@@ -141,7 +137,7 @@ TEST_CASE("promise file: what is noted is read again in this boot") {
 
 namespace {
 
-VoterList four() {
+Config four() {
     return found(waits_for("durable:1"), {voter(2), voter(3), voter(4), voter(6, true)}).value();
 }
 
@@ -175,17 +171,16 @@ bool majorities_may_miss(uint32_t one, uint32_t other, int all) {
 }  // namespace
 
 TEST_CASE("voter list: a holder makes the list of another one anew before it changes it") {
-    const VoterList now = four();
-    VoterList wanted = now;
-    replace_voter(wanted, key(4), key(5));
-    const failover::ConfigId own = now.config.id;
-    const VoterList mine = step_towards(wanted, now, Epoch(7), own);
-    CHECK(mine.addresses == wanted.addresses);
-    CHECK(mine.config.id == failover::ConfigId{Epoch(7), own.version + 1});
-    const VoterList others = step_towards(wanted, now, Epoch(7), {Epoch(3), 9});
-    CHECK(others.addresses == now.addresses);
-    CHECK(others.config.id == mine.config.id);
-    CHECK(step_towards(wanted, others, Epoch(8), others.config.id).addresses == wanted.addresses);
+    const Config now = four();
+    Config wanted = with_voter(now, key(4), {key(5)});
+    const failover::ConfigId own = now.id;
+    const Config mine = step_towards(wanted, now, Epoch(7), own);
+    CHECK(mine.members == wanted.members);
+    CHECK(mine.id == failover::ConfigId{Epoch(7), own.version + 1});
+    const Config others = step_towards(wanted, now, Epoch(7), {Epoch(3), 9});
+    CHECK(others.members == now.members);
+    CHECK(others.id == mine.id);
+    CHECK(step_towards(wanted, others, Epoch(8), others.id).members == wanted.members);
 }
 
 // Why: over every group of up to six voters, and every pair of changes that two leaders make of it.
