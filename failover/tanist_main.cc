@@ -30,9 +30,9 @@ struct Options {
     VerifyOptions verify;
     HoldOptions hold;
     LogCommandOptions log;
-    FenceOptions fence;
+    TargetOptions fence;
     PromoteOptions promote;
-    PauseOptions pause;
+    TargetOptions pause;
     DivergedOptions diverged;
     RecoverOptions recover;
     SwitchoverOptions switchover;
@@ -252,7 +252,7 @@ void define_hold(CLI::App& app, HoldOptions& options, Chosen& chosen) {
     command->callback([&] { chosen = [&] { return run_hold(options); }; });
 }
 
-void define_fence(CLI::App& app, FenceOptions& options, Chosen& chosen) {
+void define_fence(CLI::App& app, TargetOptions& options, Chosen& chosen) {
     CLI::App* fence =
         app.add_subcommand("fence", "Refuse writes to a primary's database here, from now on");
     add_target(*fence, "the database", options.target, options.as);
@@ -318,7 +318,7 @@ void define_switchover(CLI::App& app, SwitchoverOptions& options, Chosen& chosen
     command->callback([&] { chosen = [&] { return run_switchover(options); }; });
 }
 
-void define_pause(CLI::App& app, PauseOptions& options, Chosen& chosen) {
+void define_pause(CLI::App& app, TargetOptions& options, Chosen& chosen) {
     CLI::App* pause =
         app.add_subcommand("pause", "No automatic failover in this group, until `tanist resume`");
     add_target(*pause, "the primary's database", options.target, options.as);

@@ -106,13 +106,15 @@ int run_log_dump(const LogCommandOptions& options);
 int run_log_verify(const LogCommandOptions& options);
 int run_log_stat(const LogCommandOptions& options);
 
-struct FenceOptions {
+struct TargetOptions {
     std::string target;  // a database, or the endpoint of its daemon's admin socket
     std::string as;      // with a tanist:// address: the directory of an operator's key
     bool json = false;
 };
-int run_fence(const FenceOptions& options);
-int run_unfence(const FenceOptions& options);
+int run_fence(const TargetOptions& options);
+int run_unfence(const TargetOptions& options);
+int run_pause(const TargetOptions& options);
+int run_resume(const TargetOptions& options);
 
 struct PromoteOptions {
     std::string target;  // a replica's database, or the endpoint of its daemon's admin socket
@@ -144,14 +146,6 @@ struct SwitchoverOptions {
     bool json = false;
 };
 int run_switchover(const SwitchoverOptions& options);
-
-struct PauseOptions {
-    std::string target;  // the primary's database, or its daemon's admin socket
-    std::string as;      // with a tanist:// address: the directory of an operator's key
-    bool json = false;
-};
-int run_pause(const PauseOptions& options);
-int run_resume(const PauseOptions& options);
 
 struct TokenOptions {
     std::string token;    // a token file, or the database of a node that has one

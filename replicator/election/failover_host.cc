@@ -82,14 +82,7 @@ Status FailoverHost::open() {
     }
     keeper_ = std::make_unique<HardStateKeeper>(
         std::move(store).value(), manual() ? "" : start_.layout.canary(), timing.lease / 3,
-        HardStateKeeper::Tell{
-            [this](uint64_t serial) { tell(failover::event::Persisted{serial}); },
-            [this](const std::string& why) { tell(failover::event::PersistFailed{why}); },
-            [this] { tell(failover::event::Progress{}); },
-            [this](bool fails) {
-                disk_fails_.store(fails);
-                tell(failover::event::Tick{});
-            }});
+        [this](failover::Event event) { tell(std::move(event)); });
     std::lock_guard lock(epoch_guard_.mutex_);
     epoch_guard_.node_ = node_.get();
     epoch_guard_.acked_.clear();
@@ -171,7 +164,7 @@ bool FailoverHost::step(const failover::Event& event) {
         const Instant now = boot_now();
         std::optional<failover::LogState> log = owner_.log_state();
         if (!log && needs_log) return false;
-        if (log && disk_fails_.load()) log->writable = false;
+        if (log && keeper_->disk_fails()) log->writable = false;
         const auto give = [&](const failover::Event& one) {
             std::ranges::move(node_->step(one, now), std::back_inserter(actions));
         };

@@ -127,7 +127,6 @@ class FailoverHost {
         shape_;                         // values that were last published
     failover::event::Greeted greeted_;  // as the node knows it
     std::atomic<bool> steps_down_{false};
-    std::atomic<bool> disk_fails_{false};
     std::atomic<bool> stopping_{false};
     std::atomic<bool> for_good_{false};
     bool stopped_ = false;

@@ -36,7 +36,8 @@ void HardStateKeeper::run() {
     Instant tried{0};
     while (true) {
         // Checking the free space is cheap, so it is done more often than the canary.
-        report_disk(disk_is_full() || canary_fails_);
+        const bool fails = disk_is_full() || canary_fails_;
+        if (disk_fails_.exchange(fails) != fails) tell_(failover::event::Tick{});
         const Nanos left = std::min(canary_every_ - (boot_now() - tried), canary_every_ / 3);
         std::deque<Order> orders = orders_.wait(std::max(left, Nanos(0)));
         if (orders.empty() && orders_.closed()) return;
@@ -47,9 +48,9 @@ void HardStateKeeper::run() {
         if (!orders.empty()) {
             const failover::HardState& newest = orders.back().hard_state;
             if (auto written = store_.write(newest, token); !written) {
-                return tell_.failed(written.error().message);
+                return tell_(failover::event::PersistFailed{written.error().message});
             }
-            tell_.persisted(newest.serial);
+            tell_(failover::event::Persisted{newest.serial});
         }
         if (boot_now() - tried < canary_every_) continue;
         tried = boot_now();
@@ -60,10 +61,6 @@ void HardStateKeeper::run() {
 bool HardStateKeeper::disk_is_full() const {
     auto left = free_bytes(canary_);
     return left && *left < kSpaceLeast;
-}
-
-void HardStateKeeper::report_disk(bool fails) {
-    if (std::exchange(disk_fails_, fails) != fails) tell_.disk(fails);
 }
 
 // A failing disk makes no progress, like one that hangs.
@@ -78,7 +75,7 @@ void HardStateKeeper::try_canary() {
     Bytes bytes;
     ByteWriter(bytes).u64(++canaries_);
     canary_fails_ = !canary_file_.write_at(0, bytes) || !canary_file_.sync_data();
-    if (!canary_fails_ && !disk_is_full()) tell_.progress();
+    if (!canary_fails_ && !disk_is_full()) tell_(failover::event::Progress{});
 }
 
 }  // namespace tanist

@@ -3,29 +3,27 @@
 // whose disk hangs must neither become nor stay primary. Without a path there is no canary.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <optional>
 #include <string>
 #include <thread>
 
 #include "failover/adapters/hard_state_store.h"
+#include "failover/core/node.h"
 #include "replicator/os/mailbox.h"
 
 namespace tanist {
 
 class HardStateKeeper {
   public:
-    struct Tell {  // called on the keeper's thread
-        std::function<void(uint64_t serial)> persisted;
-        std::function<void(const std::string& reason)> failed;
-        std::function<void()> progress;
-        std::function<void(bool fails)> disk;  // starts to fail or be full, or recovers
-    };
+    using Tell = std::function<void(failover::Event)>;  // called on the keeper's thread
     HardStateKeeper(failover::HardStateStore store, std::string canary, Nanos canary_every,
                     Tell tell);
     ~HardStateKeeper() { stop(); }
     void put(failover::HardState hard_state, std::optional<failover::Token> token);
-    void stop();  // writes the waiting states first
+    void stop();                                            // writes the waiting states first
+    bool disk_fails() const { return disk_fails_.load(); }  // or is full; a Tick tells each change
 
   private:
     struct Order {
@@ -34,7 +32,6 @@ class HardStateKeeper {
     };
     void run();
     bool disk_is_full() const;
-    void report_disk(bool fails);
     void try_canary();
 
     failover::HardStateStore store_;
@@ -44,7 +41,7 @@ class HardStateKeeper {
     File canary_file_;
     uint64_t canaries_ = 0;
     bool canary_fails_ = false;
-    bool disk_fails_ = false;  // last reported state
+    std::atomic<bool> disk_fails_{false};
     Mailbox<Order> orders_;
     std::thread thread_;
 };

@@ -2,7 +2,6 @@
 
 #include "replicator/os/notes.h"
 #include "replicator/process/daemonize.h"
-#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -56,24 +55,13 @@ void Witness::receive_all() {
     while (auto incoming = link.receive()) {
         auto envelope = decode_envelope(incoming->envelope);
         if (!envelope || !peer_auth.admits(link, *incoming, *envelope)) continue;
-        if (envelope->type == MessageType::status_ask) {
-            serve_status(*incoming, *envelope);
-        } else if (envelope->type == MessageType::hello) {
-            peer_auth.refuse(link, incoming->from, *envelope, RefuseCode::not_a_replica,
-                             layout_.db + " is a witness and holds no data; add it with --witness");
-        } else if (!host_.serve(*incoming, *envelope)) {
-            auto body = decode_body(*envelope, incoming->body.bytes());
-            if (!body || !peer_auth.is_genuine(link, *incoming, *envelope, *body)) continue;
-            join_handler_->takes(link, *incoming, *envelope, *body,
-                                 {cluster_, host_.epoch_guard().leader(),
-                                  host_.epoch_guard().votes(), std::nullopt});
-        }
+        if (host_.serve(*incoming, *envelope)) continue;
+        auto body = decode_body(*envelope, incoming->body.bytes());
+        if (!body) continue;
+        join_handler_->takes(
+            link, *incoming, *envelope, *body,
+            {cluster_, host_.epoch_guard().leader(), host_.epoch_guard().votes(), std::nullopt});
     }
-}
-
-void Witness::serve_status(const Incoming& incoming, const Envelope& asked) {
-    send_message(host_.link(), incoming.from, asked.session, Epoch(control_->epoch.load()),
-                 StatusText{status_json(layout_)});
 }
 
 }  // namespace tanist

@@ -25,7 +25,6 @@ class Witness {
   private:
     void run();
     void receive_all();
-    void serve_status(const Incoming& incoming, const Envelope& asked);
 
     Layout layout_;
     RoleHost& host_;

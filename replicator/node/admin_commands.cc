@@ -43,14 +43,12 @@ void AdminCommands::begin(OperatorCommand command, AdminServer::Answer answer) {
     orders_.put(node_order::Command{std::move(command), std::move(answer)});
 }
 
-void AdminCommands::take(const Incoming& incoming, const Envelope& envelope) {
-    auto body = decode_body(envelope, incoming.body.bytes());
-    if (!body) return;
-    AdminServer::Answer answer = [to = incoming.from, session = envelope.session,
+void AdminCommands::take(const Incoming& incoming, uint64_t session, const Command& asked) {
+    AdminServer::Answer answer = [to = incoming.from, session,
                                   answers = answers_](std::string json) {
         answers->put({to, session, std::move(json)});
     };
-    auto command = parse_operator_command(std::get<Command>(*body).json);
+    auto command = parse_operator_command(asked.json);
     const NodeKey& key = incoming.caller.node;
     if (command && command->kind == OperatorCommand::Kind::ticket) {
         Tickets::Number number;

@@ -29,7 +29,7 @@ class AdminCommands {
     void stop();
 
     // Requires: PeerAuth admitted the message.
-    void take(const Incoming& incoming, const Envelope& envelope);
+    void take(const Incoming& incoming, uint64_t session, const Command& asked);
     // Readable while answers are due to be sent on the link, or after wake_network().
     int answers_fd() const { return answers_->fd(); }
     void send_answers(Link& link);

@@ -167,12 +167,8 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
     return start();
 }
 
-void Elections::take_voters(const Incoming& incoming, const Envelope& envelope) {
+VotersHave Elections::take_voters(const Voters& voters) {
     PeerAuth& keys = site_.host.peer_auth();
-    Link& link = site_.host.link();
-    auto body = decode_body(envelope, incoming.body.bytes());
-    if (!body || !keys.is_genuine(link, incoming, envelope, *body)) return;
-    const Voters& voters = std::get<Voters>(*body);
     VotersHave have;
     have.node = keys.identity().key();
     have.priority = site_.settings.failover.priority;
@@ -183,16 +179,16 @@ void Elections::take_voters(const Incoming& incoming, const Envelope& envelope) 
         have.epoch = list_id_.epoch;
         have.version = list_id_.version;
     }
-    send_message(link, incoming.from, envelope.session, Epoch{}, have);
-    if (voters.list.empty()) return;
+    if (voters.list.empty()) return have;
     Result<MemberList> list = decode_member_list(voters.list);
     const Result<failover::Config> config = list ? config_of(*list) : list.error();
     const std::string why = !config        ? config.error().message
                             : keys.keyed() ? why_list_untrusted(keys.list(), *list, {})
                                            : "";
-    if (!why.empty()) return keys.report_refused("list of voters", why);
-    if (config->id > failover::ConfigId{have.epoch, have.version})
+    if (!why.empty()) keys.report_refused("list of voters", why);
+    if (why.empty() && config->id > failover::ConfigId{have.epoch, have.version})
         orders_.put(node_order::NewVoters{std::move(*list), voters.from});
+    return have;
 }
 
 // -- the host

@@ -68,7 +68,7 @@ class Elections final : FailoverOwner {
     void deliver(failover::event::Received vote);
     bool seeks_voters() const { return seeks_voters_.load(); }  // see RoleHost
     // Answers with this node's own facts, and passes a newer list to the node thread.
-    void take_voters(const Incoming& incoming, const Envelope& envelope);
+    VotersHave take_voters(const Voters& voters);
 
   private:
     std::optional<failover::LogState> log_state() override { return role_.log_state(); }
@@ -111,7 +111,8 @@ class Elections final : FailoverOwner {
     failover::ConfigId own_;       // the last list that this process made
     std::map<std::string, MemberSaid> answers_;  // the newest, by endpoint
     std::atomic<bool> seeks_voters_{false};
-    Instant tried_{0};                  // when the list was last to be created or changed
+    const Instant began_ = boot_now();
+    Instant tried_{0};                  // when the list was last to be changed
     std::string told_;                  // why that failed
     Instant needed_{0};                 // when a manual host was last needed
     std::vector<Member> started_with_;  // the members of that host

@@ -21,7 +21,11 @@ void Handover::carry_out(node_order::Command& command) {
     const bool moves = (asked.kind == Kind::promote || asked.kind == Kind::switchover) &&
                        role_.file().role != Role::witness;
     const bool by_vote = elections_.manual() ? moves : !at_once;
-    const Json answer = by_vote ? ask_voters(begun) : execute(asked);
+    const bool may_overlap = !elections_.manual() && at_once && asked.kind != Kind::members_move;
+    const Json answer = pending_ && !may_overlap
+                            ? failure({Errc::busy, "another command is under way"})
+                        : by_vote ? ask_voters(begun)
+                                  : execute(asked);
     if (!answer.is_null()) {
         audit_answer(site_.layout, asked, answer);
         return command.answer(dump(answer));
@@ -55,7 +59,6 @@ void Handover::carry_out(node_order::Leave& order) {
 
 Json Handover::execute(const OperatorCommand& command) {
     if (command.kind == Kind::members_move) {
-        if (pending_) return failure({Errc::busy, "another command is under way"});
         const Status moved = elections_.move(command.name, command.node);
         return moved ? success() : failure(moved.error());
     }
@@ -69,7 +72,6 @@ Json Handover::execute(const OperatorCommand& command) {
         return failure({Errc::refused, "a witness holds no data, and no role that could change"});
     }
     if (elections_.manual()) {
-        if (pending_) return failure({Errc::busy, "another command is under way"});
         // A fenced primary votes like a replica, and its vote ends its role.
         if (role_.engine()) elections_.stop(false);
         change_.maintain();
@@ -97,7 +99,6 @@ Json Handover::execute(const OperatorCommand& command) {
 }
 
 Json Handover::ask_voters(PendingCommand& begun) {
-    if (pending_) return failure({Errc::busy, "another command is under way"});
     if (elections_.manual()) {
         if (Status started = elections_.start_manual(); !started) return failure(started.error());
         begun.before = role_.file().epoch;

@@ -15,6 +15,7 @@
 #include "replicator/os/priority.h"
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/ship_lock.h"
+#include "replicator/status/status.h"
 #include "replicator/wire/heap_guard.h"
 
 namespace tanist {
@@ -92,8 +93,7 @@ struct Node::Parts final : RoleHost {
     void heard(MemberSaid said) override { orders.put(std::move(said)); }
     void diverged(const Divergence& found) override { orders.put(found); }
 
-    void take_vote(const Incoming& incoming, const Envelope& envelope);
-    void answer_hello(const Incoming& incoming, const Envelope& envelope);
+    Refuse refusal_of(const Hello& hello, Epoch theirs, Epoch ours);
 };
 
 // -- start and stop
@@ -181,16 +181,29 @@ void Node::Parts::run() {
 // -- messages outside the role's sessions
 
 bool Node::Parts::serve(const Incoming& incoming, const Envelope& envelope) {
-    if (envelope.type == MessageType::hello && role.role() != Role::replica) {
-        answer_hello(incoming, envelope);
-    } else if (envelope.type == MessageType::vote) {
-        take_vote(incoming, envelope);
-    } else if (envelope.type == MessageType::voters) {
-        elections.take_voters(incoming, envelope);
-    } else if (envelope.type == MessageType::command) {
-        commands.take(incoming, envelope);
+    const MessageType type = envelope.type;
+    const bool is_ours = type == MessageType::status_ask || type == MessageType::vote ||
+                         type == MessageType::voters || type == MessageType::command ||
+                         (type == MessageType::hello && role.role() != Role::replica);
+    if (!is_ours) return false;
+    const Result<Body> body = decode_body(envelope, incoming.body.bytes());
+    if (!body || !keys.is_genuine(*bound, incoming, envelope, *body)) return true;
+    const auto answer = [&](Epoch epoch, Body said) {
+        send_message(*bound, incoming.from, envelope.session, epoch, std::move(said));
+    };
+    if (const auto* hello = std::get_if<Hello>(&*body)) {
+        const Epoch ours = role.epoch();
+        answer(ours, refusal_of(*hello, envelope.epoch, ours));
+    } else if (const auto* vote = std::get_if<Vote>(&*body)) {
+        if (auto message = failover::decode_message(vote->message))
+            elections.deliver({vote->from, std::move(*message)});
+    } else if (const auto* voters = std::get_if<Voters>(&*body)) {
+        answer(Epoch{}, elections.take_voters(*voters));
+    } else if (const auto* command = std::get_if<Command>(&*body)) {
+        commands.take(incoming, envelope.session, *command);
     } else {
-        return false;
+        answer(std::max(Epoch(control->epoch.load()), votes.promised()),
+               StatusText{status_json(layout)});
     }
     return true;
 }
@@ -204,35 +217,21 @@ void Node::Parts::send_answers() {
     commands.send_answers(*bound);
 }
 
-void Node::Parts::take_vote(const Incoming& incoming, const Envelope& envelope) {
-    auto body = decode_body(envelope, incoming.body.bytes());
-    if (!body) return;
-    const Vote& vote = std::get<Vote>(*body);
-    if (!keys.is_genuine(*bound, incoming, envelope, *body)) return;
-    auto message = failover::decode_message(vote.message);
-    if (message) elections.deliver({vote.from, std::move(*message)});
-}
-
 // The sender acts as this node's primary. The node with the lower epoch learns the higher one here.
-void Node::Parts::answer_hello(const Incoming& incoming, const Envelope& envelope) {
-    auto body = decode_body(envelope, incoming.body.bytes());
-    if (!body) return;
-    const Hello& hello = std::get<Hello>(*body);
-    const Epoch ours = role.epoch();
-    Refuse refusal{RefuseCode::not_a_replica, layout.db + " is a primary itself"};
-    if (!keys.is_genuine(*bound, incoming, envelope, *body)) return;
-    if (hello.cluster != role.file().cluster || hello.group != role.file().group) {
-        refusal = {RefuseCode::other_cluster, "this node belongs to another cluster or group"};
-    } else if (envelope.epoch < ours) {
-        refusal = {RefuseCode::stale_epoch,
-                   "this node is the primary of epoch " + std::to_string(ours.value)};
-    } else if (envelope.epoch > ours && votes.votes()) {
-        refusal = {RefuseCode::unknown_session, "the token of that epoch has not come here yet"};
-    } else if (envelope.epoch > ours) {
-        superseded({envelope.epoch, hello.name});
-        refusal = {RefuseCode::shutting_down, "this primary was superseded and becomes a replica"};
-    }
-    send_message(*bound, incoming.from, envelope.session, ours, std::move(refusal));
+Refuse Node::Parts::refusal_of(const Hello& hello, Epoch theirs, Epoch ours) {
+    if (role.role() == Role::witness)
+        return Refuse{RefuseCode::not_a_replica,
+                      layout.db + " is a witness and holds no data; add it with --witness"};
+    if (hello.cluster != role.file().cluster || hello.group != role.file().group)
+        return {RefuseCode::other_cluster, "this node belongs to another cluster or group"};
+    if (theirs == ours) return {RefuseCode::not_a_replica, layout.db + " is a primary itself"};
+    if (theirs < ours)
+        return {RefuseCode::stale_epoch,
+                "this node is the primary of epoch " + std::to_string(ours.value)};
+    if (votes.votes())
+        return {RefuseCode::unknown_session, "the token of that epoch has not come here yet"};
+    superseded({theirs, hello.name});
+    return {RefuseCode::shutting_down, "this primary was superseded and becomes a replica"};
 }
 
 // -- Node

@@ -108,7 +108,10 @@ void Elections::found_voters_when_due() {
     if (!wanted && manual()) tell("", ok_status());
     if (!wanted) return;
     seeks_voters_.store(true);
-    tell("failover is not automatic yet", found());
+    const Status founded = found();
+    const bool may_answer =
+        !founded && founded.error().code == Errc::unreachable && boot_now() - began_ < kFreshAnswer;
+    if (!may_answer) tell("failover is not automatic yet", founded);
 }
 
 // -- changes

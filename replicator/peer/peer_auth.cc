@@ -151,6 +151,8 @@ bool PeerAuth::admits(Link& link, const Incoming& incoming, const Envelope& enve
         would_be_overwritten(layout_))
         why = "another user of this machine needs keys to replace a database";
     if (*why == 0) return true;
+    if (incoming.caller.other_user && envelope.type == MessageType::voters)
+        return false;  // every primary asks
     report_denied(incoming.caller, envelope.type, why);
     if (envelope.type == MessageType::hello || envelope.type == MessageType::join ||
         envelope.type == MessageType::status_ask || envelope.type == MessageType::command) {

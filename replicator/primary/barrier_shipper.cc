@@ -2,7 +2,6 @@
 
 #include "replicator/peer/log_options.h"
 #include "replicator/primary/ship_loop.h"
-#include "replicator/status/status.h"
 
 namespace tanist {
 
@@ -49,7 +48,6 @@ Status BarrierShipper::start(const SqliteApi& api, const Layout& layout, const S
         ShipLoopOptions{.layout = layout,
                         .settings = settings,
                         .self = primary_identity(layout, node, host_.peer_auth().identity().key()),
-                        .status_json = [layout] { return status_json(layout); },
                         .host = &host_},
         *log_, control_, *capture_);
     return ship_->start();

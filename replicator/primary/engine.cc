@@ -23,7 +23,6 @@
 #include "replicator/process/daemonize.h"
 #include "replicator/shm/waited.h"
 #include "replicator/sqlite/foreign_writers.h"
-#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -286,8 +285,8 @@ Status Engine::State::run(const SqliteApi& api) {
     ship = std::make_unique<ShipLoop>(
         api,
         ShipLoopOptions{
-            layout, options.settings, self, [this] { return tanist::status_json(layout); },
-            options.host, options.holds_epoch, [this](const auto& news) { hear_of(news); },
+            layout, options.settings, self, options.host, options.holds_epoch,
+            [this](const auto& news) { hear_of(news); },
             [this](const auto& endpoint, Lsn at, const auto& differing) {
                 verifier->take(endpoint, at, differing);
             },
@@ -476,12 +475,6 @@ void Engine::verify(std::function<void(Result<std::string>)> answer) {
 
 void Engine::resync(const std::string& endpoint, std::function<void(Result<std::string>)> answer) {
     state_->verifier->order({endpoint, std::move(answer)});
-}
-
-std::string Engine::status_json() const { return tanist::status_json(state_->layout); }
-
-std::vector<std::string> Engine::endpoints() const {
-    return state_->ship ? state_->ship->endpoints() : std::vector<std::string>{};
 }
 
 }  // namespace tanist

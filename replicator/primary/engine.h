@@ -54,8 +54,6 @@ class Engine {
     // Only without a host: the engine heard of a higher epoch. From then on the control block and
     // the node file refuse writes here. This node becomes a replica only when a tanistd is started.
     bool superseded() const;
-    std::vector<std::string> endpoints() const;  // as bound; none unless settings.listen
-    std::string status_json() const;
     bool lost_sync() const;         // the log must be reopened
     uint64_t members_kept() const;  // see ShipLoop
     LogPoint log_end() const;

@@ -310,10 +310,6 @@ bool ShipLoop::refuses_epoch(const Peer& peer, const Incoming& incoming,
 bool ShipLoop::served_apart(Peer* peer, const Incoming& incoming, const Envelope& envelope) {
     if (peer == nullptr) {
         if (!peer_auth_->admits(*link_, incoming, envelope)) return true;
-        if (envelope.type == MessageType::status_ask) {
-            serve_status(incoming, envelope);
-            return true;
-        }
         return options_.host != nullptr && options_.host->serve(incoming, envelope);
     }
     if (envelope.type == MessageType::history_ask) {
@@ -349,11 +345,6 @@ void ShipLoop::answer_history(const Incoming& incoming, const Envelope& envelope
     Bytes body;
     encode(answer, bytes, body);
     link_->send(incoming.from, bytes, std::move(body));
-}
-
-void ShipLoop::serve_status(const Incoming& incoming, const Envelope& asked) {
-    send_message(*link_, incoming.from, asked.session, options_.self.epoch,
-                 StatusText{options_.status_json()});
 }
 
 // The last settled record. The database's pages show at least the commits up to it.

@@ -33,9 +33,8 @@ struct ShipLoopOptions {
     Layout layout;
     Settings settings;
     PrimaryIdentity self;
-    std::function<std::string()> status_json;  // answers status_ask
-    RoleHost* host = nullptr;                  // lends its link; null: the loop has its own
-    bool ships = true;  // false: serves its endpoint and connects to no member
+    RoleHost* host = nullptr;  // lends its link; null: the loop has its own
+    bool ships = true;         // false: serves its endpoint and connects to no member
     // Called on the ship thread if a member refuses our epoch and names a higher one.
     std::function<void(const Superseded&)> superseded = [](const auto&...) {};
     // Called on the ship thread with a replica's answer to the verifier.
@@ -65,7 +64,6 @@ class ShipLoop {
     uint64_t members_kept() const { return members_kept_.load(); }
     // Every member has applied everything; true when there is none.
     bool all_shipped() const { return shipped_to_.load() >= log_.end().position.lsn.value; }
-    std::vector<std::string> endpoints() const { return endpoints_; }
 
   private:
     struct Peer {
@@ -101,7 +99,6 @@ class ShipLoop {
     void maintain_keys();
     bool may_take_list();
     void receive_all();
-    void serve_status(const Incoming& incoming, const Envelope& envelope);
     bool served_apart(Peer* peer, const Incoming& incoming, const Envelope& envelope);
     bool refuses_epoch(const Peer& peer, const Incoming& incoming, const Envelope& envelope) const;
     void answer_history(const Incoming& incoming, const Envelope& envelope);

@@ -9,7 +9,6 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/diverged_tail.h"
-#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -72,10 +71,7 @@ void ReplicaLoop::receive_all() {
             continue;
         }
         if (!peer_auth_->admits(*link_, *incoming, *envelope)) continue;
-        if (envelope->type == MessageType::status_ask) {
-            serve_status(*incoming, *envelope);
-            continue;
-        }
+        if (envelope->type == MessageType::status_ask) publish_view();
         if (shared_.host->serve(*incoming, *envelope)) continue;
         auto body = decode_body(*envelope, incoming->body.bytes());
         if (!body) {
@@ -340,15 +336,6 @@ void ReplicaLoop::act(receiver_action::Report& action) {
 
 void ReplicaLoop::act(receiver_action::Alarm& action) {
     raise_alarm(shared_.layout, "tanistd", action.what);
-}
-
-void ReplicaLoop::serve_status(const Incoming& incoming, const Envelope& asked) {
-    publish_view();
-    Message answer;
-    answer.envelope.session = asked.session;
-    answer.envelope.epoch = std::max(shared_.node.epoch, shared_.host->epoch_guard().promised());
-    answer.body = StatusText{status_json(shared_.layout)};
-    send(incoming.from, answer);
 }
 
 void ReplicaLoop::publish_view() {

@@ -60,7 +60,6 @@ class ReplicaLoop {
     void act(receiver_action::Alarm& action);
     void send(LinkId to, const Message& message);
     bool admitted(const Incoming& incoming, const Envelope& envelope, const Body& body);
-    void serve_status(const Incoming& incoming, const Envelope& asked);
     void publish_view();
     void note_primary();
     void check_tail();
