@@ -1,6 +1,8 @@
 #include "replicator/node/role_change.h"
 
+#include "failover/core/epoch_parts.h"
 #include "replicator/apply/intent.h"
+#include "replicator/config/alarm.h"
 #include "replicator/config/audit.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
@@ -425,6 +427,13 @@ Status RoleChange::save_tail(const Divergence& found) {
           {"common", to_string(found.common.position)}});
     TANIST_TRY(audit(site_.layout, {"tanistd", "save diverged commits", saved->name,
                                     std::to_string(saved->commits) + " commits saved"}));
+    const auto own = failover::parts_of((*log)->end().position.epoch);
+    const auto theirs = failover::parts_of(found.primary_epoch);
+    if (own.generation == theirs.generation && own.forced_nonce != theirs.forced_nonce) {
+        raise_alarm(site_.layout, "tanistd",
+                    "two promotions did not know of each other, and that of " + found.primary +
+                        " counts; see: tanist diverged list");
+    }
     return (*log)->reset(found.common);
 }
 

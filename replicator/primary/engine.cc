@@ -94,6 +94,16 @@ struct Engine::State {
 bool Engine::State::was_restored() const {
     const Position end = log->end().position;
     if (options.furthest <= end) return false;
+    // If commits wait, the log is synced before a WAL ends. So a power cut takes no more commits
+    // from
+    // it than the WAL has frames, and one that was held back with its ABORT.
+    if (options.settings.commit.rule.level >= AckLevel::durable &&
+        node.boot != to_string(boot_id())) {
+        const Result<FileStat> wal = stat_path(layout.db + "-wal");
+        const uint32_t page_bytes = std::max(log->last().value_or(RecordHeader{}).page_bytes, 512u);
+        const uint64_t frames = wal ? wal->bytes / page_bytes : 0;
+        if (options.furthest.lsn.value > end.lsn.value + frames + 2) return true;
+    }
     const Position noted = control.captured().position;
     return node.moved || (node.boot == to_string(boot_id()) && noted.lsn.value != 0 &&
                           noted.lsn <= end.lsn && noted < options.furthest);

@@ -81,8 +81,8 @@ void ShipLoop::reload_members() {
             return ok_status();
         });
         show_list_write(layout, stored ? ok_status() : stored.error());
-        if (stored && may_take_list()) peer_auth_->reload(*link_);
     }
+    if (may_take_list()) peer_auth_->reload(*link_);
     has_members_ = true;
     ship_to(list.others(peer_auth_->identity().key()));
 }

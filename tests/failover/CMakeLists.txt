@@ -47,10 +47,12 @@ if(TARGET crash_parts)
                        SKIP_RETURN_CODE 77 RUN_SERIAL ON)
 endif()
 
+# Across machines a manual primary hands over at SIGTERM without being told to.
+add_test(NAME failover_stop COMMAND failover_bench --build ${CMAKE_BINARY_DIR} --part stop --runs 3)
 add_test(NAME failover_async COMMAND failover_main --build ${CMAKE_BINARY_DIR})
 add_test(NAME failover_durable COMMAND failover_main --build ${CMAKE_BINARY_DIR} --ack durable:1)
 add_test(NAME failover_automatic COMMAND failover_main --build ${CMAKE_BINARY_DIR} --ack durable:1
          --failover automatic --settings "failover_profile = \"lan\"" --seconds 120)
-set_tests_properties(failover_async failover_durable failover_automatic
+set_tests_properties(failover_stop failover_async failover_durable failover_automatic
                      PROPERTIES LABELS failover TIMEOUT 600 SKIP_RETURN_CODE 77 RUN_SERIAL ON)
 set_tests_properties(failover_durable PROPERTIES LABELS "failover;promise")

@@ -18,7 +18,6 @@
 #include <sstream>
 #include <stdexcept>
 
-#include <map>
 #include "tests/crash/machine.h"
 #include "tests/failover/program.h"
 #include "tests/failover/verdict.h"
@@ -145,15 +144,7 @@ void recover(Stage& stage, bool old_first) {
         cluster.start_client(node);
         if (old_first && node == stage.old() && !stage.automatic) let_it_serve(cluster, node);
     }
-    // A candidate that died after its own vote ends the old primary's role when they meet.
-    std::map<int, uint64_t> ends;
-    const auto settled = [&] {
-        const int primary = cluster.primary();
-        return primary >= 0 &&
-               cluster.all_have(primary,
-                                ends.try_emplace(primary, cluster.end_of(primary)).first->second);
-    };
-    if (stage.automatic || soon(settled, seconds(10)) || cluster.primary() >= 0) return;
+    if (stage.automatic || soon([&] { return cluster.primary() >= 0; }, seconds(5))) return;
     const std::string refused = cluster.promote_any(-1);
     must(refused.empty(), "no promotion: " + refused);
 }

@@ -318,3 +318,30 @@ TEST_CASE_FIXTURE(Trio, "claim: a primary gives no key a right on a node that in
     CHECK(eventually([&] { return b.daemon.says("keys come only by an invitation"); }));
     CHECK_FALSE(read_member_list(Layout(b.db))->has_keys());
 }
+
+TEST_CASE_FIXTURE(Promotion, "claim: a candidate that dies with only its own vote deposes nobody") {
+    played->before_answer = [&](Epoch) { ::kill(trio.b.daemon.pid(), SIGKILL); };
+    REQUIRE(promote().code != 0);
+    trio.b.start(trio.dir);
+    trio.a.start(trio.dir);
+    CHECK(trio.a.writes());
+    CHECK(Trio::equal_soon(trio.a, {&trio.b}));
+}
+
+// tests/failover/force_floor shows that both must open.
+TEST_CASE_FIXTURE(Trio, "claim: when two forced nodes meet, one saves its commits and says so") {
+    for (TrioNode* node : {&a, &b, &c}) node->daemon.kill();
+    for (TrioNode* node : {&b, &c}) {
+        node->start(dir);
+        must("promote " + node->db + " --yes --force --accept-loss --assert-fenced a");
+        REQUIRE(node->writes());
+        node->pause();
+    }
+    const auto [winner, loser] =
+        node_of(b).epoch > node_of(c).epoch ? std::pair(&b, &c) : std::pair(&c, &b);
+    for (TrioNode* node : {&b, &c}) node->go_on();
+    CHECK(
+        eventually([this, db = loser->db] { return run("status " + db).says("two promotions"); }));
+    CHECK(json("diverged list " + loser->db)["diverged"].size() == 1);
+    CHECK((winner->writes() && !loser->writes() && equal_soon(*winner, {loser})));
+}

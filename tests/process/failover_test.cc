@@ -481,7 +481,7 @@ TEST_CASE_FIXTURE(Trio, "switchover: a primary that is asked to end hands over i
 }
 
 TEST_CASE_FIXTURE(Trio,
-                  "switchover: without hand_over_on_stop, a primary that ends keeps its role") {
+                  "switchover: a primary that ends keeps its role if all replicas are local") {
     CHECK(a.daemon.stop() == 0);
     CHECK(a.writes());
 }

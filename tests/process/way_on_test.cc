@@ -170,3 +170,28 @@ TEST_CASE_FIXTURE(Voters, "way on: a lost ballot is replaced if the third voter 
     REQUIRE_MESSAGE(next != nullptr, story());
     CHECK(goes_on(*next));
 }
+
+TEST_CASE("way on: a degraded primary beside a witness is elected again after its restart") {
+    Electorate group(true);
+    group.b.daemon.kill();
+    REQUIRE(group.writes_soon(group.a, "alone"));
+    group.a.daemon.kill();
+    group.start(group.a);
+    CHECK_MESSAGE(group.writes_soon(group.a, "again"), group.story());
+}
+
+// The directory stays the same one, and the node file names an earlier boot.
+TEST_CASE_FIXTURE(Trio, "way on: a machine that was set back to a snapshot asks, if commits wait") {
+    a.daemon.stop();
+    write_text(a.db + "-tanist/tanist.toml", "ack = \"durable:1\"");
+    REQUIRE(shell(dir, "sh -c 'mkdir then; cp -a a.db* then; rm then/*/control'").code == 0);
+    REQUIRE(shell(dir, "sed -i '/^boot/y/0123456789/1234567890/' then/*/node").code == 0);
+    a.start(dir);
+    for (int i = 0; i < 10; ++i) REQUIRE(a.writes());
+    REQUIRE(equal_soon(a, {&b, &c}));
+    a.daemon.stop();
+    REQUIRE(shell(dir, "sh -c 'rm -r a.db-tanist/*; cp -a then/* .'").code == 0);
+    a.start(dir);
+    must(advice(*this, a.db, "promote") + " --yes");
+    CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "10"; }));
+}
