@@ -117,6 +117,12 @@ Status IntentFile::write_at_rest(const Intent& intent, bool durable) {
     // A clock that was set back does not pass it for long. The next start then syncs.
     for (int i = 0; i < kFileClockTicksMost; ++i) {
         if (!written || file_clock_ns() > written->changed_ns) break;
+        // Since Linux 6.13 a file whose time was read gets a finer one with its next write.
+        std::array<uint8_t, 1> same{};
+        const bool touched =
+            file_.stat() && file_.read_exactly_at(0, same) && file_.write_at(0, same);
+        if (const auto own = file_.stat(); touched && own && own->modified_ns > written->changed_ns)
+            break;
         pause_for(kFileClockTick);
     }
     return write(intent, durable);

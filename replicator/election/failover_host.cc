@@ -137,7 +137,7 @@ void FailoverHost::decide_whether_to_stand(Instant now) {
 }
 
 Nanos FailoverHost::until_deadline(Instant now) const {
-    if (!deferred_.empty()) return kLookAtRole;
+    if (!deferred_.empty() || !ticked_) return kLookAtRole;
     return std::clamp(node_->deadline() - now, Nanos(0), kElectionWait);
 }
 
@@ -149,7 +149,7 @@ void FailoverHost::take_inbox() {
             link_.heard(received->from, boot_now());
         if (!step(input)) deferred_.push_back(std::move(input));
     }
-    step(failover::event::Tick{});
+    ticked_ = step(failover::event::Tick{});
 }
 
 bool FailoverHost::step(const failover::Event& event) {

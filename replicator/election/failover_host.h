@@ -116,6 +116,7 @@ class FailoverHost {
     Mailbox<failover::Event> inbox_;
     std::optional<AuthorityLink> authority_;  // puts its answers into inbox_
     std::deque<failover::Event> deferred_;    // events that wait while a role changes
+    bool ticked_ = true;                      // false: the deadline waits for that, too
     failover::Gate gate_;
     Instant hopeful_until_{0};  // until then, writers wait although the gate is closed
     Instant asks_until_{0};     // until then, this node waits for the other voters' lists

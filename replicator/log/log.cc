@@ -56,6 +56,13 @@ Result<std::unique_ptr<Log>> Log::create(const std::string& directory, GroupId g
 
 void Log::moved_to(const std::string& directory) { state_->directory = directory; }
 
+bool Log::pass_to_primary() {
+    abandon();
+    state_->options.sync_later = true;
+    state_->recovery = {};
+    return state_->finished == end() && !was_removed() && sync().ok();
+}
+
 GroupId Log::group() const { return state_->group; }
 const LogRecovery& Log::recovery() const { return state_->recovery; }
 std::optional<RecordHeader> Log::last() const { return state_->last; }

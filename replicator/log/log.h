@@ -106,6 +106,9 @@ class Log {
     ~Log();
     // Tells the log that its directory was renamed. Requires: no reader, no sync in progress.
     void moved_to(const std::string& directory);
+    // Spares the next owner the scan of open(), and sets sync_later. False: the log must be opened
+    // anew.
+    bool pass_to_primary();
 
     GroupId group() const;
     const LogRecovery& recovery() const;

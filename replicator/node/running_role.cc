@@ -55,6 +55,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch, 
     start.elected = votes || file_.superseded_by.value != 0;
     start.holds_epoch = holds_epoch || !start.elected;
     start.furthest = furthest;
+    start.log = std::move(finished_log_);
     auto started = Engine::start(site_.api, std::move(start));
     if (!started) return std::move(started).error();
     // The engine begins a new epoch after a reboot.
@@ -71,6 +72,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch, 
 }
 
 Status RunningRole::start_replica(bool log_is_whole) {
+    finished_log_.reset();
     ReplicaOptions start;
     start.db_path = site_.layout.db;
     start.settings = site_.settings;
@@ -110,7 +112,10 @@ Status RunningRole::finish_replica() {
         std::lock_guard lock(mutex_);
         old = std::move(replica_);
     }
-    return old->finish();
+    auto log = old->finish();
+    if (!log) return log.error();
+    finished_log_ = std::move(log).value();
+    return ok_status();
 }
 
 void RunningRole::stop(Nanos patience) {

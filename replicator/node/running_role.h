@@ -78,7 +78,8 @@ class RunningRole {
     const Site& site_;
     const NodeOptions& options_;
     HookRunner& hooks_;
-    NodeFile file_;  // equal to the file on the disk
+    NodeFile file_;                      // equal to the file on the disk
+    std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
     std::atomic<uint64_t> epoch_{0};
     std::atomic<Role> role_{Role::unknown};
     bool log_was_short_ = false;  // the log may lack acknowledged records

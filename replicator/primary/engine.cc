@@ -60,7 +60,7 @@ struct Engine::State {
     NodeKey identity;
     Control control;
     DeathNotice life;
-    std::unique_ptr<Log> log;
+    std::shared_ptr<Log> log;
     std::unique_ptr<ArchiveCommandLoop> archive;  // null: no archive_command
     std::unique_ptr<CaptureLoop> capture;
     std::unique_ptr<ShipLoop> ship;
@@ -179,9 +179,12 @@ Status Engine::State::open() {
     auto log_wanted = log_options(layout, options.settings);
     if (!log_wanted) return std::move(log_wanted).error();
     log_wanted->sync_later = true;
-    auto opened = Log::open(layout.log(), node.group, *log_wanted);
-    if (!opened) return std::move(opened).error();
-    log = std::move(opened).value();
+    log = std::move(options.log);
+    if (!log || !log->pass_to_primary()) {
+        auto opened = Log::open(layout.log(), node.group, *log_wanted);
+        if (!opened) return std::move(opened).error();
+        log = std::move(opened).value();
+    }
     if (log->recovery().torn_bytes > 0)
         note(NoteLevel::warning, "the log's tail was torn and has been cut",
              {{"bytes", std::to_string(log->recovery().torn_bytes)},

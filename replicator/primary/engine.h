@@ -15,6 +15,7 @@
 #include "failover/core/node_context.h"
 #include "replicator/base/result.h"
 #include "replicator/config/settings.h"
+#include "replicator/log/log.h"
 #include "replicator/os/clock.h"
 #include "replicator/peer/role_host.h"
 #include "replicator/sqlite/sqlite_api.h"
@@ -36,7 +37,8 @@ struct EngineOptions {
     // Voters elect the primary. Only a token begins an epoch; an engine without one ships nothing.
     bool elected = false;
     bool holds_epoch = true;
-    Position furthest = {};  // of the members' logs, if the host has asked them
+    Position furthest = {};              // of the members' logs, if the host has asked them
+    std::shared_ptr<Log> log = nullptr;  // just promoted: still open from the replica
 };
 
 class Engine {

@@ -151,7 +151,7 @@ Result<Lsn> Replica::hold(bool held) {
     return Lsn(shared.control->applied_lsn.load());
 }
 
-Status Replica::finish() {
+Result<std::unique_ptr<Log>> Replica::finish() {
     ReplicaShared& shared = state_->shared;
     if (shared.held.load()) {
         return Error{Errc::refused, shared.layout.db +
@@ -170,7 +170,7 @@ Status Replica::finish() {
     const LogPoint end = shared.log->end();
     const LogPoint at = state_->apply.applied();
     stop(Nanos(0));
-    if (at == end) return ok_status();
+    if (at == end) return std::move(shared.log);
     return Error{Errc::refused, shared.layout.db + " is at " + to_string(at.position) +
                                     " and its log at " + to_string(end.position) +
                                     ": it needs a sync from a primary and cannot become one"};

@@ -12,6 +12,7 @@
 #include "failover/core/node_context.h"
 #include "replicator/base/result.h"
 #include "replicator/config/settings.h"
+#include "replicator/log/log.h"
 #include "replicator/os/clock.h"
 #include "replicator/peer/role_host.h"
 #include "replicator/sqlite/sqlite_api.h"
@@ -35,7 +36,8 @@ class Replica {
     ~Replica();
     // Stops after applying everything that was received, even if the primary did not report it as
     // committed. refused: the log does not lead the database to the log's end; nothing is lost.
-    Status finish();
+    // Returns the open log.
+    Result<std::unique_ptr<Log>> finish();
     // Stops applying, or goes on. Lasts until the opposite order, also across restarts. Returns the
     // last record that readers see. busy: a commit is still being applied; nothing follows it.
     Result<Lsn> hold(bool held);
