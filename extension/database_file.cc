@@ -67,8 +67,7 @@ Status add_given_replicas(const DatabaseFile& file) {
     if (!held) return held.error();
     MemberList wanted = *held;
     TANIST_TRY(add(wanted, {}));
-    if (wanted != *held) held = change_member_list(file.layout, add);
-    return held ? ok_status() : held.error();
+    return wanted == *held ? ok_status() : change_member_list(file.layout, add);
 }
 
 // The environment concerns every file that the program opens, the output of VACUUM INTO too. So

@@ -30,11 +30,7 @@ OperatorCommand command_of(const MembersOptions& options, Kind kind) {
 // On the primary's machine the files are changed. The daemon notices that, and need not run.
 Result<Json> change_here(const MembersOptions& options, const OperatorCommand& command) {
     const Layout layout(options.target);
-    if (command.kind != Kind::members_list) {
-        const Status changed = change_membership(layout, command);
-        audit_outcome(layout, to_string(command.kind), target_of(command), changed);
-        if (!changed) return changed.error();
-    }
+    TANIST_TRY(change_membership(layout, command));
     const Result<std::string> json = membership_json(layout);
     if (!json) return json.error();
     return Json::parse(*json);

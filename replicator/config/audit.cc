@@ -56,8 +56,8 @@ Status audit(const Layout& layout, const AuditEntry& entry) {
 }
 
 void audit_outcome(const Layout& layout, const std::string& what, const std::string& target,
-                   const Status& outcome) {
-    Status written = audit(layout, {.who = local_user(),
+                   const Status& outcome, const std::string& who) {
+    Status written = audit(layout, {.who = who,
                                     .what = what,
                                     .target = target,
                                     .result = outcome ? "done" : outcome.error().message});

@@ -30,12 +30,12 @@ struct AuditEntry {
 };
 
 Status audit(const Layout& layout, const AuditEntry& entry);
+// "uid 1000 (anna)", plus the user who called sudo.
+std::string local_user();
 // Calls audit() with `result` from the outcome. A failure to write becomes a note, not an error of
 // the command.
 void audit_outcome(const Layout& layout, const std::string& what, const std::string& target,
-                   const Status& outcome);
-// "uid 1000 (anna)", plus the user who called sudo.
-std::string local_user();
+                   const Status& outcome, const std::string& who = local_user());
 // Returns the line for an entry, with its newline. Pure.
 std::string audit_line(const AuditEntry& entry, int64_t unix_ns);
 

@@ -40,9 +40,9 @@ failover::NodeStart node_start(const FailoverStart& start, const failover::Store
 
 }  // namespace
 
-Result<std::unique_ptr<FailoverHost>> FailoverHost::start(FailoverStart start, FailoverOwner& owner,
+Result<std::unique_ptr<FailoverHost>> FailoverHost::start(FailoverStart start,
                                                           EpochGuard& epoch_guard) {
-    std::unique_ptr<FailoverHost> host(new FailoverHost(std::move(start), owner, epoch_guard));
+    std::unique_ptr<FailoverHost> host(new FailoverHost(std::move(start), epoch_guard));
     TANIST_TRY(host->open());
     host->thread_ = std::thread([raw = host.get()] { raw->run(); });
     return host;
@@ -59,7 +59,7 @@ Status FailoverHost::open() {
     auto promise = manual() ? PromiseFile() : PromiseFile::open(start_.layout.promise());
     if (!promise) return std::move(promise).error();
     promise_ = std::move(promise).value();
-    const auto log = owner_.log_state();
+    const auto log = start_.log_state();
     if (!log) return Error{Errc::busy, "the log is not open"};
     auto store = failover::HardStateStore::open(start_.layout.directory, self(), !manual(),
                                                 manual() ? Epoch(0) : log->end.position.epoch);
@@ -162,7 +162,7 @@ bool FailoverHost::step(const failover::Event& event) {
     {
         std::lock_guard lock(epoch_guard_.mutex_);
         const Instant now = boot_now();
-        std::optional<failover::LogState> log = owner_.log_state();
+        std::optional<failover::LogState> log = start_.log_state();
         if (!log && needs_log) return false;
         if (log && keeper_->disk_fails()) log->writable = false;
         const auto give = [&](const failover::Event& one) {
@@ -199,16 +199,8 @@ void FailoverHost::perform(failover::Actions& actions) {
     }
 }
 
-void FailoverHost::act(failover::action::Persist& action) {
-    keeper_->put(std::move(action.hard_state), std::move(action.token));
-}
-
 void FailoverHost::act(failover::action::Send& action) {
     link_.send(action.to, action.message, boot_now());
-}
-
-void FailoverHost::act(failover::action::SendAfterPersist& action) {
-    waiting_.push_back(std::move(action));
 }
 
 void FailoverHost::send_persisted() {
@@ -237,34 +229,34 @@ void FailoverHost::act(failover::action::SetGate& action) {
 // next record follows all commits of the weaker one. The order makes sure that such a record comes.
 void FailoverHost::act(failover::action::AppendBarrier&) {
     publish_policy(node_->view());
-    const std::optional<failover::LogState> log = owner_.log_state();
+    const std::optional<failover::LogState> log = start_.log_state();
     if (!log) return;
     const Position end = log->end.position;
     tell(failover::event::BarrierAppended{{{end.epoch, end.lsn.next()}, {}}});
-    owner_.ordered(failover::action::AppendBarrier{});
+    start_.ordered(failover::action::AppendBarrier{});
 }
 
 // Writers need no such order: they see acknowledgements in the control block.
 void FailoverHost::act(failover::action::Committed& action) {
-    if (node_->leader().phase() == failover::LeaderPhase::starting) owner_.ordered(action);
+    if (node_->leader().phase() == failover::LeaderPhase::starting) start_.ordered(action);
 }
 
 void FailoverHost::act(failover::action::StepDown& action) {
     note(NoteLevel::warning, "this node gives its primacy up", {{"reason", action.reason}});
     steps_down_.store(manual());
-    owner_.ordered(std::move(action));
+    start_.ordered(std::move(action));
 }
 
 void FailoverHost::act(failover::action::Follow& action) {
     hopeful_until_ = Instant{0};
-    owner_.ordered(std::move(action));
+    start_.ordered(std::move(action));
 }
 
 void FailoverHost::act(failover::action::Report& action) {
     const bool alarm = action.kind == failover::action::Report::alarm;
     note(alarm ? NoteLevel::error : NoteLevel::info, "election", {{"event", action.what}});
     if (alarm) raise_alarm(start_.layout, "tanistd", action.what);
-    owner_.ordered(std::move(action));
+    start_.ordered(std::move(action));
 }
 
 // Requires: the EpochGuard's mutex.
@@ -273,7 +265,7 @@ void FailoverHost::set_gate(const failover::Gate& gate) {
     const bool opens = gate.state == failover::GateState::open && gate_.state != gate.state;
     gate_ = gate;
     show_gate(boot_now());
-    if (opens) owner_.ordered(failover::action::SetGate{gate});
+    if (opens) start_.ordered(failover::action::SetGate{gate});
 }
 
 void FailoverHost::show_gate(Instant now) {

@@ -27,17 +27,6 @@
 
 namespace tanist {
 
-class FailoverOwner {
-  public:
-    virtual ~FailoverOwner() = default;
-    // Called on the host's thread. Nothing: a role is ending or beginning, so no decision may be
-    // made yet.
-    virtual std::optional<failover::LogState> log_state() = 0;
-    // Called on the host's thread, for the actions that concern the role. Returns at once. SetGate
-    // comes only when the gate opens, Committed only for the barrier.
-    virtual void ordered(failover::Action order) = 0;
-};
-
 struct FailoverStart {
     Layout layout;
     Settings settings;
@@ -46,12 +35,18 @@ struct FailoverStart {
     bool was_away = false;     // the daemon has just started
     std::string endpoint;      // where this node listens
     Epoch epoch;               // of the node file
+    // The host's thread calls these two. Nothing: a role is ending or beginning, so no decision may
+    // be made yet.
+    std::function<std::optional<failover::LogState>()> log_state;
+    // Takes the actions that concern the role, and returns at once. SetGate comes only when the
+    // gate opens, Committed only for the barrier.
+    std::function<void(failover::Action)> ordered;
 };
 
 class FailoverHost {
   public:
-    // `owner` and `epoch_guard` must outlive the host.
-    static Result<std::unique_ptr<FailoverHost>> start(FailoverStart start, FailoverOwner& owner,
+    // `epoch_guard` must outlive the host.
+    static Result<std::unique_ptr<FailoverHost>> start(FailoverStart start,
                                                        EpochGuard& epoch_guard);
     ~FailoverHost() { stop(false); }
     // `for_good`: the node stops cleanly, and the hard state records this. Otherwise another host
@@ -72,8 +67,8 @@ class FailoverHost {
     failover::OperatorCert sign(failover::OperatorCert order) const;
 
   private:
-    FailoverHost(FailoverStart start, FailoverOwner& owner, EpochGuard& epoch_guard)
-        : start_(std::move(start)), owner_(owner), epoch_guard_(epoch_guard) {}
+    FailoverHost(FailoverStart start, EpochGuard& epoch_guard)
+        : start_(std::move(start)), epoch_guard_(epoch_guard) {}
     Status open();
     void run();
     void decide_whether_to_stand(Instant now);
@@ -81,16 +76,16 @@ class FailoverHost {
     // False: a role is changing, and the event must be repeated.
     bool step(const failover::Event& event);
     void perform(failover::Actions& actions);
-    void act(failover::action::Persist& action);
+    void act(failover::action::Persist& action) { keeper_->put(std::move(action)); }
     void act(failover::action::Send& action);
-    void act(failover::action::SendAfterPersist& action);
+    void act(failover::action::SendAfterPersist& send) { waiting_.push_back(std::move(send)); }
     void act(failover::action::NotePromise& action);
     void act(failover::action::SetGate& action);  // step() has already set the gate
     void act(failover::action::AppendBarrier&);
     void act(failover::action::Committed&);
     void act(failover::action::StepDown& action);
     void act(failover::action::Follow& action);
-    void act(auto& action) { owner_.ordered(std::move(action)); }
+    void act(auto& action) { start_.ordered(std::move(action)); }
     void act(failover::action::AskAuthority& action) { authority_->ask(action); }
     void act(failover::action::Report& action);
     void set_gate(const failover::Gate& gate);
@@ -102,7 +97,6 @@ class FailoverHost {
     Nanos until_deadline(Instant now) const;
 
     FailoverStart start_;
-    FailoverOwner& owner_;
     EpochGuard& epoch_guard_;
     std::optional<IdentitySigner> signer_;
     Control control_;

@@ -20,18 +20,6 @@ const char* to_string(failover::GateState state) {
     return "?";
 }
 
-const char* to_string(failover::AckLevel level) {
-    switch (level) {
-        case failover::AckLevel::received:
-            return "received";
-        case failover::AckLevel::durable:
-            return "durable";
-        case failover::AckLevel::applied:
-            return "applied";
-    }
-    return "?";
-}
-
 // Returns one sentence, or "" if this node may be elected when needed.
 std::string why_not_eligible(const FailoverFacts& facts) {
     const failover::Member* me = facts.list.config.find(facts.self);
@@ -225,7 +213,7 @@ std::string failover_status(const FailoverFacts& facts,
         {"policy",
          {{"k", view.policy.k},
           {"configured_k", config.sync_k},
-          {"level", to_string(view.policy.level)},
+          {"level", "durable"},  // found_voters() makes no other
           {"paused", view.policy.paused}}},
         {"suspect", view.suspect},
         {"lost_ballot", view.lost_hard_state},

@@ -22,10 +22,6 @@ HardStateKeeper::HardStateKeeper(failover::HardStateStore store, std::string can
       tell_(std::move(tell)),
       thread_([this] { run(); }) {}
 
-void HardStateKeeper::put(failover::HardState hard_state, std::optional<failover::Token> token) {
-    orders_.put({std::move(hard_state), std::move(token)});
-}
-
 void HardStateKeeper::stop() {
     if (!thread_.joinable()) return;
     orders_.close();
@@ -39,10 +35,10 @@ void HardStateKeeper::run() {
         const bool fails = disk_is_full() || canary_fails_;
         if (disk_fails_.exchange(fails) != fails) tell_(failover::event::Tick{});
         const Nanos left = std::min(canary_every_ - (boot_now() - tried), canary_every_ / 3);
-        std::deque<Order> orders = orders_.wait(std::max(left, Nanos(0)));
+        auto orders = orders_.wait(std::max(left, Nanos(0)));
         if (orders.empty() && orders_.closed()) return;
         std::optional<failover::Token> token;
-        for (Order& order : orders) {
+        for (auto& order : orders) {
             if (order.token) token = std::move(order.token);
         }
         if (!orders.empty()) {

@@ -21,15 +21,11 @@ class HardStateKeeper {
     HardStateKeeper(failover::HardStateStore store, std::string canary, Nanos canary_every,
                     Tell tell);
     ~HardStateKeeper() { stop(); }
-    void put(failover::HardState hard_state, std::optional<failover::Token> token);
+    void put(failover::action::Persist order) { orders_.put(std::move(order)); }
     void stop();                                            // writes the waiting states first
     bool disk_fails() const { return disk_fails_.load(); }  // or is full; a Tick tells each change
 
   private:
-    struct Order {
-        failover::HardState hard_state;
-        std::optional<failover::Token> token;
-    };
     void run();
     bool disk_is_full() const;
     void try_canary();
@@ -42,7 +38,7 @@ class HardStateKeeper {
     uint64_t canaries_ = 0;
     bool canary_fails_ = false;
     std::atomic<bool> disk_fails_{false};
-    Mailbox<Order> orders_;
+    Mailbox<failover::action::Persist> orders_;
     std::thread thread_;
 };
 

@@ -256,20 +256,28 @@ Status write_member_list(const Layout& layout, const MemberList& list) {
     return remove_old_files(layout);
 }
 
-Status convert_member_list(const Layout& layout) {
+Status change_own_copy(const Layout& layout, const ListChange& change) {
     const Result<File> lock = lock_directory(layout.directory);
-    if (!lock) return lock.error();
-    Result<MemberList> list = read_member_list(layout);
-    if (!list) return list.error();
-    if (list->version == 0 || !list->signer.is_zero()) return remove_old_files(layout);
-    const Result<NodeFile> node = read_node_file(layout.node());
+    Result<MemberList> list = lock ? read_member_list(layout) : lock.error();
     const Result<Identity> self = Identity::load(layout.identity());
-    if (!node || !self) return node ? self.error() : node.error();
-    if (list->cluster.is_zero()) list->cluster = node->cluster;
-    // Format 1 knew a plain node by its name alone.
-    if (list->author.is_zero()) enter_self(*list, layout, self->key());
+    if (!list || !self) return list ? self.error() : list.error();
+    TANIST_TRY(change(*list, self->key()));
     sign_copy(*list, *self);
-    return write_member_list(layout, *list);
+    return list->version == 0 ? ok_status() : write_member_list(layout, *list);
+}
+
+Status convert_member_list(const Layout& layout) {
+    const Result<MemberList> found = read_member_list(layout);
+    if (!found) return found.error();
+    if (found->version == 0 || !found->signer.is_zero()) return remove_old_files(layout);
+    const Result<NodeFile> node = read_node_file(layout.node());
+    if (!node) return node.error();
+    return change_own_copy(layout, [&](MemberList& list, const NodeKey& self) {
+        if (list.cluster.is_zero()) list.cluster = node->cluster;
+        // Format 1 knew a plain node by its name alone.
+        if (list.author.is_zero()) enter_self(list, layout, self);
+        return ok_status();
+    });
 }
 
 Result<std::vector<Member>> read_other_members(const Layout& layout) {
@@ -312,7 +320,7 @@ Result<MemberList> draft_member_list(const Layout& layout, const ListChange& cha
     return list;
 }
 
-Result<MemberList> change_member_list(const Layout& layout, const ListChange& change) {
+Status change_member_list(const Layout& layout, const ListChange& change) {
     const Result<File> lock = lock_directory(layout.directory);
     if (!lock) return lock.error();
     uint64_t before = 0;
@@ -320,8 +328,8 @@ Result<MemberList> change_member_list(const Layout& layout, const ListChange& ch
         before = list.version;
         return change(list, self);
     });
-    if (next && next->version != before) TANIST_TRY(write_member_list(layout, *next));
-    return next;
+    if (!next) return next.error();
+    return next->version == before ? ok_status() : write_member_list(layout, *next);
 }
 
 }  // namespace tanist

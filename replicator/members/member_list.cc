@@ -89,6 +89,13 @@ std::vector<AllowedKey> MemberList::allowed() const {
     return keys;
 }
 
+Result<Member> find_member(const std::vector<Member>& members, const std::string& name) {
+    for (const Member& member : members) {
+        if (member.name == name || member.endpoint == name) return member;
+    }
+    return Error{Errc::not_found, "no member is named " + name + "; see: tanist members list"};
+}
+
 bool is_member_name(const std::string& name) {
     return !name.empty() && name.size() <= kNameBytesMax &&
            std::ranges::all_of(name, [](char c) { return c > ' ' && c < 0x7f; });

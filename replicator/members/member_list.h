@@ -97,6 +97,8 @@ Result<MemberList> read_member_list(const Layout& layout);
 Status write_member_list(const Layout& layout, const MemberList& list);
 // Replaces the files of format 1. Requires: ship.lock, so that no earlier version reads them.
 Status convert_member_list(const Layout& layout);
+// By name or endpoint.
+Result<Member> find_member(const std::vector<Member>& members, const std::string& name);
 // The nodes that this one can connect to.
 Result<std::vector<Member>> read_other_members(const Layout& layout);
 // Whether this node's group has automatic failover.
@@ -107,6 +109,8 @@ using ListChange = std::function<Status(MemberList& list, const NodeKey& self)>;
 // For the primary: returns the next version, signed, or the present one if nothing changes.
 Result<MemberList> draft_member_list(const Layout& layout, const ListChange& change);
 // The same under the directory's lock, and stored.
-Result<MemberList> change_member_list(const Layout& layout, const ListChange& change);
+Status change_member_list(const Layout& layout, const ListChange& change);
+// For any node: changes this node's copy alone (sign_copy()).
+Status change_own_copy(const Layout& layout, const ListChange& change);
 
 }  // namespace tanist

@@ -19,9 +19,6 @@ Json success(bool already);  // true: nothing was to be done
 Json failure(const Error& error);
 Json failure(const Error& error, const Json& plan);  // of what was refused, or failed
 
-// Each sets the result of the entry. If the audit log cannot be written, that is noted; it is no
-// error of the command.
-void audit_outcome_of(const Layout& layout, AuditEntry command, const Status& outcome);
 // Does nothing for a dry run.
 void audit_answer(const Layout& layout, const OperatorCommand& command, const Json& answer);
 

@@ -18,15 +18,6 @@ Error not_the_primary(const Site& site) {
                                (primary.empty() ? "" : ": " + primary)};
 }
 
-Result<std::string> endpoint_of(const Site& site, const std::string& node) {
-    const auto members = read_other_members(site.layout);
-    if (!members) return members.error();
-    for (const Member& member : *members) {
-        if (member.name == node || member.endpoint == node) return member.endpoint;
-    }
-    return Error{Errc::not_found, "no member is named " + node + "; see: tanist members list"};
-}
-
 // Answers with the report of the comparison.
 std::function<void(Result<std::string>)> answer_to(const Site& site, node_order::Command& command) {
     return [layout = site.layout, asked = command.asked,
@@ -66,10 +57,10 @@ bool take_copy_command(const Site& site, const RunningRole& role, node_order::Co
         answer(not_the_primary(site));
     } else if (kind == Kind::verify) {
         role.engine()->verify(answer);
-    } else if (const auto endpoint = endpoint_of(site, command.asked.node); endpoint) {
-        role.engine()->resync(*endpoint, answer);
     } else {
-        answer(endpoint.error());
+        const auto members = read_other_members(site.layout);
+        const auto member = members ? find_member(*members, command.asked.node) : members.error();
+        member ? role.engine()->resync(member->endpoint, answer) : answer(member.error());
     }
     return true;
 }

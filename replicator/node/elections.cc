@@ -252,11 +252,16 @@ void Elections::take(failover::event::Received& vote) {
 }
 
 Status Elections::start_host() {
-    FailoverStart start{site_.layout,      site_.settings,
-                        voters_,           role_.file().role == Role::primary,
-                        was_away_,         site_.host.own_endpoint(),
-                        role_.file().epoch};
-    auto started = FailoverHost::start(std::move(start), *this, site_.host.epoch_guard());
+    FailoverStart start{site_.layout,
+                        site_.settings,
+                        voters_,
+                        role_.file().role == Role::primary,
+                        was_away_,
+                        site_.host.own_endpoint(),
+                        role_.file().epoch,
+                        [this] { return role_.log_state(); },
+                        [this](failover::Action order) { orders_.put(std::move(order)); }};
+    auto started = FailoverHost::start(std::move(start), site_.host.epoch_guard());
     if (!started) return std::move(started).error();
     std::lock_guard lock(mutex_);
     host_ = std::move(started).value();
@@ -337,27 +342,17 @@ void Elections::deliver(failover::event::Received vote) {
 // -- members
 
 Status Elections::move(const std::string& name, const std::string& endpoint) {
-    {
-        const Result<File> lock = lock_directory(site_.layout.directory);
-        if (!lock) return lock.error();
-        Result<MemberList> next = read_member_list(site_.layout);
-        const Result<Identity> self = Identity::load(site_.layout.identity());
-        if (!next || !self) return next ? self.error() : next.error();
-        if (next->named(name) == nullptr || is_operator(next->named(name)->rights)) {
-            return Error{Errc::not_found,
-                         "no member is named " + name + "; see: tanist members list"};
-        }
-        Member moved = *next->named(name);
-        if (moved.endpoint == endpoint) return ok_status();
-        std::erase(next->nodes, moved);
-        moved.endpoint = endpoint;
-        moved.of_settings = false;
-        TANIST_TRY(add_member(*next, moved));
-        role_.engine() ? sign_list(*next, *self) : sign_copy(*next, *self);
-        TANIST_TRY(write_member_list(site_.layout, *next));
-    }
-    follow_addresses();
-    return ok_status();
+    const auto change = [&](MemberList& next, const NodeKey&) -> Status {
+        Result<Member> moved = find_member(next.others({}), name);
+        if (!moved) return moved.error();
+        if (moved->endpoint == endpoint) return ok_status();
+        std::erase(next.nodes, *moved);
+        moved->endpoint = endpoint;
+        moved->of_settings = false;
+        return add_member(next, *moved);
+    };
+    if (!role_.engine()) return change_own_copy(site_.layout, change);
+    return change_member_list(site_.layout, change);
 }
 
 // If the host does not start again, revive() says why.
@@ -367,21 +362,11 @@ void Elections::follow_addresses() {
     static_cast<void>(start());
 }
 
-Result<Member> Elections::successor(const std::string& name) {
-    const std::vector<Member> members = other_members();
-    if (name.empty()) {
-        if (auto best = best_successor(members)) return *best;
-        return Error{Errc::refused, "no replica that may lead follows just now"};
-    }
-    for (const Member& member : members) {
-        if (member.name == name || member.endpoint == name) return member;
-    }
-    return Error{Errc::not_found, "no member is named " + name + "; see: tanist members list"};
-}
-
 // The engine's reports may be some seconds old, so the best members are asked, one after the other.
 // One that withholds its vote for a moment is taken only if no other can lead.
-std::optional<Member> Elections::best_successor(const std::vector<Member>& members) const {
+Result<Member> Elections::successor(const std::string& name) {
+    const std::vector<Member> members = other_members();
+    if (!name.empty()) return find_member(members, name);
     std::multimap<std::pair<uint16_t, Lsn>, Member, std::greater<>> ranked;  // priority, applied
     for (const Member& member : members) {
         const std::optional<PeerReport> report = site_.control.peer_at(member.endpoint);
@@ -392,7 +377,7 @@ std::optional<Member> Elections::best_successor(const std::vector<Member>& membe
             continue;
         ranked.insert({{member.priority, report->applied}, member});
     }
-    std::optional<Member> later;
+    Result<Member> later = Error{Errc::refused, "no replica that may lead follows just now"};
     for (const auto& [rank, member] : ranked) {
         const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
         if (!said.reached || said.late || said.suspect || (manual() && said.key.empty())) continue;

@@ -23,7 +23,7 @@
 
 namespace tanist {
 
-class Elections final : FailoverOwner {
+class Elections {
   public:
     // `key_changed` tells the network thread to load this node's new identity. All references must
     // outlive this object.
@@ -71,8 +71,6 @@ class Elections final : FailoverOwner {
     VotersHave take_voters(const Voters& voters);
 
   private:
-    std::optional<failover::LogState> log_state() override { return role_.log_state(); }
-    void ordered(failover::Action order) override { orders_.put(std::move(order)); }
     Status begin_voting(const failover::Config& list, const NodeKey& founder);
     // `told`: the member list that has these voters; null: this node makes it.
     Status adopt(const failover::Config& voters, const NodeKey& founder,
@@ -82,7 +80,6 @@ class Elections final : FailoverOwner {
     void revive();
     Status start_host();
     void watch_application();
-    std::optional<Member> best_successor(const std::vector<Member>& members) const;
 
     // -- voter_changes.cc
     void found_voters_when_due();

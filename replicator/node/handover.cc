@@ -155,8 +155,7 @@ Json Handover::begin_pause(PendingCommand& begun) {
 void Handover::finish(const Status& outcome) {
     if (!pending_) return;
     PendingCommand done = std::move(*std::exchange(pending_, std::nullopt));
-    audit_outcome_of(site_.layout, {done.asked.who, to_string(done.asked.kind), done.target, ""},
-                     outcome);
+    audit_outcome(site_.layout, to_string(done.asked.kind), done.target, outcome, done.asked.who);
     if (!outcome && elections_.manual()) {
         // A command that has failed must not take effect later.
         elections_.stop(false);
@@ -268,9 +267,8 @@ Status Handover::lead(Epoch next) {
                   : role_.engine() ? change_.remain_primary(next)
                                    : Status(Error{Errc::refused, "there is no log here"});
     if (done && !elections_.manual()) done = role_.engine()->sync_log();
-    audit_outcome_of(
-        site_.layout,
-        {"the voters", "promote, epoch " + std::to_string(next.value), site_.layout.db, ""}, done);
+    audit_outcome(site_.layout, "promote, epoch " + std::to_string(next.value), site_.layout.db,
+                  done, "the voters");
     return done;
 }
 

@@ -9,16 +9,9 @@ namespace {
 
 constexpr Nanos kAnswerWait = std::chrono::seconds(10);
 
-Result<std::string> carry_out(const Layout& layout, const OperatorCommand& command) {
-    if (command.kind == OperatorCommand::Kind::members_list) return membership_json(layout);
-    const Status changed = change_membership(layout, command);
-    audit_outcome_of(layout, {command.who, to_string(command.kind), target_of(command), ""},
-                     changed);
-    return changed ? membership_json(layout) : changed.error();
-}
-
 std::string answer_to(const Layout& layout, const OperatorCommand& command) {
-    const Result<std::string> membership = carry_out(layout, command);
+    const Status done = change_membership(layout, command);
+    const Result<std::string> membership = done ? membership_json(layout) : done.error();
     Json json = membership ? success() : failure(membership.error());
     if (membership) json.update(Json::parse(*membership));
     return dump(json);

@@ -64,11 +64,10 @@ Status prepare_member_list(const Layout& layout, const Settings& settings, Role 
 }
 
 Status store_voters(const Layout& layout, const failover::Config& config) {
-    const auto stored = change_member_list(layout, [&](MemberList& list, const NodeKey&) {
+    return change_member_list(layout, [&](MemberList& list, const NodeKey&) {
         list.voters = failover::encode(config);
         return ok_status();
     });
-    return stored ? ok_status() : stored.error();
 }
 
 Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self) {

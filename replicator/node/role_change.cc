@@ -75,6 +75,10 @@ Status RoleChange::finish_opening() {
         if (*untouched) TANIST_TRY(role_.start_engine(true, false));
     }
     if (!role_.engine()) TANIST_TRY(role_.start_engine(false, false));
+    return open_gate();
+}
+
+Status RoleChange::open_gate() {
     NodeFile next = role_.file();
     next.mark_pending = false;
     TANIST_TRY(role_.write(next));
@@ -354,10 +358,7 @@ Status RoleChange::open_as_primary(Epoch next_epoch) {
     TANIST_TRY(role_.write(next));
     TANIST_TRY(hold->set_writable(true));
     TANIST_TRY(role_.start_engine(true, true));
-    next = role_.file();
-    next.mark_pending = false;
-    TANIST_TRY(role_.write(next));
-    role_.show(Role::primary);
+    TANIST_TRY(open_gate());
     note(NoteLevel::warning, "promoted: this node is the primary",
          {{"database", site_.layout.db}, {"epoch", std::to_string(next_epoch.value)}});
     return ok_status();

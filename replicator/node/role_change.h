@@ -61,6 +61,7 @@ class RoleChange {
     void cannot_follow(const std::string& why, const Error& error);
     Status demote(const Superseded& news);
     Status finish_opening();
+    Status open_gate();
     Result<bool> is_untouched(WriteHold& hold) const;
     Status nothing_higher_is_kept(Epoch next);
     Status open_as_primary(Epoch next);

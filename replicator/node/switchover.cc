@@ -56,6 +56,8 @@ Json Handover::describe_switchover(const Member& target) const {
 
 Json Handover::begin_switchover(PendingCommand& begun) {
     const OperatorCommand& asked = begun.asked;
+    // A manual hand-over waits until the target has applied the last commit.
+    if (elections_.manual()) site_.control->applied_wanted_ns.store(boot_now().ns);
     auto target = elections_.successor(asked.to);
     if (!target) return failure(target.error());
     const Member* voter = elections_.host()->list().at(target->endpoint);

@@ -58,8 +58,7 @@ void Elections::enter_answers() {
         return ok_status();
     };
     if (MemberList next = list(); enter(next, self_) && next != list_) {
-        const auto stored = change_member_list(site_.layout, enter);
-        show_list_write(site_.layout, stored ? ok_status() : stored.error());
+        show_list_write(site_.layout, change_member_list(site_.layout, enter));
     } else if (manual() && !seeks_voters()) {
         answers_.clear();
     }

@@ -66,7 +66,7 @@ bool MemberListSender::takes(Link& link, const MemberLink& member, const Body& b
         return true;
     }
     if (const auto* have = std::get_if<MembersHave>(&body)) {
-        if (!member.server.is_zero()) kept_[member.server] = have->version;
+        kept_[member.endpoint] = have->version;
         sent_[member.link].kept = have->version == sent_[member.link].version;
         return true;
     }
@@ -104,8 +104,9 @@ Status MemberListSender::enter_new_key(Link& link, const NodeKey& old_key,
 }
 
 Status MemberListSender::store(Link& link, const ListChange& change) {
-    Result<MemberList> list = change_member_list(peer_auth_.layout(), change);
-    return list ? peer_auth_.take_list(link, std::move(list).value()) : list.error();
+    TANIST_TRY(change_member_list(peer_auth_.layout(), change));
+    peer_auth_.reload(link);
+    return ok_status();
 }
 
 void MemberListSender::finish_member(Link& link, const NodeKey& key) {
@@ -115,22 +116,15 @@ void MemberListSender::finish_member(Link& link, const NodeKey& key) {
         end_rotation(list, key);
         return ok_status();
     });
-    note_failure("the end of a rotation is not stored", stored);
+    show_list_write(peer_auth_.layout(), stored);
 }
 
 uint64_t MemberListSender::kept_by_all(const std::vector<Member>& members) const {
     uint64_t version = peer_auth_.list().version;
     for (const Member& member : members) {
         if (member.plain) continue;
-        uint64_t kept = 0;
-        // The member may have answered under the key that it is giving up.
-        const Member* node = peer_auth_.list().node_of(member.key);
-        for (const auto& [key, has] : kept_) {
-            if (key == member.key || (node != nullptr && node->holds(key))) {
-                kept = std::max(kept, has);
-            }
-        }
-        version = std::min(version, kept);
+        const auto kept = kept_.find(member.endpoint);
+        version = std::min(version, kept == kept_.end() ? 0 : kept->second);
     }
     return version;
 }

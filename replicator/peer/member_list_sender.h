@@ -60,8 +60,8 @@ class MemberListSender {
 
     PeerAuth& peer_auth_;
     RoleHost* host_;
-    std::set<std::string> asked_;       // endpoints; an answer may cost a sync, so only one counts
-    std::map<NodeKey, uint64_t> kept_;  // by the key a connection was opened to
+    std::set<std::string> asked_;  // endpoints; an answer may cost a sync, so only one counts
+    std::map<std::string, uint64_t> kept_;       // by endpoint
     static constexpr uint64_t kNewKeysMax = 16;  // for each list sent; a rotation takes one
     struct Sent {
         uint64_t version = 0;

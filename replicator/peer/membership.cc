@@ -1,6 +1,7 @@
 #include "replicator/peer/membership.h"
 
 #include "replicator/config/alarm.h"
+#include "replicator/config/audit.h"
 #include "replicator/members/node_address.h"
 #include "replicator/members/setup.h"
 #include "replicator/peer/call.h"
@@ -49,7 +50,7 @@ Status add_by_address(const Layout& layout, const OperatorCommand& command) {
     if (!list) return list.error();
     const Result<Joined> joined = join(layout, command.who, *address, *list);
     if (!joined) return joined.error();
-    list = change_member_list(layout, [&](MemberList& next, const NodeKey& self) -> Status {
+    return change_member_list(layout, [&](MemberList& next, const NodeKey& self) -> Status {
         TANIST_TRY(add(next, self));
         // An earlier version answers with a path.
         if (!command.name.empty() || !is_member_name(joined->name) || joined->name[0] == '/' ||
@@ -59,7 +60,6 @@ Status add_by_address(const Layout& layout, const OperatorCommand& command) {
         ++next.version;  // the node holds a version without that name
         return ok_status();
     });
-    return list ? ok_status() : list.error();
 }
 
 // An operator runs no daemon, so there is no join.
@@ -114,9 +114,7 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
     return ok_status();
 }
 
-}  // namespace
-
-Status change_membership(const Layout& layout, const OperatorCommand& command) {
+Status change_as_primary(const Layout& layout, const OperatorCommand& command) {
     const Result<NodeFile> node = read_set_up_node(layout);
     if (!node) return node.error();
     if (node->role != Role::primary) {
@@ -126,10 +124,18 @@ Status change_membership(const Layout& layout, const OperatorCommand& command) {
     }
     if (command.kind == OperatorCommand::Kind::members_add && is_node_address(command.node))
         return add_by_address(layout, command);
-    const auto changed = change_member_list(layout, [&](MemberList& list, const NodeKey& self) {
+    return change_member_list(layout, [&](MemberList& list, const NodeKey& self) {
         return apply_command(layout, command, list, self);
     });
-    return changed ? ok_status() : changed.error();
+}
+
+}  // namespace
+
+Status change_membership(const Layout& layout, const OperatorCommand& command) {
+    if (command.kind == OperatorCommand::Kind::members_list) return ok_status();
+    const Status changed = change_as_primary(layout, command);
+    audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
+    return changed;
 }
 
 // The list goes first. After a crash the remaining files keep the node from deciding anything.
@@ -138,14 +144,10 @@ Status forget_voters(const Layout& layout) {
     const Result<ShipLock> stopped = ShipLock::take(layout.ship_lock());
     if (!stopped) return stopped.error();
     TANIST_TRY(convert_member_list(layout));
-    const Result<File> lock = lock_directory(layout.directory);
-    if (!lock) return lock.error();
-    Result<MemberList> list = read_member_list(layout);
-    const Result<Identity> self = Identity::load(layout.identity());
-    if (!list || !self) return list ? self.error() : list.error();
-    list->voters.clear();
-    sign_copy(*list, *self);
-    if (list->version != 0) TANIST_TRY(write_member_list(layout, *list));
+    TANIST_TRY(change_own_copy(layout, [](MemberList& list, const NodeKey&) {
+        list.voters.clear();
+        return ok_status();
+    }));
     for (const char* name : {"/token", "/ballot", "/promise"})
         TANIST_TRY(remove_path(layout.directory + name));
     return sync_directory(layout.directory);

@@ -7,7 +7,7 @@
 
 namespace tanist {
 
-// For members_add, members_remove and members_allow_lead. Adding a node waits some seconds at most.
+// Carries out and audits a command about members. Adding a node waits some seconds at most.
 // refused: also if this node is not the primary. After an error the command can be repeated.
 Status change_membership(const Layout& layout, const OperatorCommand& command);
 // Makes failover manual on this node. refused: its daemon runs.

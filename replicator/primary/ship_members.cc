@@ -80,7 +80,7 @@ void ShipLoop::reload_members() {
             complete(next);
             return ok_status();
         });
-        show_list_write(layout, stored ? ok_status() : stored.error());
+        show_list_write(layout, stored);
     }
     if (may_take_list()) peer_auth_->reload(*link_);
     has_members_ = true;
