@@ -102,6 +102,12 @@ void World::isolate_minority() {
             if (how != 0) blocked_[other][victim] = true;
         }
     }
+    // An authority that has just served a cut-off node gives the primary no vote for a promise.
+    const auto reached = std::ranges::count_if(
+        nodes_, [&](const auto& node) { return node.get() == leader || reaches(*leader, *node); });
+    if (2 * static_cast<size_t>(reached) <= swarm_.config.members.size() &&
+        authority_.has_served_other_than(leader->number()))
+        kept_majority_ = false;
     note(-1, "minority", 0, 0);
 }
 

@@ -31,6 +31,21 @@ bool Oracle::base_has(const KnownToken& token, Lsn lsn, const Chain& chain) cons
     return lsn.value <= token.base.size() && token.base[lsn.value - 1] == chain;
 }
 
+// A forced epoch that a newer one had overtaken gave nothing up when it began. If its history is
+// elected later, that loss takes effect. Commits of epochs after the forced one are never excused.
+bool Oracle::continues_a_loss(const KnownToken& token, const SimLog& log) const {
+    Epoch lost;  // the newest that committed a missing record
+    for (size_t i = 0; lossy_token_ && i < committed_.size(); ++i) {
+        if (!base_has(token, Lsn(i + 1), committed_[i].chain))
+            lost = std::max(lost, committed_[i].by);
+    }
+    return lost != Epoch(0) && std::ranges::any_of(log.entries(), [&](const Entry& record) {
+               const auto after = tokens_.upper_bound(record.point.position.epoch);
+               return after != tokens_.begin() && std::prev(after)->first > lost &&
+                      std::prev(after)->second.kind == VoteKind::forced;
+           });
+}
+
 void Oracle::on_token(const Token& token, const Config& config, const SimLog& log,
                       const Signer& signer) {
     const int leader = number_of(token.leader());
@@ -53,6 +68,7 @@ void Oracle::on_token(const Token& token, const Config& config, const SimLog& lo
                      [&](const Committed& c) { return parts_of(c.by).generation > 0; });
     KnownToken entry{leader, first_forced ? VoteKind::forced : token.terms.kind, {}};
     for (const Entry& record : log.entries()) entry.base.push_back(record.point.chain);
+    if (continues_a_loss(entry, log)) entry.kind = VoteKind::accept_loss;
     if (may_lose(entry.kind)) {
         lossy_token_ = true;
         // What it does not continue is given up, knowingly: LOSS-KNOWN is checked at the end. (One

@@ -89,6 +89,7 @@ class Oracle {
         bool known = false;
     };
     bool base_has(const KnownToken& token, Lsn lsn, const Chain& chain) const;
+    bool continues_a_loss(const KnownToken& token, const SimLog& log) const;
     bool lossy_after(Epoch epoch) const;
 
     const Swarm& swarm_;

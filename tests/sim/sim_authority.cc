@@ -37,9 +37,16 @@ AuthorityAnswer SimAuthority::serve(int node, const Record& expected, const Reco
     if (tells(Lie::drops_write, matters ? 700 : 20)) return {true, {}};
     if (expected != record() && !tells(Lie::accepts_stale, 700)) return {};
     history_.push_back(parse_authority_record(to_string(*write)).value());
+    wrote_at_[node] = world_.now();
     world_.note(node, "authority_written", write->promised.value, write->serial);
     world_.oracle().on_policy_durable(world_.count(), write->policy);
     return {true, {}};
+}
+
+bool SimAuthority::has_served_other_than(int node) const {
+    const int64_t since = world_.now() - world_.swarm().config.timing.promise.count();
+    return std::ranges::any_of(
+        wrote_at_, [&](const auto& write) { return write.first != node && write.second > since; });
 }
 
 bool SimAuthority::tells(Lie lie, uint64_t permille) {

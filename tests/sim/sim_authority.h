@@ -24,6 +24,7 @@ class SimAuthority {
     // it.
     void cut_and_restore(int node, int64_t until);
     void heal();
+    bool has_served_other_than(int node) const;  // within a promise
     const Record& record() const { return history_.back(); }
 
   private:
@@ -37,6 +38,7 @@ class SimAuthority {
     World& world_;
     std::vector<Record> history_{Record()};
     std::map<int, int64_t> cut_until_;  // by node
+    std::map<int, int64_t> wrote_at_;   // by node
     int64_t slow_until_ = 0;
     Lie lie_ = Lie::none;       // told at one of the next occasions
     int64_t honest_until_ = 0;  // keeps two faults of memory apart

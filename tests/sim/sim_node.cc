@@ -86,6 +86,7 @@ void SimNode::crash(bool reboot) {
         disk_.member_before = true;
     }
     if (reboot) {
+        if (disk_.leads != Epoch(0)) disk_.log.synced(disk_.led_from);
         const uint64_t durable = disk_.log.durable().value;
         const uint64_t unsynced = disk_.log.end().position.lsn.value - durable;
         disk_.log.keep(Lsn(durable + chance.below(unsynced + 1)));
@@ -398,7 +399,7 @@ void SimNode::on_append_ack(int from, const AppendAck& ack) {
 void SimNode::on_append_nack(int from, const AppendNack& nack) {
     if (nack.epoch != holding_ || holding_ == Epoch(0)) return;
     PeerShip& ship = ships_[from];
-    ship.next = nack.ask_after.next();
+    ship.next = std::max(nack.ask_after, ship.acked).next();
     this->ship(from);
 }
 

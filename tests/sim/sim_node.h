@@ -42,6 +42,7 @@ struct SimDisk {
     Bytes hard_state;
     failover::Config config;  // of the member list
     Epoch leads;              // of the node file; see NodeStart
+    Lsn led_from;             // a daemon syncs its log before the node file names it the primary
     Epoch forced;             // that a forced promotion wrote into the hard state
     std::optional<failover::Token> token;
     SimLog log;

@@ -142,6 +142,7 @@ void SimNode::perform(const action::BeginEpoch& a) {
     }
     policy_sent_k_ = newest_policy(a.token, node_->config()).k;
     if (disk_.config.manual()) disk_.leads = a.token.epoch();
+    disk_.led_from = a.token.terms.base.position.lsn;
     hold(a.token.epoch());
     append_barrier();
 }

@@ -8,6 +8,8 @@ namespace tanist::sim {
 
 using namespace failover;
 
+constexpr uint64_t kEventsMax = 5'000'000;  // a run has about 5,000
+
 World::World(uint64_t seed, Swarm swarm, size_t trace_kept)
     : seed_(seed),
       swarm_(std::move(swarm)),
@@ -59,7 +61,7 @@ void World::step_until(int64_t end) {
         const Event event = queue_.top();
         queue_.pop();
         now_ = event.when;
-        ++events_;
+        if (++events_ == kEventsMax) oracle_.fail("V4 ComesToRest", "messages multiply");
         dispatch(event);
         const auto is_open = [](const auto& node) { return node->gate().state == GateState::open; };
         if (std::ranges::count_if(nodes_, is_open) > 1) oracle_.check_gates(facts());
@@ -156,7 +158,7 @@ Outcome World::run() {
     step_until(10 * kSecond);
     const size_t tokens = oracle_.tokens();
     step_until(swarm_.seconds * kSecond);
-    if (swarm_.only_minorities && tokens > 0 && oracle_.tokens() != tokens) {
+    if (swarm_.only_minorities && kept_majority_ && tokens > 0 && oracle_.tokens() != tokens) {
         oracle_.fail("V2 NoNeedlessFailover", "a primary with a majority was replaced");
     }
     if (!oracle_.breach()) heal();

@@ -122,6 +122,7 @@ class World {
     std::vector<std::vector<bool>> blocked_;
     failover::Config newest_ = swarm_.config;  // the voters, as a forced promotion left them
     std::unique_ptr<failover::Node> clone_;
+    bool kept_majority_ = true;  // the premise of V2
     bool healing_ = false;
     bool quiet_ = false;  // clients have stopped
     uint64_t loss_permille_, repeat_permille_, late_permille_;
