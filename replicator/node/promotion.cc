@@ -203,6 +203,9 @@ std::vector<PolledStatus> survey(const Site& site, const RunningRole& role,
 // Checks the plan first. Then the voters are asked and decide by their rules.
 Json Handover::begin_promotion(PendingCommand& begun) {
     const OperatorCommand& asked = begun.asked;
+    // Readers see the result of a sync a moment before it is complete. The rest needs no primary.
+    const Instant give_up = boot_now() + kElectionSlack;
+    while (role_.replica() && !role_.log_state()->whole && boot_now() < give_up) pause_for(1ms);
     const PromotionPlan plan = plan_promotion(site_, role_, elections_);
     begun.result["plan"] = plan.json;
     if (asked.dry_run) return begun.result;

@@ -393,6 +393,9 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     }
     shared_.installing.store(false);
     shared_.control.set_problem("");
+    // After a kill, a reader would write the WAL back. No record proves yet that this is no
+    // restore.
+    maintain(true);
     applied_to(at);
     progress_.end("done at " + to_string(at.position));
 }

@@ -195,3 +195,17 @@ TEST_CASE_FIXTURE(Trio, "way on: a machine that was set back to a snapshot asks,
     must(advice(*this, a.db, "promote") + " --yes");
     CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "10"; }));
 }
+
+TEST_CASE_FIXTURE(Trio, "way on: a replica that is killed after a sync and then read is promoted") {
+    a.daemon.stop();
+    REQUIRE(a.writes());
+    b.daemon.stop();
+    b.start(dir);
+    a.start(dir);
+    REQUIRE(eventually([&] { return b.daemon.says("done at"); }));
+    b.daemon.kill();
+    a.daemon.kill();
+    REQUIRE(b.ask("SELECT count(*) FROM t") == "1");
+    b.start(dir);
+    must("promote b.db --yes");
+}
