@@ -147,8 +147,11 @@ void World::run_clone(int number, Actions actions) {
         step(event::Promote{order_for(*clone_, number, VoteKind::ordered, chance_.raw())});
     if (clone_->leader().active()) oracle_.fail("CLONE", "a copy of a voter was elected");
     for (const Action& action : actions) {
-        if (const auto* sent = std::get_if<action::Send>(&action))
-            send(number, number_of(sent->to), sent->message);
+        const auto* sent = std::get_if<action::Send>(&action);
+        if (sent == nullptr) continue;
+        if (const auto* ask = std::get_if<VoteAsk>(&sent->message))
+            oracle_.on_clone_asks(ask->terms.nonce);
+        send(number, number_of(sent->to), sent->message);
     }
     at(now_ + 100 * kMs, [this, number] { run_clone(number, {}); });
 }

@@ -129,6 +129,10 @@ void Oracle::on_start(int voter, const HardState& hard_state, bool lost) {
     // With its hard state a voter loses promises that only its own candidacy rested on; that
     // candidacy died with the process, and those that others rest on are told by the others.
     if (lost) promised_[voter] = Epoch(0);
+    // Nobody tells it of a vote for a clone. That vote never reached the clone.
+    std::erase_if(votes_, [&](const auto& vote) {
+        return lost && vote.first.first == voter && clone_nonces_.contains(vote.second.second);
+    });
     if (!lost && !hard_state.lost && hard_state.promised < promised_[voter]) {
         fail("S2 PromiseMonotonic", text(voter) + " starts with " + text(hard_state.promised) +
                                         ", it had promised " + text(promised_[voter]));

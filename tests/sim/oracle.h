@@ -4,6 +4,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,7 @@ class Oracle {
     // S3, S14, S15: a voter's signed grant leaves it. `lacks`: its log lost records that it had
     // acknowledged and has not got back.
     void on_grant(int voter, const failover::VoteGrant& grant, bool lacks);
+    void on_clone_asks(uint64_t nonce) { clone_nonces_.insert(nonce); }
     // S2: a hard state is durable; a node starts from a hard state.
     void on_hard_state_durable(int voter, const failover::HardState& hard_state);
     void on_policy_durable(int voter, const failover::Policy& policy);
@@ -96,6 +98,7 @@ class Oracle {
     std::optional<std::string> breach_;
     std::map<Epoch, KnownToken> tokens_;
     std::map<std::pair<int, uint64_t>, std::pair<NodeKey, uint64_t>> votes_;
+    std::set<uint64_t> clone_nonces_;
     std::map<int, Epoch> promised_;  // durable, by voter
     std::map<std::pair<int, uint64_t>, failover::PolicyId> released_;
     // The least k that a voter has durably stored under an epoch.

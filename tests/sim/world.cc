@@ -157,6 +157,10 @@ Outcome World::run() {
     canaries();
     step_until(10 * kSecond);
     const size_t tokens = oracle_.tokens();
+    // On a clock beyond its bound, one lost heartbeat looks like the three of writes_only.
+    if (swarm_.beyond_bound && swarm_.loss_permille > 0 &&
+        swarm_.config.lease_mode == LeaseMode::writes_only)
+        kept_majority_ = false;
     step_until(swarm_.seconds * kSecond);
     if (swarm_.only_minorities && kept_majority_ && tokens > 0 && oracle_.tokens() != tokens) {
         oracle_.fail("V2 NoNeedlessFailover", "a primary with a majority was replaced");
