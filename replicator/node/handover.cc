@@ -245,6 +245,12 @@ void Handover::on(failover::action::BeginEpoch& order) {
     const bool unconfirmed = !forced && order.token.terms.kind != failover::VoteKind::handover &&
                              voters.config.sync_k > 0 && role_.replica() &&
                              role_.replica()->hides_records();
+    // After a hand-over the barrier's place is known, so the lease can come while the engine
+    // starts.
+    if (!elections_.manual() && role_.replica() && order.token.release) {
+        const Lsn barrier = order.token.terms.base.position.lsn.next();
+        elections_.host()->tell(failover::event::BarrierAppended{{{next, barrier}, {}}});
+    }
     const Status done = unconfirmed ? change_.ship_barrier(next) : lead(next);
     if (!done) return cannot_lead(done.error());
     elections_.host()->tell(failover::event::BarrierAppended{role_.log_state()->end});
@@ -259,7 +265,6 @@ void Handover::on(failover::action::Committed& order) {
     if (done && elections_.manual()) opened();
     if (done) return elections_.host()->tell(failover::event::Tick{});
     cannot_lead(done.error());
-    elections_.stop(false);  // the lease must end; Elections::maintain() starts another host
 }
 
 Status Handover::lead(Epoch next) {
@@ -277,7 +282,7 @@ void Handover::cannot_lead(const Error& why) {
     site_.control.set_problem("it was elected, but " + why.message);
     role_.end_daemon_without_role(why);
     finish(why);
-    if (elections_.manual()) elections_.stop(false);
+    elections_.stop(false);  // the lease must end; Elections::maintain() starts another host
 }
 
 void Handover::on(failover::action::StepDown& order) {

@@ -42,11 +42,10 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch, 
     EngineOptions start;
     start.db_path = site_.layout.db;
     start.settings = site_.settings;
-    const Result<MemberList> list = read_member_list(site_.layout);
-    if (const auto config = list ? config_of(*list) : list.error();
-        config && !list->voters.empty()) {
+    PeerAuth& keys = site_.host.peer_auth();  // no network thread runs between two roles
+    keys.reload(site_.host.link());
+    if (const auto config = config_of(keys.list()); config && !keys.list().voters.empty())
         start.settings.commit = commit_policy_of(*config, start.settings.commit);
-    }
     start.leave_when_idle = options_.leave_when_idle && !votes;
     start.host = &site_.host;
     start.database_is_at_log_end = database_is_at_log_end;

@@ -47,7 +47,7 @@ Status BarrierShipper::start(const SqliteApi& api, const Layout& layout, const S
         api,
         ShipLoopOptions{.layout = layout,
                         .settings = settings,
-                        .self = primary_identity(layout, node, host_.peer_auth().identity().key()),
+                        .self = primary_identity(node, host_.peer_auth().identity().key()),
                         .host = &host_},
         *log_, control_, *capture_);
     return ship_->start();

@@ -294,7 +294,7 @@ Status Engine::State::run(const SqliteApi& api) {
         *log, control, [this] {
             if (ship) ship->log_grew();
         });
-    const PrimaryIdentity self = primary_identity(layout, node, identity);
+    const PrimaryIdentity self = primary_identity(node, identity);
     ship = std::make_unique<ShipLoop>(
         api,
         ShipLoopOptions{

@@ -44,6 +44,9 @@ Status ShipLoop::start() {
         peer_auth_ = own_peer_auth_.get();
         TANIST_TRY(peer_auth_->open(*link_));
     }
+    const Member* listed = peer_auth_->list().node_of(options_.self.node);
+    options_.self.name =
+        listed != nullptr ? listed->name : own_name(options_.layout, options_.self.node);
     member_list_sender_ = std::make_unique<MemberListSender>(*peer_auth_, options_.host);
     witness_links_ = std::make_unique<WitnessLinks>(*peer_auth_, *member_list_sender_);
     // libzmq's threads start with the first socket and inherit the priority of the creating thread.

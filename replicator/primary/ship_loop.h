@@ -27,7 +27,7 @@
 namespace tanist {
 
 // How this node introduces itself to its replicas.
-PrimaryIdentity primary_identity(const Layout& layout, const NodeFile& node, const NodeKey& key);
+PrimaryIdentity primary_identity(const NodeFile& node, const NodeKey& key);
 
 struct ShipLoopOptions {
     Layout layout;

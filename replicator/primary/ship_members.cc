@@ -11,13 +11,13 @@ namespace tanist {
 
 constexpr Nanos kMembersEvery = std::chrono::milliseconds(500);
 
-PrimaryIdentity primary_identity(const Layout& layout, const NodeFile& node, const NodeKey& key) {
+PrimaryIdentity primary_identity(const NodeFile& node, const NodeKey& key) {
     // The same for all ship loops of this process, one after the other.
     static const auto process = static_cast<uint32_t>(random_u64()) | 1;
     return {.cluster = node.cluster,
             .group = node.group,
             .node = key,
-            .name = own_name(layout, key),
+            .name = {},  // see ShipLoop::start()
             .epoch = node.epoch,
             .process = process};
 }

@@ -55,7 +55,8 @@ TEST_CASE("elections: what a replica had acknowledged is kept although the clien
     group.a.daemon.kill();
     writer.kill();
     group.b.daemon.kill();  // it knows what is on its disk
-    // c lacks the commit and asks b, which has just come back and leaves others the first turn.
+    // c lacks the commit and asks b, which does not stand while it is held.
+    group.must("hold b.db");
     group.start(group.c);
     group.start(group.b);
     const nlohmann::json refusal = {{"name", "b"}, {"reason", "its log goes further"}};
@@ -65,13 +66,15 @@ TEST_CASE("elections: what a replica had acknowledged is kept although the clien
                                refusals.end();
                     }),
                     group.story());
+    group.must("hold --release b.db");
     REQUIRE_MESSAGE(group.elected({&group.b, &group.c}) == &group.b, group.story());
     CHECK(group.b.ask("SELECT count(*) FROM t WHERE x = 'held'") == "1");
     CHECK(group.writes_soon(group.b, "after"));
     group.start(group.a);
     CHECK(group.equal_soon(group.b, {&group.a, &group.c}));
     CHECK(group.a.ask("SELECT count(*) FROM t") == "3");
-    CHECK(group.run("diverged list a.db --json").says("\"diverged\":[]"));
+    const Outcome diverged = group.run("diverged list a.db --json");
+    CHECK_MESSAGE(diverged.says("\"diverged\":[]"), (diverged.text + group.story()));
 }
 
 namespace {
