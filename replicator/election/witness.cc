@@ -11,7 +11,7 @@ constexpr Nanos kWitnessBeat = 1s;  // of the heartbeat
 
 }  // namespace
 
-Status Witness::start(std::chrono::milliseconds invite_expires, ClusterId cluster) {
+Status Witness::start(ClusterId cluster) {
     cluster_ = cluster;
     auto block = Control::open(layout_.control(), true, false);
     if (!block) return std::move(block).error();
@@ -22,10 +22,6 @@ Status Witness::start(std::chrono::milliseconds invite_expires, ClusterId cluste
     control_->role.store(static_cast<uint32_t>(Role::witness));
     control_.set_problem("");
     control_.set_notice("");
-    join_handler_ = std::make_unique<JoinHandler>(host_.peer_auth(), layout_.db);
-    auto invited = join_handler_->invite(host_.link(), host_.endpoints(), invite_expires);
-    if (!invited) return std::move(invited).error();
-    invitations_ = std::move(invited).value();
     thread_ = std::thread([this] { run(); });
     return ok_status();
 }
@@ -45,7 +41,7 @@ void Witness::run() {
         control_->engine_beat_ns.store(boot_now().ns, std::memory_order_relaxed);
         receive_all();
         host_.send_answers();
-        join_handler_->tick(host_.link());
+        host_.join_handler().tick(host_.link());
     }
 }
 
@@ -58,7 +54,7 @@ void Witness::receive_all() {
         if (host_.serve(*incoming, *envelope)) continue;
         auto body = decode_body(*envelope, incoming->body.bytes());
         if (!body) continue;
-        join_handler_->takes(
+        host_.join_handler().takes(
             link, *incoming, *envelope, *body,
             {cluster_, host_.epoch_guard().leader(), host_.epoch_guard().votes(), std::nullopt});
     }

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "replicator/os/event.h"
-#include "replicator/peer/join_handler.h"
 #include "replicator/peer/role_host.h"
 #include "replicator/shm/control_block.h"
 
@@ -18,9 +17,8 @@ class Witness {
   public:
     Witness(Layout layout, RoleHost& host) : layout_(std::move(layout)), host_(host) {}
     ~Witness() { stop(); }
-    Status start(std::chrono::milliseconds invite_expires, ClusterId cluster);
+    Status start(ClusterId cluster);
     void stop();
-    const std::vector<std::string>& invitations() const { return invitations_; }
 
   private:
     void run();
@@ -30,8 +28,6 @@ class Witness {
     RoleHost& host_;
     ClusterId cluster_;
     Control control_;
-    std::unique_ptr<JoinHandler> join_handler_;
-    std::vector<std::string> invitations_;
     Event wake_;
     std::atomic<bool> stopping_{false};
     std::thread thread_;

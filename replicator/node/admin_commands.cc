@@ -46,7 +46,7 @@ void AdminCommands::begin(OperatorCommand command, AdminServer::Answer answer) {
 void AdminCommands::take(const Incoming& incoming, uint64_t session, const Command& asked) {
     AdminServer::Answer answer = [to = incoming.from, session,
                                   answers = answers_](std::string json) {
-        answers->put({to, session, std::move(json)});
+        answers->put({to, session, CommandResult{std::move(json)}});
     };
     auto command = parse_operator_command(asked.json);
     const NodeKey& key = incoming.caller.node;
@@ -73,14 +73,6 @@ void AdminCommands::take(const Incoming& incoming, uint64_t session, const Comma
     if (!command) return answer(dump(failure(command.error())));
     command->who = name_of(keys_.list(), key);
     begin(std::move(command).value(), std::move(answer));
-}
-
-void AdminCommands::send_answers(Link& link) {
-    for (NetworkAnswer& answer : answers_->take()) {
-        if (answer.to == 0) continue;
-        send_message(link, answer.to, answer.session, Epoch{},
-                     CommandResult{std::move(answer.json)});
-    }
 }
 
 }  // namespace tanist

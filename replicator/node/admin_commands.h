@@ -32,16 +32,11 @@ class AdminCommands {
     void take(const Incoming& incoming, uint64_t session, const Command& asked);
     // Readable while answers are due to be sent on the link, or after wake_network().
     int answers_fd() const { return answers_->fd(); }
-    void send_answers(Link& link);
+    void send_answers(Link& link) { send_replies(link, *answers_); }
     void wake_network() { answers_->put({}); }  // any thread
     bool changes_members() const { return membership_.at_work(); }
 
   private:
-    struct NetworkAnswer {
-        LinkId to = 0;  // zero: only wakes the network thread
-        uint64_t session = 0;
-        std::string json;
-    };
     void begin(OperatorCommand command, AdminServer::Answer answer);  // any thread
 
     const Layout& layout_;
@@ -50,7 +45,7 @@ class AdminCommands {
     Tickets tickets_;
     CommandRate rate_;
     // Shared with the Answer functions of open commands.
-    std::shared_ptr<Mailbox<NetworkAnswer>> answers_ = std::make_shared<Mailbox<NetworkAnswer>>();
+    std::shared_ptr<Mailbox<Reply>> answers_ = std::make_shared<Mailbox<Reply>>();
     MembershipWorker membership_;
     std::unique_ptr<AdminServer> admin_;
 };

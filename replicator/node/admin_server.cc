@@ -39,14 +39,16 @@ AdminServer::~AdminServer() {
 void AdminServer::run() {
     while (!stopping_.load()) {
         link_->wait({replies_->fd()}, kAdminWait);
-        for (Reply& reply : replies_->take()) send(std::move(reply));
+        send_replies(*link_, *replies_);
         receive_all();
     }
 }
 
-void AdminServer::send(Reply reply) {
-    if (reply.to == 0) return;
-    send_message(*link_, reply.to, reply.session, Epoch{}, std::move(reply.body));
+void send_replies(Link& link, Mailbox<Reply>& replies) {
+    for (Reply& reply : replies.take()) {
+        if (reply.to != 0)
+            send_message(link, reply.to, reply.session, Epoch{}, std::move(reply.body));
+    }
 }
 
 void AdminServer::receive_all() {
@@ -58,7 +60,7 @@ void AdminServer::receive_all() {
         const LinkId to = incoming->from;
         const uint64_t session = envelope->session;
         if (std::holds_alternative<StatusAsk>(*body)) {
-            send({to, session, StatusText{handlers_.status()}});
+            replies_->put({to, session, StatusText{handlers_.status()}});
         } else if (auto* command = std::get_if<Command>(&*body)) {
             handlers_.command(std::move(command->json),
                               [to, session, replies = replies_](std::string json) {

@@ -16,6 +16,14 @@
 
 namespace tanist {
 
+// An answer on its way to the thread that owns the link.
+struct Reply {
+    LinkId to = 0;  // zero: only wakes that thread
+    uint64_t session = 0;
+    Body body;
+};
+void send_replies(Link& link, Mailbox<Reply>& replies);
+
 class AdminServer {
   public:
     // Call it once, from any thread, with the result as JSON.
@@ -29,15 +37,9 @@ class AdminServer {
     ~AdminServer();  // later answers are dropped
 
   private:
-    struct Reply {
-        LinkId to = 0;
-        uint64_t session = 0;
-        Body body;
-    };
     AdminServer(AdminEndpoint endpoint, Handlers handlers);
     void run();
     void receive_all();
-    void send(Reply reply);
 
     AdminEndpoint endpoint_;
     Handlers handlers_;

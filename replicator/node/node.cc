@@ -40,6 +40,8 @@ struct Node::Parts final : RoleHost {
     std::unique_ptr<Link> bound;
     std::vector<std::string> bound_endpoints;
     PeerAuth keys{layout, options.settings};
+    JoinHandler joins{keys, layout.db};
+    std::vector<std::string> invitations;
     EpochGuard votes;
     HookRunner hooks{options.settings.hooks};  // called by the node thread, or before it runs
     Mailbox<NodeOrder> orders;
@@ -77,6 +79,7 @@ struct Node::Parts final : RoleHost {
 
     // -- RoleHost
     Link& link() override { return *bound; }
+    JoinHandler& join_handler() override { return joins; }
     PeerAuth& peer_auth() override { return keys; }
     const std::vector<std::string>& endpoints() const override { return bound_endpoints; }
     std::string own_endpoint() const override;
@@ -156,6 +159,11 @@ std::string Node::Parts::own_endpoint() const {
 }
 
 Status Node::Parts::start() {
+    if (role.role() == Role::replica || role.role() == Role::witness) {
+        auto invited = joins.invite(*bound, bound_endpoints, options.settings.invite_expires);
+        if (!invited) return invited.error();
+        invitations = std::move(invited).value();
+    }
     TANIST_TRY(change.start());
     if (votes.votes() && elections.missing().empty()) TANIST_TRY(elections.start());
     commands.start();
@@ -302,6 +310,6 @@ Role Node::role() const { return parts_->role.role(); }
 
 const std::vector<std::string>& Node::endpoints() const { return parts_->bound_endpoints; }
 
-std::vector<std::string> Node::invitations() const { return parts_->role.invitations(); }
+std::vector<std::string> Node::invitations() const { return parts_->invitations; }
 
 }  // namespace tanist

@@ -96,7 +96,7 @@ Status RunningRole::start_shipper() {
 
 Status RunningRole::start_witness() {
     auto started = std::make_unique<Witness>(site_.layout, site_.host);
-    TANIST_TRY(started->start(site_.settings.invite_expires, file_.cluster));
+    TANIST_TRY(started->start(file_.cluster));
     std::lock_guard lock(mutex_);
     witness_ = std::move(started);
     role_.store(Role::witness);
@@ -195,12 +195,6 @@ bool RunningRole::finished(std::string* reason) const {
 bool RunningRole::lost_sync() const {
     std::lock_guard lock(mutex_);
     return (engine_ && engine_->lost_sync()) || (replica_ && replica_->lost_sync());
-}
-
-std::vector<std::string> RunningRole::invitations() const {
-    std::lock_guard lock(mutex_);
-    if (witness_) return witness_->invitations();
-    return replica_ ? replica_->invitations() : std::vector<std::string>{};
 }
 
 }  // namespace tanist

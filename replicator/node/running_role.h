@@ -72,7 +72,6 @@ class RunningRole {
     std::optional<failover::LogState> log_state() const;
     bool finished(std::string* reason) const;  // see Node
     bool lost_sync() const;                    // see Node
-    std::vector<std::string> invitations() const;
 
   private:
     const Site& site_;

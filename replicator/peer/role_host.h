@@ -8,7 +8,7 @@
 
 #include "replicator/log/log.h"
 #include "replicator/peer/epoch_guard.h"
-#include "replicator/peer/peer_auth.h"
+#include "replicator/peer/join_handler.h"
 #include "replicator/wire/link.h"
 #include "replicator/wire/message.h"
 
@@ -43,6 +43,7 @@ class RoleHost {
     // to its stop. The role closes its own connections when it stops.
     virtual Link& link() = 0;
     virtual PeerAuth& peer_auth() = 0;  // the keys of that link
+    virtual JoinHandler& join_handler() = 0;
     virtual const std::vector<std::string>& endpoints() const = 0;
     // The address that other machines are told; "" if this node does not listen.
     virtual std::string own_endpoint() const = 0;

@@ -89,7 +89,6 @@ Status Replica::State::run() {
     if (stays_on_this_machine(shared.settings.listen)) shared.gives_way = kReplicaGivesWay;
     std::string sync_reason;
     TANIST_TRY(apply.open(&sync_reason));
-    TANIST_TRY(net.invite());
     LogPoint end = shared.log ? shared.log->end() : LogPoint{};
     ReceiverStart start{.cluster = shared.node.cluster,
                         .group = shared.node.group,
@@ -209,7 +208,5 @@ bool Replica::log_was_short() const { return state_->apply.log_was_short(); }
 bool Replica::had_all() const { return state_->shared.had_all.load(); }
 
 bool Replica::lost_sync() const { return state_->shared.lost_sync.load(); }
-
-std::vector<std::string> Replica::invitations() const { return state_->net.invitations(); }
 
 }  // namespace tanist

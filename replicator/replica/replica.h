@@ -51,8 +51,6 @@ class Replica {
     bool had_all() const;
     bool lost_sync() const;     // a sync of the log failed; it must be opened again; any thread
     void stop(Nanos patience);  // applies what is logged, acknowledges, ends the session
-    // tanist:// addresses with an open invitation, while this node waits to be added to a cluster.
-    std::vector<std::string> invitations() const;
 
   private:
     struct State;

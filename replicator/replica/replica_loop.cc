@@ -20,18 +20,9 @@ constexpr size_t kCommandsTogether = 96;
 
 }  // namespace
 
-Status ReplicaLoop::invite() {
+void ReplicaLoop::start(ReceiverStart start) {
     link_ = &shared_.host->link();
     peer_auth_ = &shared_.host->peer_auth();
-    join_handler_ = std::make_unique<JoinHandler>(*peer_auth_, shared_.layout.db);
-    auto invited =
-        join_handler_->invite(*link_, shared_.host->endpoints(), shared_.settings.invite_expires);
-    if (!invited) return std::move(invited).error();
-    invitations_ = std::move(invited).value();
-    return ok_status();
-}
-
-void ReplicaLoop::start(ReceiverStart start) {
     receiver_ = std::make_unique<Receiver>(std::move(start));
     thread_ = std::thread([this] { run(); });
 }
@@ -56,7 +47,7 @@ void ReplicaLoop::run() {
         if (stopping_.load()) return;
         receive_all();
         shared_.host->send_answers();
-        join_handler_->tick(*link_);
+        shared_.host->join_handler().tick(*link_);
         if (tail_check_.waiting()) check_tail();
         step(receiver_event::Tick{});
         publish_view();
@@ -81,7 +72,8 @@ void ReplicaLoop::receive_all() {
         if (!peer_auth_->is_genuine(*link_, *incoming, *envelope, *body)) continue;
         const bool is_list =
             envelope->type == MessageType::members || envelope->type == MessageType::roster;
-        if (join_handler_->takes(*link_, *incoming, *envelope, *body, followed()) || is_list) {
+        if (shared_.host->join_handler().takes(*link_, *incoming, *envelope, *body, followed()) ||
+            is_list) {
             if (is_list) note_primary();
             continue;
         }

@@ -9,7 +9,6 @@
 
 #include "replicator/base/lag_history.h"
 #include "replicator/members/member_list.h"
-#include "replicator/peer/join_handler.h"
 #include "replicator/replica/log_writer.h"
 #include "replicator/replica/receive/receiver.h"
 #include "replicator/replica/replica_state.h"
@@ -22,12 +21,8 @@ class ReplicaLoop {
   public:
     ReplicaLoop(ReplicaShared& shared, LogWriter& store) : shared_(shared), store_(store) {}
     ~ReplicaLoop() { stop(); }
-    // Takes the host's link and keys. Opens an invitation if this node is in no cluster.
-    Status invite();
     void start(ReceiverStart start);
     void stop();
-    // Addresses through which this node can be added, while it is in no cluster.
-    const std::vector<std::string>& invitations() const { return invitations_; }
 
   private:
     void run();
@@ -69,8 +64,6 @@ class ReplicaLoop {
     LogWriter& store_;
     Link* link_ = nullptr;           // the host's
     PeerAuth* peer_auth_ = nullptr;  // the host's
-    std::unique_ptr<JoinHandler> join_handler_;
-    std::vector<std::string> invitations_;
     std::unique_ptr<Receiver> receiver_;
     TailCheck tail_check_;
     store_command::BeginSyncLog begins_;  // sent once the tail is checked
