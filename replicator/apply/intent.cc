@@ -116,14 +116,12 @@ Status IntentFile::write_at_rest(const Intent& intent, bool durable) {
     const Result<FileStat> written = stat_path(db_path_);
     // A clock that was set back does not pass it for long. The next start then syncs.
     for (int i = 0; i < kFileClockTicksMost; ++i) {
-        if (!written || file_clock_ns() > written->changed_ns) break;
+        const Result<FileStat> own = file_.stat();
+        if (!written || !own || own->modified_ns > written->changed_ns) break;
         // Since Linux 6.13 a file whose time was read gets a finer one with its next write.
+        if (i > 0) pause_for(kFileClockTick);
         std::array<uint8_t, 1> same{};
-        const bool touched =
-            file_.stat() && file_.read_exactly_at(0, same) && file_.write_at(0, same);
-        if (const auto own = file_.stat(); touched && own && own->modified_ns > written->changed_ns)
-            break;
-        pause_for(kFileClockTick);
+        if (!file_.read_at(0, same) || !file_.write_at(0, same)) break;
     }
     return write(intent, durable);
 }

@@ -49,6 +49,7 @@ struct Receiver::State {
     int comparisons = 0;  // Compare not yet answered, of any session
     uint32_t last_ask = 0;
     Instant sync_heard, now, heard, last_ack, refused_at;
+    std::optional<receiver_event::NeedsSync> spoiled;  // came before SyncLogKept
     std::optional<Instant> ack_at;
     bool asked_all = false, stopping = false;
     std::vector<ReceiverAction> out;

@@ -4,6 +4,7 @@
 // unchanged: if the primary is lost meanwhile, the replica is as before the sync. Records that only
 // the sync's log has are not acknowledged as durable, because without the sync's pages they lead to
 // no database. This ends with SyncLogKept, when database and log are the sync's.
+#include <utility>
 #include "replicator/replica/receive/receiver_state.h"
 
 namespace tanist {
@@ -38,6 +39,7 @@ void Receiver::State::ask_for_sync(const std::string& why) {
 void Receiver::State::on(const ev::NeedsSync& event) {
     whole = false;
     if (sync == SyncStep::none) ask_for_sync(event.reason);
+    if (sync == SyncStep::keeping) spoiled = event;
 }
 
 void Receiver::State::begin_sync(const ev::Received& event, const SyncBegin& begin) {
@@ -163,6 +165,7 @@ void Receiver::State::on(const ev::SyncLogKept&) {
     emit(act::Report{"the sync is installed, at " + to_string(installed.position)});
     if (open()) ack();
     if (at_gap) meet_gap(accepted.position.lsn.next());
+    if (spoiled) on(*std::exchange(spoiled, std::nullopt));
     proceed();
 }
 

@@ -344,3 +344,13 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: while a sync is installed nobody i
     actions = receiver.step(receiver_event::SyncLogKept{}, Instant{1});
     CHECK(does<receiver_action::AppendAbandon>() != nullptr);
 }
+
+TEST_CASE_FIXTURE(ReceiverFixture,
+                  "receiver: a database that is spoiled as its sync ends is synced again") {
+    open_session();
+    open_sync(2);
+    install();
+    receiver.step(receiver_event::NeedsSync{"it was restored"}, Instant{1});
+    actions = receiver.step(receiver_event::SyncLogKept{}, Instant{1});
+    CHECK(sent<NeedSync>() != nullptr);
+}
