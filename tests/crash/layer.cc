@@ -18,6 +18,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <cstdlib>
 #include <cstring>
 #include <string>
@@ -330,6 +331,19 @@ EXPORTED int open64(const char* path, int flags, ...) {
     const mode_t mode = (flags & O_CREAT) != 0 ? va_arg(more, mode_t) : 0;
     va_end(more);
     return open_file(path, flags, mode);
+}
+
+EXPORTED int openat(int directory, const char* name, int flags, ...) {
+    va_list more;
+    va_start(more, flags);
+    const mode_t mode = (flags & O_CREAT) != 0 ? va_arg(more, mode_t) : 0;
+    va_end(more);
+    if (directory == AT_FDCWD || name[0] == '/') return open_file(name, flags, mode);
+    char base[PATH_MAX + 1] = {};
+    if (::readlink(("/proc/self/fd/" + std::to_string(directory)).c_str(), base, PATH_MAX) < 0)
+        return -1;
+    const std::string path = std::strcmp(name, ".") == 0 ? base : base + ("/" + std::string(name));
+    return open_file(path.c_str(), flags, mode);
 }
 
 EXPORTED FILE* fopen(const char* path, const char* mode) {
