@@ -116,9 +116,10 @@ void Leader::maintain_strength(Instant now, Actions& out) {
         weaker.level = std::min(weaker.level, config.level);
         return begin_storing(weaker, Change::storing_weaker, now, out);
     }
-    // An earlier epoch stored a weaker policy. This epoch's barrier was committed under the
-    // configured one, which proves it.
-    const bool differs = stored_.k != policy_.k || stored_.level != policy_.level;
+    // An earlier epoch may have stored a weaker policy, also at a voter that is not in the token.
+    // This epoch's barrier was committed under the configured one, which proves it.
+    const bool differs = config.on_unavailable == OnUnavailable::degrade ||
+                         stored_.k != policy_.k || stored_.level != policy_.level;
     if (differs && stored_.id.epoch < epoch()) begin_storing(policy_, Change::storing, now, out);
 }
 

@@ -321,3 +321,13 @@ TEST_CASE("node: an epoch far ahead gets no vote, and deposes nobody") {
     cluster.send_to((leader + 1) % 3, leader, RenewAck{Epoch(1), 1, far});
     CHECK(cluster.is_open(leader));
 }
+
+TEST_CASE("node: a new epoch outranks a degrade that only the witness may have stored") {
+    ClusterFixture cluster;
+    Config config = config_of(2, 1, 1);
+    config.on_unavailable = OnUnavailable::degrade;
+    cluster.make(config);
+    cluster.run(1s);
+    const Voter& replica = cluster.node(1 - cluster.primary()).voter();
+    CHECK(replica.hard_state().policy.id.epoch == replica.promised());
+}
