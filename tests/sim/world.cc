@@ -219,6 +219,11 @@ void World::heal() {
         quiet_ = oracle_.client_acks() > acks;
         resume_cluster();
     }
+    // A daemon's heartbeats repeat the watermark. The model sends it once, and that may be refused.
+    if (!oracle_.breach() && !converged() && primary() != nullptr) {
+        primary()->ship_all();
+        step_until(now_ + swarm_.delay_min_ns + swarm_.delay_spread_ns);
+    }
     if (!oracle_.breach()) check_convergence();
     if (!oracle_.breach() && converged()) check_survivor();
 }
