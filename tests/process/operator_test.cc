@@ -2,6 +2,7 @@
 // late, or from a key that was taken off, does nothing.
 #include "replicator/members/operator_command.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <filesystem>
@@ -136,12 +137,17 @@ TEST_CASE_FIXTURE(Operated, "operator: hears that a member is removed, however l
     const std::string log = Layout(db).audit_log();
     std::filesystem::remove(log);
     REQUIRE(::mkfifo(log.c_str(), 0600) == 0);
+    const int reader = ::open(log.c_str(), O_RDWR | O_CLOEXEC);
+    std::string filling(static_cast<size_t>(::fcntl(reader, F_GETPIPE_SZ)), ' ');
+    REQUIRE(::write(reader, filling.data(), filling.size()) == std::ssize(filling));
     auto removed = std::async(std::launch::async, [&] {
         return tanist("members remove " + at_primary() + " c --as ops");
     });
     // The thread of the connections looks at the members now; it looks at the list as often.
     REQUIRE(eventually([&] { return !status_says("app.db", fresh.address.endpoint); }));
+    REQUIRE(::read(reader, filling.data(), filling.size()) == std::ssize(filling));
     CHECK(std::ifstream(log).get() == '{');
+    ::close(reader);
     const Outcome outcome = removed.get();
     CHECK_MESSAGE(outcome.code == 0, outcome.text);
 }

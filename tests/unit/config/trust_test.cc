@@ -127,6 +127,6 @@ TEST_CASE_FIXTURE(Database, "trust: each open checks the file and the directory 
         fs::create_symlink("elsewhere", directory);
         REQUIRE(::lchown(directory.c_str(), kNobody, kNobody) == 0);
     }
-    for (const auto mode : {File::Mode::read, File::Mode::create, File::Mode::append})
+    for (const auto mode : {File::Mode::read, File::Mode::write, File::Mode::create})
         CHECK_FALSE(File::open(ballot, mode).ok());
 }
