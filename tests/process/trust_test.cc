@@ -551,6 +551,7 @@ TEST_CASE_FIXTURE(Machine,
     if (!is_root()) return;
     make_primary_of_nobody();
     REQUIRE(as_nobody(kTanist + " init home/app.db").code == 0);
+    REQUIRE(as_nobody(kTanist + " members add home/app.db tcp://127.0.0.1:9").code == 0);
     const Outcome refused = sql("home/app.db", "SELECT tanist_ack('durable:2')");
     CHECK_MESSAGE((refused.says("durable:2") && !refused.says("chown")), refused.text);
 }
