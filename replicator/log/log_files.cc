@@ -1,6 +1,7 @@
 // Creating, truncating and retiring the files of a log.
 #include <algorithm>
 #include <array>
+#include <filesystem>
 #include <utility>
 
 #include "replicator/log/log_state.h"
@@ -230,7 +231,10 @@ void Log::State::write_blocks_ahead() {
 Status Log::State::retire(const LiveSegment& segment, bool is_lent) {
     const std::string from = segment_path(segment.first());
     const bool readable = options.seal && !segment.form.sealed();
-    const bool reusable = !readable && !is_lent && segment.file_bytes == options.segment_bytes;
+    std::error_code failed;
+    const bool is_linked = std::filesystem::hard_link_count(from, failed) != 1;  // as by `ln %p`
+    const bool reusable =
+        !readable && !is_lent && !is_linked && segment.file_bytes == options.segment_bytes;
     if (reusable && spares.size() < kSparesMax) {
         const std::string spare = kSparePrefix + segment_name(segment.first());
         TANIST_TRY(rename_path(from, path(spare)));

@@ -130,6 +130,14 @@ Result<File> File::open_trusted(const std::string& path, Mode mode) {
     Result<File> file =
         open_at(directory->fd(), path.substr(path.rfind('/') + 1), open_flags(mode), path);
     if (file && mode != Mode::append) TANIST_TRY(file->check_trusted());
+    // A user's own programs go on after `cp -al`. Root writes no file that has another name.
+    struct stat found {};
+    if (file && mode != Mode::read && has_left_root() && ::fstat(file->fd(), &found) == 0 &&
+        found.st_nlink > 1) {
+        return Error{
+            Errc::refused,
+            path + " has a second name (a hard link); remove that one, or run this as the owner"};
+    }
     return file;
 }
 

@@ -564,3 +564,13 @@ TEST_CASE_FIXTURE(Machine, "trust: an untrusted control block is not taken for a
     CHECK_MESSAGE((refused.code != 0 && refused.says("chmod go-w")), refused.text);
     CHECK(shell(dir, kTanist + " doctor app.db").says("control can be written by others"));
 }
+
+TEST_CASE_FIXTURE(Machine, "trust: root writes through no hard link in a user's directory") {
+    if (!is_root()) return;
+    make_primary_of_nobody();
+    REQUIRE(as_nobody(kTanist + " init home/app.db").code == 0);
+    REQUIRE(as_nobody("sh -c 'cd home; echo kept >own; ln -f own app.db-tanist/ship.lock'").code ==
+            0);
+    CHECK(Daemon(dir, {"--db", dir.path("home/app.db")}).says("a hard link"));
+    CHECK(file_text(dir.path("home/own")) == "kept\n");
+}
