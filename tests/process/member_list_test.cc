@@ -1,4 +1,4 @@
-// What the member list says of each node, and how the voters follow it.
+// The member list describes each node, and the voters follow it.
 #include <doctest/doctest.h>
 #include <sys/resource.h>
 

@@ -37,7 +37,7 @@ struct CaptureOptions {
     bool barrier = false;
 };
 
-// What other programs did to the database file, past SQLite.
+// A change that another program made to the database file, past SQLite.
 enum class FileChange {
     none,
     unknown,   // its pages may differ from the replicas'; the WAL counts
