@@ -88,6 +88,8 @@ serve() {
     start "$1" tanistd --config /srv/app.toml $([ "$1" != w ] || echo --witness)
 }
 invitation() { eventually grep invite= "$work/$1.log" && grep -om1 "tanist://[^']*" "$work/$1.log"; }
+# The last connection locks the file while it closes, also in plain SQLite. So every reader waits.
+sql() { on "$1" sqlite3 -cmd '.timeout 30000' $db "$2"; } # MACHINE STATEMENT
 get() { curl --silent --show-error --fail-with-body --max-time 10 "$@"; }
 is_primary() { get "$1:7480/primary"; }
 leads() { is_primary "$1" && prints '"k":1' get "$1:7480/status" && get "$2:7480/replica"; }
@@ -106,7 +108,7 @@ found_cluster() {
     for name in a b w; do boot $name; done
     serve b
     serve w
-    on a sqlite3 $db 'CREATE TABLE notes(id INTEGER PRIMARY KEY, text)'
+    sql a 'CREATE TABLE notes(id INTEGER PRIMARY KEY, text)'
     on a tanist init $db
     on a tanist members add $db "$(invitation b)" --name b
     on a tanist members add $db "$(invitation w)" --name w --witness
@@ -132,7 +134,7 @@ stop_client() {
     kill "$client"
     wait "$client" || true
     expect "^$*\$" echo $(awk '$4 {print $4}' "$work/answers" | uniq)
-    on "${!#}" sqlite3 $db 'SELECT text FROM notes' >"$work/stored"
+    sql "${!#}" 'SELECT text FROM notes' >"$work/stored"
     if awk '$3 == 201 {print $1}' "$work/answers" | grep -vxFf "$work/stored"; then
         fail "these notes are lost"
     fi
