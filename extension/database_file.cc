@@ -228,13 +228,21 @@ void DatabaseFile::call_engine() {
     }
 }
 
+// The last program may have left without telling the engine, and a restore may have followed. So
+// the first connection reports a last close, on which the engine checks the file.
 void DatabaseFile::wait_for_engine_to_watch() {
     const Instant give_up = boot_now() + kAttachPatience;
-    while (control->at_rest.load(std::memory_order_seq_cst) != 0 && engine_answers()) {
-        const Nanos left = give_up - boot_now();
-        if (left.count() <= 0) return;
+    const bool asks = control.came_first() && role() == Role::primary &&
+                      control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
+    const uint32_t mine = asks ? control->last_closes.fetch_add(1) + 1 : 0;
+    while (engine_answers()) {
+        const uint32_t done = control->last_closes_done.load();
+        const bool is_checked = !asks || static_cast<int32_t>(done - mine) >= 0;
+        const Nanos left = std::min(give_up - boot_now(), kRingAgain);
+        if ((is_checked && control->at_rest.load() == 0) || left.count() <= 0) return;
         control.wake_engine(true);
-        futex_wait(&control->at_rest, 1, std::min(left, kRingAgain));
+        futex_wait(is_checked ? &control->at_rest : &control->last_closes_done,
+                   is_checked ? 1 : done, left);
     }
 }
 

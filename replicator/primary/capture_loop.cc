@@ -169,13 +169,15 @@ void CaptureLoop::capture_once() {
     bool captured;
     {
         const std::lock_guard lock(looking_);
+        leave_stale_wal();
+        if (!capturer_) return;
         captured = look_and_tell();
         bool passed = problem_.empty() && view_.barriers_done.load() != barriers;
         if (passed) view_.barriers_done.store(barriers);
         if (passed) log_grew_();
         if (epoch_record_due_.load()) mark_epoch();
         maintain();
-        if (!captured) answer_last_close();
+        answer_last_close();
     }
     if (barriers_asked_.load() == barriers && !at_rest_.load()) rest(captured);
 }
@@ -359,19 +361,22 @@ void CaptureLoop::set_failing() {
 
 void CaptureLoop::rest(bool captured) {
     quiet_looks_ = captured ? 0 : quiet_looks_ + 1;
-    bool needs_polling, is_rare;
+    bool needs_polling, is_rare, is_stock;
     Nanos nap;
     {
         const std::lock_guard lock(looking_);
         needs_polling = capturer_->needs_polling();
         nap = needs_polling ? kNapShortest : poll_interval_;
         is_rare = commits_are_rare_;
+        is_stock = control_.nobody_present();
     }
     const int enough = is_rare ? 0 : is_notified_for() ? 1 : kQuietLooks;
     if (quiet_looks_ >= enough && !needs_polling) {
         sleep_until_rung();
         return;
     }
+    // A program without the extension does not tell of its close.
+    if (is_stock) watch_.arm_for_company(options_.layout.db);
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::napping));
     futex_wait(&control_->wake_word, wake_word_seen_, nap);
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::awake));
@@ -410,6 +415,8 @@ void CaptureLoop::sleep_until_rung() {
 // `longest`: how long the thread may sleep afterwards.
 bool CaptureLoop::look_again(Nanos& longest) {
     const std::lock_guard lock(looking_);
+    leave_stale_wal();
+    if (!capturer_) return true;
     const bool captured = look_and_tell();
     longest = std::min(problem_.empty() ? kSleepLongest : kSleepInTrouble, until_next_look());
     return captured;
@@ -436,7 +443,7 @@ void CaptureLoop::maintain() {
     maintained_ = now;
     if (log_.was_removed() || control_.was_removed()) view_.lost_sync.store(true);
     leave_moved_file();
-    if (capturer_) capturer_->check_file(has_company());
+    if (capturer_ && has_connections()) capturer_->check_file(true);
     notify_archive();
     wal_floor_.saw(control_.captured());
     if (auto kept = log_.retain(needed(), options_.settings.log_segment_bytes * 4); !kept)

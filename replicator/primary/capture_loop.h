@@ -103,8 +103,12 @@ class CaptureLoop {
     void detach();
     Company come_to_rest(bool somebody_waits);
     Company release(bool program_closes);
+    void leave_stale_wal();
     Company drop_wal();
     Result<bool> remove_wal();
+    bool has_connections();
+    void find_stale_wal_at_rest();
+    void end_restore_notice();
     bool has_company();
     void publish_attached();
     void answer_last_close();
@@ -156,9 +160,12 @@ class CaptureLoop {
     SharedLock moved_lock_;               // on the file that was there before
     File wal_;                            // the captured WAL; open, so that its inode is not reused
     FileStat stood_;                      // the database file as the engine left it
-    bool stood_in_use_ = false;           // a program has reopened that file, still unchanged
-    FileStat changed_to_;                 // a changed file, as last seen...
-    Instant changed_at_;                  // ...and since when it looks like that
+    FileSample stood_sample_;
+    int64_t stood_at_ns_ = 0;  // by the file system's clock; zero: the file has changed since
+    std::shared_ptr<OverwriteWatch> overwrites_ = std::make_shared<OverwriteWatch>();
+    bool stood_in_use_ = false;  // a program has reopened that file, still unchanged
+    FileStat changed_to_;        // a changed file, as last seen...
+    Instant changed_at_;         // ...and since when it looks like that
     Instant rest_not_before_;
     Instant alone_since_;  // zero: another program has the database open, or had just now
     FileUse file_use_;

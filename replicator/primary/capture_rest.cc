@@ -24,6 +24,32 @@ bool same_file_state(const FileStat& a, const FileStat& b) {
     return a.inode == b.inode && a.bytes == b.bytes && a.modified_ns == b.modified_ns;
 }
 
+enum class WalAge { none, older, newer, unknown };
+
+// Compares the WAL with a file that was overwritten, or moved into place, after `since_ns`.
+WalAge age_of_wal(const std::string& db, bool is_moved, int64_t since_ns) {
+    const Result<FileStat> file = stat_path(db), wal = stat_path(db + "-wal"),
+                           index = stat_path(db + "-shm");
+    if (!file || !wal || wal->bytes == 0) return WalAge::none;
+    // A WAL that came with the backup was copied after the file, or renamed, or given its old time.
+    if (!index || (file->bytes > 0 && wal->changed_ns > file->changed_ns)) return WalAge::newer;
+    if (!is_moved && wal_is_newer(db, since_ns, false)) return WalAge::newer;
+    if (wal->modified_ns != wal->changed_ns) return WalAge::unknown;
+    // Both may have the same tick. No lock keeps the WAL of a file that was moved into place.
+    // Otherwise the wal-index tells whether its program was there before.
+    const bool is_older =
+        is_moved || !wal_is_newer(db, since_ns, index->modified_ns >= wal->modified_ns);
+    return is_older ? WalAge::older : WalAge::unknown;
+}
+
+// True if no checkpoint has begun on this wal-index. Requires: this process has no connection.
+bool is_never_checkpointed(const std::string& db) {
+    alignas(8) std::array<uint8_t, 136> start;
+    const Result<File> index = File::open_unchecked(db + "-shm", File::Mode::read);
+    return index && index->read_exactly_at(0, start) &&
+           read_checkpoint_info(start.data()).backfill_attempted == 0;
+}
+
 }  // namespace
 
 // The file at the path may be another database than the one that was left. The Capturer compares it
@@ -31,6 +57,11 @@ bool same_file_state(const FileStat& a, const FileStat& b) {
 Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const std::string& db = options_.layout.db;
     if (!options_.database_is_at_log_end && !has_company()) TANIST_TRY(refuse_foreign_writers(db));
+    const bool existed = follow_path();
+    const uint64_t inode = file_lock_.inode();
+    find_stale_wal_at_rest();
+    const Error replaced{Errc::busy, db + " was replaced just now"};
+    if (existed && !wal_is_of_file()) return replaced;
     auto handle = SqliteHandle::open(api_, db, open);
     if (!handle) return std::move(handle).error();
     handle_ = std::move(handle).value();
@@ -38,19 +69,25 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     auto checkpoints = SqliteHandle::open(api_, db, {});
     if (!checkpoints) return std::move(checkpoints).error();
     checkpoints_ = std::move(checkpoints).value();
+    auto wal = File::open_unchecked(db + "-wal", File::Mode::read);
+    if (!wal) return std::move(wal).error();
+    wal_ = std::move(wal).value();
+    // The connections may have either file. The lock keeps their close from writing the WAL back.
+    if (!follow_path() || (existed && inode != file_lock_.inode())) {
+        static_cast<void>(file_lock_.take());
+        return replaced;
+    }
     CaptureOptions capture{.wal_bytes_max = options_.settings.wal_bytes_max,
                            .epoch = options_.epoch,
                            .clean_stop_path = options_.layout.clean_stop(),
                            .database_is_at_log_end = options_.database_is_at_log_end,
                            .file_stood = std::exchange(stood_in_use_, false),
-                           .barrier = options_.barrier};
+                           .barrier = options_.barrier,
+                           .overwrites = overwrites_};
     auto capturer = Capturer::start(*handle_, *checkpoints_, log_, control_, capture);
     if (!capturer) return std::move(capturer).error();
-    if (!follow_path()) return Error{Errc::busy, db + " was replaced just now"};
     file_lock_.release();
-    auto wal = File::open_unchecked(db + "-wal", File::Mode::read);
-    if (!wal) return std::move(wal).error();
-    wal_ = std::move(wal).value();
+    stood_at_ns_ = 0;
     moved_lock_ = {};
     capturer_ = std::move(capturer).value();
     options_.database_is_at_log_end = options_.barrier = false;
@@ -74,6 +111,7 @@ void CaptureLoop::detach() {
 
 CaptureLoop::Company CaptureLoop::come_to_rest(bool somebody_waits) {
     leave_moved_file();
+    leave_stale_wal();
     if (!capturer_) return Company::unknown;
     const Instant now = boot_now();
     if (keeps_open_.load() || has_company()) {
@@ -100,6 +138,11 @@ CaptureLoop::Company CaptureLoop::come_to_rest(bool somebody_waits) {
 
 bool CaptureLoop::has_company() { return file_lock_.others() || !control_.nobody_present(); }
 
+// Unlike has_company(), this leaves out a program that waits for the engine in its open or close.
+bool CaptureLoop::has_connections() {
+    return options_.in_application ? has_company() : file_lock_.others();
+}
+
 void CaptureLoop::publish_attached() {
     control_->at_rest.store(0, std::memory_order_seq_cst);
     futex_wake_all(&control_->at_rest);
@@ -116,6 +159,8 @@ CaptureLoop::Company CaptureLoop::release(bool program_closes) {
               .inode = (*stop)->db_inode,
               .modified_ns = (*stop)->db_modified_ns};
     if (change == FileChange::unknown) stood_ = {};  // the next attach logs the gap
+    stood_sample_ = overwrites_->sample();
+    stood_at_ns_ = file_clock_ns();
     detach();
     wal_.close();
     const Status taken = file_lock_.take();
@@ -124,11 +169,23 @@ CaptureLoop::Company CaptureLoop::release(bool program_closes) {
     return back ? Company::unknown : Company::none;
 }
 
+// Without the engine, the last close would have removed the WAL. So people may restore the file
+// now, and the WAL must go before the next program reads. A program without the extension does not
+// wait for that.
+void CaptureLoop::leave_stale_wal() {
+    if (!capturer_ || keeps_open_.load() || has_connections()) return;
+    leave_moved_file();
+    const bool is_awaited = control_->last_closes.load() != control_->last_closes_done.load();
+    // A program that is present is about to ask: as the first one to open, or after it has left.
+    const bool is_present = has_company();
+    if (!capturer_ || (is_present && !is_awaited)) return;
+    if (capturer_->check_file(is_awaited && !is_present) == FileChange::restored) drop_wal();
+}
+
 // While file_lock_ is taken, SQLite does not write the WAL back when our connections close.
 CaptureLoop::Company CaptureLoop::drop_wal() {
-    note(NoteLevel::warning, "the database file was overwritten; its WAL is of the former one",
-         {{"database", options_.layout.db}});
     if (!file_lock_.take() || file_use_.readers.load() != 0) return Company::unknown;
+    control_->at_rest.store(1, std::memory_order_seq_cst);
     detach();
     stood_ = {};
     auto removed = remove_wal();
@@ -136,9 +193,37 @@ CaptureLoop::Company CaptureLoop::drop_wal() {
     return removed && *removed ? Company::none : Company::others;
 }
 
-// The log has the commits of this WAL. Its file is kept under another name until the next removal.
+// A program may have committed and closed before the engine woke. file_lock_ has kept its WAL then.
+// If a restore followed, that WAL is removed here. Requires: at rest, after follow_path().
+void CaptureLoop::find_stale_wal_at_rest() {
+    const std::string& db = options_.layout.db;
+    const bool was_truncated = overwrites_->take_truncation();
+    const Result<FileStat> file = stat_path(db);
+    if (stood_at_ns_ == 0 || !file || (!was_truncated && same_file_state(*file, stood_))) return;
+    const bool is_moved = moved_lock_.is_open();
+    const auto is_rewritten = [&] {
+        const bool may_open_index = !options_.in_application && file_use_.readers.load() == 0;
+        return may_open_index && overwrites_->differs_from(stood_sample_) &&
+               is_never_checkpointed(db);
+    };
+    const WalAge age = age_of_wal(db, is_moved, stood_at_ns_);
+    if (age == WalAge::none) end_restore_notice();
+    const bool may_be_stale = age == WalAge::older || age == WalAge::unknown;
+    if (may_be_stale && !is_moved && !was_truncated && !is_rewritten()) return;  // no proof yet
+    stood_at_ns_ = 0;
+    if (may_be_stale) control_.set_notice(kRestoredInUse);
+    if (age != WalAge::older || has_connections()) return;
+    if (auto kept = File::open_unchecked(db + "-wal", File::Mode::read)) wal_ = std::move(*kept);
+    if (!is_moved) drop_wal();  // otherwise wal_is_of_file() decides
+}
+
+void CaptureLoop::end_restore_notice() {
+    if (control_.notice() == kRestoredInUse) control_.set_notice("");
+}
+
+// The WAL is kept under another name until the next removal.
 Result<bool> CaptureLoop::remove_wal() {
-    return file_lock_.while_alone(options_.layout.db, [&]() -> Status {
+    Result<bool> removed = file_lock_.while_alone(options_.layout.db, [&]() -> Status {
         if (!wal_is_ours()) return ok_status();
         const std::string wal = options_.layout.db + "-wal";
         if (!rename_path(wal, options_.layout.directory + "/replaced-wal")) {
@@ -146,6 +231,14 @@ Result<bool> CaptureLoop::remove_wal() {
         }
         return remove_path(options_.layout.db + "-shm");
     });
+    if (removed && *removed) {
+        end_restore_notice();
+        note(NoteLevel::warning, "the database file was restored; its former WAL is set aside",
+             {{"database", options_.layout.db}});
+    } else {
+        control_.set_notice(kRestoredInUse);
+    }
+    return removed;
 }
 
 void CaptureLoop::answer_last_close() {
@@ -190,7 +283,9 @@ bool CaptureLoop::is_wanted() {
     // In one process, SQLite connections share the wal-index, even one whose file was removed.
     if (file_use_.readers.load() != 0 && leaves_readers_) return false;
     leaves_readers_ = false;
-    if (!follow_path() || !wal_is_of_file()) return false;
+    if (!follow_path()) return false;
+    find_stale_wal_at_rest();
+    if (!wal_is_of_file()) return false;
     const uint32_t closes = control_->last_closes.load();
     const bool in_use = has_company();
     auto found = stat_path(db);
@@ -218,6 +313,7 @@ bool CaptureLoop::follow_path() {
         auto lock = SharedLock::open(options_.layout.db);
         if (!lock) return false;
         moved_lock_ = std::exchange(file_lock_, std::move(lock).value());
+        overwrites_->follow(file_lock_);
     }
     control_->database_inode.store(file_lock_.inode());
     return true;

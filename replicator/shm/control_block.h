@@ -292,8 +292,9 @@ struct ControlBlock {
     // 1 while no program has the database open and the engine has closed it too. The database is
     // then one file, without a WAL. Futex word.
     std::atomic<uint32_t> at_rest;
-    // The VFS adds 1 to last_closes when the last connection through it has closed. The engine
-    // copies that number to last_closes_done, a futex word, once the database is at rest or in use.
+    // The VFS adds 1 to last_closes when the last connection through it has closed, and before the
+    // first one reads. The engine copies that number to last_closes_done, a futex word, once the
+    // database is at rest or in use.
     std::atomic<uint32_t> last_closes;
     std::atomic<uint32_t> last_closes_done;
     uint32_t reserved4;
@@ -453,6 +454,8 @@ class Control {
     static std::string text(const std::atomic<uint8_t>* field, size_t bytes);
     // Engine: true when no client holds its presence flock.
     bool nobody_present();
+    // Client: true if nobody was present before this one.
+    bool came_first() const { return came_first_; }
     // True if the file was deleted or replaced. Other processes may then have mapped another block.
     bool was_removed() const { return !file_.is_in_place(); }
 
@@ -460,6 +463,7 @@ class Control {
     void unmap();
     ControlBlock* block_ = nullptr;
     File file_;
+    bool came_first_ = false;
 };
 
 // The rights of a primary's writers under its lease.

@@ -128,6 +128,7 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
         if (now != Fitness::fits) make_block(*control.block_, boot);
     }
     if (presence) {
+        control.came_first_ = control.nobody_present();
         auto taken = control.file_.try_lock(false);
         // nobody_present() takes the exclusive lock for an instant, so try again for a moment.
         for (int i = 0; taken.ok() && !*taken && i < 100; ++i) {
@@ -141,13 +142,16 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
 }
 
 Control::Control(Control&& other) noexcept
-    : block_(std::exchange(other.block_, nullptr)), file_(std::move(other.file_)) {}
+    : block_(std::exchange(other.block_, nullptr)),
+      file_(std::move(other.file_)),
+      came_first_(other.came_first_) {}
 
 Control& Control::operator=(Control&& other) noexcept {
     if (this != &other) {
         unmap();
         block_ = std::exchange(other.block_, nullptr);
         file_ = std::move(other.file_);
+        came_first_ = other.came_first_;
     }
     return *this;
 }

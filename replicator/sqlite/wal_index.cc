@@ -193,4 +193,8 @@ bool append_frame_page(volatile void* region, uint32_t frame, Pgno pgno) {
     return true;
 }
 
+void clear_backfill_attempted(volatile void* region0) {
+    store_word(region0, kBackfillAttemptedAt, 0);
+}
+
 }  // namespace tanist

@@ -220,7 +220,10 @@ Status Capturer::State::write_pages(uint32_t page_bytes,
                                     const std::function<Status(ByteView)>& sink) {
     numbers.clear();
     ByteWriter out(numbers);
-    for (const FrameOfPage& page : pages) out.u32(page.pgno);
+    for (const FrameOfPage& page : pages) {
+        out.u32(page.pgno);
+        options.overwrites->note_page(page.pgno, page_bytes);
+    }
     numbers.resize(page_image_offset(static_cast<uint32_t>(pages.size()), page_bytes, 0));
     TANIST_TRY(sink(numbers));
     const uint32_t window = frames.frames_max(page_bytes);

@@ -1,8 +1,8 @@
 // Notices programs that change the database file past SQLite. SQLite itself writes the file only in
 // a checkpoint, and first says in the wal-index how far that will go.
 //
-// Setting a WAL aside takes commits back, so it needs proof of a restore: the file was truncated,
-// or has the counters of another state. Other changes never cost a commit. A commit or a checkpoint
+// Setting a WAL aside takes commits back, so it needs proof of a restore: see OverwriteWatch.
+// Other changes never cost a commit. A commit or a checkpoint
 // after a restore makes one database of file and WAL, as it does in plain SQLite.
 //
 // The file `changed` tells the next engine of a change until a gap is logged for it.
@@ -14,7 +14,6 @@ namespace tanist {
 namespace {
 
 constexpr const char* kFileChanged = "another program has written the database file past SQLite";
-constexpr uint64_t kCountersAt = 24;
 
 }  // namespace
 
@@ -25,40 +24,48 @@ std::optional<WalExtent> Capturer::State::wal_extent() const {
     return WalExtent{header->salt, header->max_frame, read_checkpoint_info(index).backfilled};
 }
 
-// Nothing: a checkpoint is at work, or the file cannot be read.
-std::optional<SeenFile> Capturer::State::look_at_file() {
-    const std::optional<WalExtent> before = wal_extent();
-    const auto is_quiet = [&] {
-        const uint32_t attempted = read_checkpoint_info(index).backfill_attempted;
-        const std::optional<WalExtent> now = wal_extent();
-        return before && now && now->same_checkpoint(*before) && attempted == now->backfilled;
-    };
-    if (!is_quiet()) return std::nullopt;
-    SeenFile found{*before, {}, {}};
-    const Result<FileStat> stat = stat_path(handle.path());
-    if (!stat || !handle.read_db(kCountersAt, found.counters) || !is_quiet()) return std::nullopt;
-    found.stat = *stat;
-    return found;
+// True if no checkpoint has begun since.
+bool Capturer::State::file_is_as_of(const WalExtent& wal) const {
+    const uint32_t attempted = read_checkpoint_info(index).backfill_attempted;
+    const std::optional<WalExtent> now = wal_extent();
+    return now && now->same_checkpoint(wal) && attempted == now->backfilled;
+}
+
+// A recovery assumes that a checkpoint has begun. An unchanged file proves that none has.
+void Capturer::State::rule_out_checkpoint(const CleanStop& stop) {
+    SlotLock checkpoint(handle);
+    const Result<bool> locked = checkpoint.take(kLockCheckpoint, 1);
+    const Result<CleanStop> present = describe_stop(stop.wal);
+    if (locked && *locked && present && *present == stop) clear_backfill_attempted(index);
 }
 
 void Capturer::State::see_file() {
     const std::optional<WalExtent> now = wal_extent();
-    if (now && !(file_seen && file_seen->wal.same_checkpoint(*now))) file_seen = look_at_file();
+    if (!now || (file_seen && file_seen->wal.same_checkpoint(*now))) return;
+    file_seen.reset();
+    if (!file_is_as_of(*now)) return;
+    const Result<FileStat> stat = stat_path(handle.path());
+    if (stat) file_seen = {*now, *stat, options.overwrites->sample()};
+    if (!file_is_as_of(*now)) file_seen.reset();
 }
 
-// Orders a commit and a restore that both happened since the last check. Within one tick of the
-// file system's clock the order is unknown, and an open program wins.
-bool Capturer::State::commit_was_later(bool in_use) const {
-    const Result<FileStat> file = stat_path(handle.path());
-    const Result<FileStat> wal = stat_path(handle.path() + "-wal");
-    if (!file || !wal) return false;
-    // `cp -p` sets the modification time back, and a later chmod moves the change time.
-    const bool is_own_time = file->modified_ns >= file_checked_ns;
-    const int64_t restored_ns =
-        is_own_time ? std::min(file->modified_ns, file->changed_ns) : file->changed_ns;
-    return in_use ? wal->modified_ns >= restored_ns : wal->modified_ns > restored_ns;
+// The change since the last call. A write sets the file's time before its bytes arrive, so a
+// changed file is compared again.
+FileChange Capturer::State::compare_file() {
+    const bool was_cut = checkpoints.take_cut();
+    if (options.overwrites->take_truncation() || was_cut) return FileChange::restored;
+    const Result<FileStat> now = stat_path(handle.path());
+    if (!file_seen || !now || now->inode != file_seen->stat.inode) return FileChange::none;
+    const FileStat before = std::exchange(file_seen->stat, *now);
+    const bool is_changed = before.bytes != now->bytes || before.modified_ns != now->modified_ns;
+    const bool may_differ =
+        is_changed || before.changed_ns != now->changed_ns || file_change != FileChange::none;
+    const bool differs = may_differ && options.overwrites->differs_from(file_seen->sample);
+    if (!file_is_as_of(file_seen->wal)) return FileChange::none;
+    return differs ? FileChange::restored : is_changed ? FileChange::unknown : FileChange::none;
 }
 
+// The note is not synced: a program may open the restored file at any moment.
 void Capturer::State::record_change(FileChange change, const WalExtent& at) {
     file_change = change;
     restored_at = at;
@@ -66,7 +73,8 @@ void Capturer::State::record_change(FileChange change, const WalExtent& at) {
     ByteWriter out(bytes);
     for (const uint32_t word : {at.salt.salt1, at.salt.salt2, at.frames, at.backfilled})
         out.u32(word);
-    if (Status kept = replace_file(Layout(handle.path()).changed(), bytes); !kept) {
+    Result<File> file = File::open(Layout(handle.path()).changed(), File::Mode::create);
+    if (Status kept = file ? file->write_at(0, bytes) : file.error(); !kept) {
         note(NoteLevel::error, "a change of the database file is not recorded; run: tanist verify",
              {{"reason", kept.error().message}});
     }
@@ -95,25 +103,22 @@ FileChange Capturer::State::check_file(bool in_use) {
     const int64_t checked_ns = file_clock_ns();
     const std::optional<WalExtent> end = wal_extent();
     if (!end) return file_change;
-    const std::optional<SeenFile> before = std::exchange(file_seen, look_at_file());
-    const bool compares = before && file_seen && before->wal.same_checkpoint(file_seen->wal) &&
-                          before->stat.inode == file_seen->stat.inode;
-    const bool was_cut = checkpoints.take_cut();
-    const bool is_restored =
-        truncation.take() || was_cut || (compares && before->counters != file_seen->counters);
-    const bool is_changed = compares && (before->stat.bytes != file_seen->stat.bytes ||
-                                         before->stat.modified_ns != file_seen->stat.modified_ns);
-    if (is_restored) {
-        const bool is_joined = end != file_checked_at && commit_was_later(in_use);
-        record_change(FileChange::restored, is_joined ? WalExtent{} : *end);
-    } else if (is_changed && file_change == FileChange::none) {
-        record_change(FileChange::unknown, {});
+    const FileChange found = compare_file();
+    if (found == FileChange::restored) {
+        const bool is_joined =
+            end != file_checked_at && wal_is_newer(handle.path(), file_checked_ns, in_use);
+        record_change(found, is_joined ? WalExtent{} : *end);
+        if (end->frames > 0) control.set_notice(kRestoredInUse);
+        file_seen.reset();
+    } else if (found == FileChange::unknown && file_change == FileChange::none) {
+        record_change(found, {});
     }
+    see_file();
     file_checked_at = end;
     file_checked_ns = checked_ns;
     if (file_change != FileChange::restored) return file_change;
     if (end != restored_at) file_change = FileChange::unknown;
-    const bool program_reads_it = in_use && end->frames == 0 && (is_restored || is_changed);
+    const bool program_reads_it = in_use && end->frames == 0 && found != FileChange::none;
     if (end != restored_at || program_reads_it) {
         gap_due = kFileChanged;
         caught_up = false;

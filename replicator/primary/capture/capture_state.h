@@ -16,7 +16,6 @@
 #include "replicator/primary/capture/slot_lock.h"
 #include "replicator/primary/capture/wal_pin.h"
 #include "replicator/sqlite/lock_holder.h"
-#include "replicator/sqlite/truncation_watch.h"
 
 namespace tanist {
 
@@ -44,7 +43,7 @@ struct WalExtent {
 struct SeenFile {
     WalExtent wal;
     FileStat stat;
-    std::array<uint8_t, 20> counters;  // of the header: changes, pages, free pages, schema
+    FileSample sample;
 };
 
 struct Capturer::State {
@@ -84,9 +83,10 @@ struct Capturer::State {
 
     // -- capture_file.cc
     std::optional<WalExtent> wal_extent() const;
-    std::optional<SeenFile> look_at_file();
+    bool file_is_as_of(const WalExtent& wal) const;
+    FileChange compare_file();
+    void rule_out_checkpoint(const CleanStop& stop);
     void see_file();
-    bool commit_was_later(bool in_use) const;
     void record_change(FileChange change, const WalExtent& at);
     void resume_from_change();
     void forget_change();
@@ -195,7 +195,6 @@ struct Capturer::State {
     bool log_is_full = false;       // the last append found no space
     bool clean_stop_exists = true;  // assumed until removed
     std::optional<SeenFile> file_seen;
-    TruncationWatch truncation;
     std::optional<WalExtent> file_checked_at;  // by the last check_file()
     int64_t file_checked_ns = 0;               // the same, by the file system's clock
     FileChange file_change = FileChange::none;

@@ -42,8 +42,6 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
     if (!region) return std::move(region).error();
     if (*region == nullptr) return Error{Errc::io, handle.path() + " has no wal-index"};
     state->index = *region;
-    if (const auto file = SharedLock::open(handle.path()))
-        state->truncation = TruncationWatch(*file);
     // Readers hold slots only for moments. If all four are taken, maintain_wal() takes the pin
     // later.
     for (int tries = 0; tries < kPinTries && !state->pin.held(); ++tries) {
@@ -116,6 +114,7 @@ Status Capturer::State::resume() {
     TANIST_TRY(resume_from_records(*now));
     resume_from_change();
     file_checked_ns = file_clock_ns();
+    see_file();
     if (options.database_is_at_log_end && log.end().position.lsn.value != 0) {
         Result<RecordHeader> here = describe_database(*now);
         if (!here) return std::move(here).error();
@@ -287,6 +286,7 @@ Result<bool> Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) 
     if (now.max_frame > 0) {
         TANIST_TRY(scan(1, now));
         known.wal.change = now.change - static_cast<uint32_t>(commits.size());
+        rule_out_checkpoint(*stop);
     }
     return true;
 }

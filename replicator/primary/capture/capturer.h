@@ -17,6 +17,7 @@
 #include "replicator/log/log.h"
 #include "replicator/primary/capture/clean_stop.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/sqlite/overwrite_watch.h"
 #include "replicator/sqlite/sqlite_handle.h"
 
 namespace tanist {
@@ -35,6 +36,8 @@ struct CaptureOptions {
     // BarrierShipper's, which names no place in the WAL. Committing this record commits everything
     // before it.
     bool barrier = false;
+    // Follows the database file, also between two Capturers.
+    std::shared_ptr<OverwriteWatch> overwrites = std::make_shared<OverwriteWatch>();
 };
 
 // A change that another program made to the database file, past SQLite.
@@ -44,6 +47,11 @@ enum class FileChange {
     restored,  // another file was copied over it after the last commit; the WAL is the former
                // file's
 };
+
+// The notice for a restore whose former WAL could not be set aside.
+inline constexpr const char* kRestoredInUse =
+    "the database file was replaced while its WAL was in use, which may damage it; end its "
+    "programs, run PRAGMA integrity_check, and restore again if that fails";
 
 struct CaptureProgress {
     uint64_t commits = 0;  // appended by this call
