@@ -155,6 +155,7 @@ std::string output_of(const std::vector<std::string>& command) {
     Child child(command, options);
     std::string text;
     while (auto line = child.read_line(std::chrono::seconds(30))) text += *line + "\n";
+    child.wait_end(std::chrono::seconds(30));  // `dd of=` closes its output before it works
     return text;
 }
 
