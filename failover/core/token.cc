@@ -85,11 +85,13 @@ bool has_quorum(const Token& token, const Config& config) {
                meets_every_ack_set(config, data, config.sync_k);
     }
     const Policy policy = newest_policy(token, config);
-    const bool own =
-        token.terms.kind == VoteKind::again && policy.id.epoch <= token.terms.base.position.epoch;
+    // A degrade ends with its epoch. That epoch's leader, and every later log, has all its commits.
+    const Epoch last = token.terms.base.position.epoch;
+    const bool has_all =
+        token.terms.kind == VoteKind::again ? policy.id.epoch <= last : policy.id.epoch < last;
     // Voters that return after a forced promotion bring a policy from before it lowered k.
     return meets_every_ack_set(config, data,
-                               own ? config.sync_k : std::min(policy.k, config.sync_k));
+                               has_all ? config.sync_k : std::min(policy.k, config.sync_k));
 }
 
 Status verify(const OperatorCert& cert, const Config& config, const Signer& signer) {

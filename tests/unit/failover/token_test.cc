@@ -87,6 +87,16 @@ TEST_CASE_FIXTURE(TokenFixture, "token: a degrade that one granter knows makes N
     CHECK(good(token));
 }
 
+TEST_CASE_FIXTURE(TokenFixture, "token: a degrade does not bind a log that ends in a later epoch") {
+    for (const uint64_t ends_in : {2u, 3u, 4u}) {
+        Token token = token_of(config, 5, 0, {0, 1, 3});
+        token.terms.base.position = {Epoch(ends_in), Lsn(9)};
+        token.grants[1].policy = {{Epoch(3), 1}, 0, AckLevel::durable, false};
+        sign_again(token);
+        CHECK(good(token) == (ends_in == 4));
+    }
+}
+
 TEST_CASE_FIXTURE(TokenFixture, "token: lossy only where the config allows it") {
     Token token = token_of(config, 4, 0, {0, 3, 4});
     token.terms.kind = VoteKind::lossy;
