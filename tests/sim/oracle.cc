@@ -160,12 +160,15 @@ void Oracle::on_append(int node, const Entry& entry) {
     points_[index].push_back(entry.point);
 }
 
-void Oracle::on_cut(int node, Epoch by, const SimLog& log, Lsn keep) {
+void Oracle::on_cut(int node, Epoch by, const SimLog& log, Lsn keep, Lsn shown) {
     for (uint64_t i = keep.value + 1; i <= log.end().position.lsn.value; ++i) {
         const Chain& chain = log.entry(Lsn(i)).point.chain;
         ++saved_[{i, half(chain)}];
-        if (i <= committed_.size() && committed_[i - 1].chain == chain &&
-            !(swarm_.forces > 0 && lossy_after(by))) {
+        if (i > committed_.size() || committed_[i - 1].chain != chain) continue;
+        // A node that has not promised the committing epoch has neither acknowledged nor shown the
+        // record in it. No commit rests on its copy, so an earlier leader may still replace it.
+        const bool counted = std::max(by, promised_[node]) >= committed_[i - 1].by;
+        if ((counted || Lsn(i) <= shown) && !(swarm_.forces > 0 && lossy_after(by))) {
             fail("S8 CommittedForever", text(node) + " cuts the committed record " + text(Lsn(i)));
         }
     }

@@ -47,7 +47,7 @@ class Oracle {
     // S5, S6: a record is in some log.
     void on_append(int node, const Entry& entry);
     // S8, R1: a log is cut behind `keep`; the rest was saved.
-    void on_cut(int node, Epoch by, const SimLog& log, Lsn keep);
+    void on_cut(int node, Epoch by, const SimLog& log, Lsn keep, Lsn shown);
     // S8, S10, S7: the leader of `epoch` moved its watermark over these records.
     void on_commit(int node, Epoch epoch, const SimLog& log, Lsn from, Lsn to);
     // PREFIX: a node shows records up to there.

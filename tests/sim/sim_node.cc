@@ -237,7 +237,7 @@ void SimNode::on_append(int from, const Append& append) {
 void SimNode::take(int from, const Append& append, const FollowDecision& decision) {
     bool moved = false;
     if (decision.keep) {
-        world_.oracle().on_cut(number_, append.epoch, disk_.log, *decision.keep);
+        world_.oracle().on_cut(number_, append.epoch, disk_.log, *decision.keep, disk_.applied);
         disk_.log.keep(*decision.keep);
         disk_.applied = std::min(disk_.applied, *decision.keep);
         disk_.acked_end = std::min(disk_.acked_end, *decision.keep);
