@@ -370,6 +370,11 @@ void Handover::opened() {
     note(NoteLevel::warning, "elected: this node is the primary",
          {{"database", site_.layout.db}, {"epoch", std::to_string(role_.file().epoch.value)}});
     if (mine) finish(ok_status());
+    if (pending_ && pending_->left) {
+        finish(Error{Errc::unreachable,
+                     pending_->target +
+                         " did not take over in time, and this node was elected again; try again"});
+    }
 }
 
 }  // namespace tanist

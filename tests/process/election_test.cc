@@ -1,6 +1,8 @@
 // Voters elect a primary while real processes die, stop and come back.
 #include <doctest/doctest.h>
 
+#include <future>
+
 #include <filesystem>
 #include <thread>
 
@@ -239,6 +241,34 @@ TEST_CASE("elections: switchover hands over without loss, there and back") {
     CHECK(group.equal_soon(group.a, {&group.b, &group.c}));
     CHECK(group.a.ask("SELECT count(*) FROM t") == "3");
     CHECK(group.run("diverged list a.db --json").text.find("\"diverged\":[]") != std::string::npos);
+}
+
+// A writer keeps the primary draining until b is stopped.
+static Outcome switch_to_stalled_b(const Electorate& group) {
+    StockSqlite writer(group.a.db);
+    writer.must("PRAGMA busy_timeout = 10000; BEGIN IMMEDIATE");
+    auto command = std::async([&] { return group.run("switchover a.db --to b"); });
+    eventually([&] {
+        return group.failover(group.a)["gate"] == "waiting" ||
+               command.wait_for(Nanos(0)) == std::future_status::ready;
+    });
+    group.b.pause();
+    writer.must("ROLLBACK");
+    command.wait();
+    group.b.go_on();
+    return command.get();
+}
+
+TEST_CASE("elections: if the successor stalls, the switchover says who was elected instead") {
+    Electorate group(true);
+    REQUIRE(group.writes_soon(group.a, "before"));
+    Outcome said;
+    REQUIRE(eventually([&] {
+        said = switch_to_stalled_b(group);
+        return group.a.daemon.says("handed over");
+    }));
+    CHECK_MESSAGE(said.says("this node was elected again"), said.text);
+    CHECK(group.writes_soon(group.a, "after"));
 }
 
 TEST_CASE("elections: a primary that is asked to end hands over before it ends") {
