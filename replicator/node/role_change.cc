@@ -148,6 +148,14 @@ Result<bool> RoleChange::unfence(const std::string& who) {
 // -- to a replica
 
 void RoleChange::supersede(const Superseded& news) {
+    NodeFile next = role_.file();
+    if (news.behind && role_.engine() && news.epoch == next.epoch && !next.behind) {
+        note(NoteLevel::error, kPrimaryIsBehind, {{"replica", news.by}});
+        next.behind = true;
+        if (fence("tanistd")) next.role = Role::fenced;
+        // After a failure the engine reports the replica again.
+        if (next.role == Role::fenced) static_cast<void>(role_.write(next));
+    }
     if (role_.file().role == Role::replica || news.epoch <= role_.file().epoch) return;
     drained_.reset();
     if (const Status demoted = demote(news); !demoted) cannot_follow("superseded", demoted.error());

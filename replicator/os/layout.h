@@ -33,6 +33,7 @@
 //   promise       end of this voter's promise to a leader   election/promise_file.h
 //   canary        written regularly to test the disk        election/hard_state_keeper.h
 //   primary       last known endpoint of the primary        config/primary_endpoint.h
+//   synced        replica: how far the primary had synced   config/primary_synced.h
 //   engine.log    messages of an engine that the extension started
 #pragma once
 
@@ -78,6 +79,7 @@ struct Layout {
     std::string promise() const { return directory + "/promise"; }
     std::string canary() const { return directory + "/canary"; }
     std::string primary() const { return directory + "/primary"; }
+    std::string primary_synced() const { return directory + "/synced"; }
     std::string engine_log() const { return directory + "/engine.log"; }
 };
 

@@ -1,6 +1,7 @@
 #include "replicator/peer/find_newer_epoch.h"
 
 #include "replicator/members/member_list.h"
+#include "replicator/os/file.h"
 #include "replicator/peer/status_poll.h"
 
 namespace tanist {
@@ -28,6 +29,7 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     if (!list) return std::move(list).error();
     // Only nodes that may lead are believed: PeerAuth::may_lead().
     std::erase_if(*members, [&](const Member& member) { return !list->may_lead(member.key); });
+    const bool booted = !self.moved && self.boot != to_string(boot_id());
     std::optional<Superseded> highest;
     for (const PolledStatus& answer :
          poll_status(layout, settings, *members, patience_of(settings))) {
@@ -35,7 +37,9 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
             answer.group != to_string(self.group)) {
             continue;
         }
-        if (furthest != nullptr) *furthest = std::max(*furthest, answer.log_end);
+        const Position owed =
+            booted ? std::min(answer.log_end, answer.primary_synced) : answer.log_end;
+        if (furthest != nullptr && owed.epoch >= self.epoch) *furthest = std::max(*furthest, owed);
         if (answer.epoch <= self.epoch) continue;
         if (!highest || answer.epoch > highest->epoch) {
             highest = Superseded{answer.epoch, answer.endpoint};

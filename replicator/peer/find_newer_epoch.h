@@ -13,7 +13,8 @@
 
 namespace tanist {
 
-// `furthest` gets the end of the longest log among them. Errors: those of reading the member list.
+// `furthest` gets the last record among them that no power cut can have taken from this node.
+// Errors: those of reading the member list.
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
                                                    const NodeFile& self,
                                                    Position* furthest = nullptr);

@@ -17,8 +17,11 @@ namespace tanist {
 // A node of this cluster has a higher epoch than this node.
 struct Superseded {
     Epoch epoch;
-    std::string by;  // name or endpoint, for display
+    std::string by;       // name or endpoint, for display
+    bool behind = false;  // instead: it has commits that this primary has lost
 };
+constexpr const char* kPrimaryIsBehind =
+    "fenced: a replica has commits that this primary lacks; see `tanist status`";
 
 // The new primary lacks the records after `common` that this node's log has.
 struct Divergence {

@@ -140,6 +140,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.whole = into.role != "witness" && !state.ends_with("empty") && !state.ends_with("sync");
     into.open = into.role == "primary";
     into.primary_end = Lsn(number(json, "primary_end"));
+    if (const auto at = parse_position(text(json, "primary_synced"))) into.primary_synced = *at;
     into.key = text(json, "key");
     const Json list = json.value("member_list", Json());
     into.list = {Epoch(number(list, "epoch")), number(list, "version")};

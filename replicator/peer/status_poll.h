@@ -28,6 +28,7 @@ struct PolledStatus {
     bool whole = false;  // its log leads its database to log_end
     bool open = false;   // it takes writes
     Lsn primary_end;     // as a replica last heard it
+    Position primary_synced;
     std::string database;
     std::string key;  // hex; "": the node runs a version with member lists of format 1
     std::pair<Epoch, uint64_t> list;  // epoch and version of its member list

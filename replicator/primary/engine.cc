@@ -69,13 +69,14 @@ struct Engine::State {
     bool stopped = false;
     bool rests = false;  // the engine leaves because nobody uses the database
     std::atomic<bool> superseded{false};
-    bool log_was_cut = false;  // the log ends before a record that was synced
+    bool log_was_cut = false;       // the log ends before a record that was synced
+    std::optional<Position> began;  // see ShipLoopOptions
     Instant idle_since{0};
     Instant in_line_since{0};  // since when another engine waits in line; 0: none
 
     Status open();
     Status enter();
-    bool was_restored() const;
+    bool log_has_failed() const;
     Status run(const SqliteApi& api);
     void begin_acks();
     void publish_rule();
@@ -89,24 +90,10 @@ struct Engine::State {
     void fence(const Superseded& news);
 };
 
-// Replicas are also ahead after a power cut, or if the log failed in this boot. This node then
-// lacks no commit that waited for them, and goes on.
-bool Engine::State::was_restored() const {
-    const Position end = log->end().position;
-    if (options.furthest <= end) return false;
-    // If commits wait, the log is synced before a WAL ends. So a power cut takes no more commits
-    // from
-    // it than the WAL has frames, and one that was held back with its ABORT.
-    if (options.settings.commit.rule.level >= AckLevel::durable &&
-        node.boot != to_string(boot_id())) {
-        const Result<FileStat> wal = stat_path(layout.db + "-wal");
-        const uint32_t page_bytes = std::max(log->last().value_or(RecordHeader{}).page_bytes, 512u);
-        const uint64_t frames = wal ? wal->bytes / page_bytes : 0;
-        if (options.furthest.lsn.value > end.lsn.value + frames + 2) return true;
-    }
-    const Position noted = control.captured().position;
-    return node.moved || (node.boot == to_string(boot_id()) && noted.lsn.value != 0 &&
-                          noted.lsn <= end.lsn && noted < options.furthest);
+// Replicas may also be ahead if the log failed in this boot. The database then lacks no commit.
+bool Engine::State::log_has_failed() const {
+    return !node.moved && node.boot == to_string(boot_id()) &&
+           (log->recovery().created || control.captured().position.lsn > log->end().position.lsn);
 }
 
 // Was this node superseded while it was away? This is asked before a new boot begins an epoch,
@@ -122,16 +109,15 @@ Status Engine::State::enter() {
             return ok_status();
         }
     }
-    if (const bool behind = was_restored(); behind || node.moved) {
+    if (!options.elected && !log_has_failed()) began = {node.epoch, log->end().position.lsn};
+    if (const bool behind = began && options.furthest > log->end().position; behind || node.moved) {
         node.moved = false;
         node.behind |= behind;
         if (behind) node.role = Role::fenced;
         TANIST_TRY(write_node_file(layout.node(), node));
     }
     if (node.behind) {
-        note(NoteLevel::error,
-             "fenced: a replica has commits that this primary lacks; see `tanist status`",
-             {{"database", layout.db}});
+        note(NoteLevel::error, kPrimaryIsBehind, {{"database", layout.db}});
         options.holds_epoch = false;
         return ok_status();
     }
@@ -303,7 +289,8 @@ Status Engine::State::run(const SqliteApi& api) {
             [this](const auto& endpoint, Lsn at, const auto& differing) {
                 verifier->take(endpoint, at, differing);
             },
-            [this](const auto& endpoint, PeerState state) { verifier->heard(endpoint, state); }},
+            [this](const auto& endpoint, PeerState state) { verifier->heard(endpoint, state); },
+            began},
         *log, control, *capture);
     verifier = std::make_unique<Verifier>(
         api, layout, options.settings.verify_every,
@@ -361,12 +348,14 @@ void Engine::State::fence(const Superseded& news) {
         control->role.store(static_cast<uint32_t>(Role::fenced), std::memory_order_release);
     }
     node.role = Role::fenced;
-    node.superseded_by = news.epoch;
+    if (!news.behind) node.superseded_by = news.epoch;
+    node.behind |= news.behind;
     if (auto written = write_node_file(layout.node(), node); !written) {
         note(NoteLevel::error, "node file", {{"reason", written.error().message}});
     }
     note(NoteLevel::error,
-         "superseded: writes are refused; start its tanistd, to make it a replica",
+         news.behind ? kPrimaryIsBehind
+                     : "superseded: writes are refused; start its tanistd, to make it a replica",
          {{"database", layout.db},
           {"epoch", std::to_string(node.epoch.value)},
           {"newer", std::to_string(news.epoch.value)},
@@ -399,11 +388,14 @@ void Engine::stop(Nanos patience) {
     }
     if (state_->archiver) state_->archiver->stop();
     if (state_->capture) state_->capture->stop();
-    if (state_->ship) state_->ship->stop(patience, state_->rests);
-    if (state_->log)
-        if (auto synced = state_->log->sync(); !synced)
+    if (state_->log) {
+        const Result<LogPoint> synced = state_->log->sync();
+        if (synced && state_->ship) state_->control->durable_lsn.store(synced->position.lsn.value);
+        if (!synced)
             note(NoteLevel::warning, "the log could not be synced at the stop",
                  {{"reason", synced.error().message}});
+    }
+    if (state_->ship) state_->ship->stop(patience, state_->rests);
     if (state_->control)
         state_->control->engine_state.store(static_cast<uint32_t>(EngineState::none));
     state_->life.withdraw();
@@ -412,7 +404,8 @@ void Engine::stop(Nanos patience) {
 
 bool Engine::finished(std::string* reason) const {
     if (state_->superseded.load()) {
-        *reason = "superseded by a primary of a higher epoch";
+        *reason =
+            state_->node.behind ? kPrimaryIsBehind : "superseded by a primary of a higher epoch";
         return true;
     }
     if (!state_->ship_lock.is_in_place()) {

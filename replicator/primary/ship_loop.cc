@@ -79,11 +79,11 @@ void ShipLoop::stop(Nanos patience, bool rests) {
     wake_.signal();
     thread_.join();
     for (auto& peer : peers_) {
-        Message goodbye;
-        goodbye.envelope.session = peer->session;
-        goodbye.envelope.epoch = options_.self.epoch;
-        if (rests) goodbye.envelope.lsn = log_.end().position.lsn;
-        goodbye.body = Refuse{RefuseCode::shutting_down, "the primary's engine stops"};
+        const Message goodbye{{.session = peer->session,
+                               .epoch = options_.self.epoch,
+                               .lsn = rests ? log_.end().position.lsn : Lsn(0),
+                               .offset = control_->durable_lsn.load()},
+                              Refuse{RefuseCode::shutting_down, "the primary's engine stops"}};
         Bytes envelope;
         Bytes body;
         encode(goodbye, envelope, body);
@@ -253,6 +253,11 @@ void ShipLoop::receive_all() {
         if (member_list_sender_->takes(*link_, member, *body)) continue;
         if (const auto* welcome = std::get_if<Welcome>(&*body)) {
             if (envelope->session != peer.session) continue;
+            if (was_set_back(peer, *welcome, Lsn(envelope->offset))) {
+                options_.superseded({options_.self.epoch, peer.member.endpoint, true});
+                step(peer, replica_progress_event::LinkFailed{kPrimaryIsBehind});
+                continue;
+            }
             peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
             reached_by(peer, welcome->node);
             member_list_sender_->welcomed(*link_, member);
@@ -266,6 +271,16 @@ void ShipLoop::receive_all() {
         else
             step(peer, replica_progress_event::Received{*envelope, std::move(body).value()});
     }
+}
+
+// Does the replica have a record that this node wrote and lost, other than by a power cut? A power
+// cut ends the epoch, and takes only records after `synced`.
+bool ShipLoop::was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const {
+    if (!options_.began || !peer_auth_->may_lead(peer.server)) return false;
+    if (welcome.end.epoch != options_.self.epoch)
+        return welcome.end.epoch == options_.began->epoch && synced > options_.began->lsn;
+    const Result<RecordHeader> own = peer.reader->header_of(welcome.end.lsn);
+    return own ? own->chain != welcome.end_chain : welcome.end.lsn > log_.end().position.lsn;
 }
 
 // A replica that was added with two addresses is one node, and must confirm only once. The endpoint
@@ -411,8 +426,10 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Disconnect&) {
 
 void ShipLoop::act(Peer& peer, replica_progress_action::Send& action) {
     peer.session = action.message.envelope.session;
-    if (auto* heartbeat = std::get_if<Heartbeat>(&action.message.body))
+    if (auto* heartbeat = std::get_if<Heartbeat>(&action.message.body)) {
         heartbeat->sent_unix_ns = unix_now_ns();
+        action.message.envelope.offset = control_->durable_lsn.load();
+    }
     Bytes envelope;
     Bytes body;
     encode(action.message, envelope, body);

@@ -43,6 +43,8 @@ struct ShipLoopOptions {
     // Called on the ship thread when the state of a member changes.
     std::function<void(const std::string& endpoint, PeerState state)> reported =
         [](const auto&...) {};
+    // The epoch and the log's end that the engine found. Nothing: replicas may rightly be ahead.
+    std::optional<Position> began = {};
 };
 
 class ShipLoop {
@@ -93,6 +95,7 @@ class ShipLoop {
     void reload_members();
     void complete(MemberList& list) const;
     void ship_to(std::vector<Member> members);
+    bool was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const;
     void reached_by(Peer& peer, const NodeKey& node);
     void send_told();
     void send_apart(Peer& peer, Body message);

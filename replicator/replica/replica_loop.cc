@@ -4,6 +4,7 @@
 
 #include "replicator/config/alarm.h"
 #include "replicator/config/primary_endpoint.h"
+#include "replicator/config/primary_synced.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/notes.h"
@@ -24,6 +25,7 @@ void ReplicaLoop::start(ReceiverStart start) {
     link_ = &shared_.host->link();
     peer_auth_ = &shared_.host->peer_auth();
     receiver_ = std::make_unique<Receiver>(std::move(start));
+    synced_ = synced_kept_ = read_primary_synced(shared_.layout);
     thread_ = std::thread([this] { run(); });
 }
 
@@ -44,14 +46,21 @@ void ReplicaLoop::run() {
                     std::clamp(left, Nanos(0), kNetWait));
         looked = boot_now();
         hear_others();
-        if (stopping_.load()) return;
+        if (stopping_.load()) return keep_synced();
         receive_all();
+        if (looked - synced_kept_at_ >= kNetWait) keep_synced();
         shared_.host->send_answers();
         shared_.host->join_handler().tick(*link_);
         if (tail_check_.waiting()) check_tail();
         step(receiver_event::Tick{});
         publish_view();
     }
+}
+
+void ReplicaLoop::keep_synced() {
+    if (synced_ == synced_kept_ || shared_.host->epoch_guard().votes()) return;
+    synced_kept_at_ = boot_now();
+    if (keep_primary_synced(shared_.layout, synced_)) synced_kept_ = synced_;
 }
 
 void ReplicaLoop::receive_all() {
@@ -89,6 +98,11 @@ void ReplicaLoop::receive_all() {
             hello->node = peer_auth_->first_key_of(hello->node);
         if (!admitted(*incoming, *envelope, *body)) continue;
         if (envelope->type == MessageType::data) promise_look(*envelope);
+        const bool ends = envelope->type == MessageType::refuse;
+        if ((ends || envelope->type == MessageType::heartbeat) && envelope->offset != 0 &&
+            receiver_->view().link == incoming->from)
+            synced_ = {envelope->epoch, Lsn(envelope->offset)};
+        if (ends) keep_synced();
         frame_ = incoming->body;
         perform_all(receiver_event::Received{incoming->from, *envelope, std::move(body).value(),
                                              shared_.host->epoch_guard().votes()});
@@ -187,6 +201,8 @@ void ReplicaLoop::act(receiver_action::Send& action) {
     // The key may have been rotated since the receiver was created.
     auto* welcome = std::get_if<Welcome>(&action.message.body);
     if (welcome != nullptr) welcome->node = peer_auth_->identity().key();
+    if (welcome != nullptr && welcome->end.epoch == synced_.epoch)
+        action.message.envelope.offset = std::min(synced_, welcome->end).lsn.value;
     if (welcome == nullptr && !std::holds_alternative<Ack>(action.message.body)) {
         return send(action.to, action.message);
     }

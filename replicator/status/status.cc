@@ -10,6 +10,7 @@
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/primary_endpoint.h"
+#include "replicator/config/primary_synced.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/shm/control_block.h"
@@ -365,6 +366,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         add_replica(json, control, now, live && !begins);
     else if (role != Role::witness)
         add_primary(json, control, layout, end, now, live && !begins);
+    if (role == Role::replica) json["primary_synced"] = to_string(read_primary_synced(layout));
     json["engine"]["answers"] = live && silence.empty();
     json["problem"] = !live             ? no_engine(layout, role)
                       : silence.empty() ? control.problem()

@@ -249,8 +249,11 @@ namespace {
 struct Restored : Pair {
     Restored() : Pair("CREATE TABLE t(x); CREATE TABLE other(x)") {
         REQUIRE(equal_soon());
+        back_up();
+    }
+    void back_up() {
         REQUIRE(engine.stop() == 0);
-        REQUIRE(shell(dir, "sh -c 'mkdir backup; cp -a app.db* backup'").code == 0);
+        REQUIRE(shell(dir, "sh -c 'rm -rf backup; mkdir backup; cp -a app.db* backup'").code == 0);
         start_engine();
     }
     void commit(const std::string& table, const std::string& value) const {
@@ -271,11 +274,13 @@ struct Restored : Pair {
         REQUIRE(shell(dir, "sh -c 'rm -r app.db*; cp -a backup/app.db* .'").code == 0);
         start_engine();
     }
-    // The replica does not answer at the start, so the primary goes on unasked.
+    // The replica does not answer at the start, so the primary asks later.
     void restore() {
         REQUIRE(replica_daemon.stop() == 0);
         start_from_backup();
         start_replica(std::string(replica_daemon.endpoint()));
+        REQUIRE(eventually([&] { return shell(dir, kTanist + " status app.db").says("aside"); }));
+        REQUIRE(shell(dir, kTanist + " unfence app.db").code == 0);
         REQUIRE_MESSAGE(equal_soon(), replica_daemon.said());
     }
     // The values that the replica has saved; a semicolon ends each tail.
@@ -299,6 +304,7 @@ TEST_CASE_FIXTURE(Restored, "restored primary: what it lacks is saved at every r
     for (const char* value : {"1", "2", "3"}) {
         commit_by_log("t", value);
         restore();
+        back_up();
     }
     CHECK(saved() == "1;2;3;");
 }

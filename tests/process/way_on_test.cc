@@ -63,6 +63,31 @@ struct Voters : Electorate {
     }
 };
 
+// The primary dies with one asynchronous commit more than its snapshot has.
+struct Snapshot : Trio {
+    Snapshot() {
+        a.daemon.kill();
+        REQUIRE(shell(dir, "sh -c 'mkdir then; cp -a a.db* then'").code == 0);
+        a.start(dir);
+        REQUIRE(a.writes());
+        REQUIRE(equal_soon(a, {&b, &c}));
+        REQUIRE(eventually([&] {
+            return json("status b.db")["primary_synced"] == json("status a.db")["position"];
+        }));
+        a.daemon.kill();
+    }
+    // The directory stays the same one.
+    void resume_snapshot() {
+        REQUIRE(shell(dir, "sh -c 'rm -rf a.db-tanist/* a.db-???; cp -a then/* .'").code == 0);
+        a.start(dir);
+    }
+    void boot_snapshot() {
+        std::filesystem::remove(dir.path("then/a.db-tanist/control"));
+        REQUIRE(shell(dir, "sed -i '/^boot/y/0123456789/1234567890/' then/*/node").code == 0);
+        resume_snapshot();
+    }
+};
+
 }  // namespace
 
 TEST_CASE_FIXTURE(Trio, "way on: manual, the replica with the longest log is promoted") {
@@ -180,20 +205,40 @@ TEST_CASE("way on: a degraded primary beside a witness is elected again after it
     CHECK_MESSAGE(group.writes_soon(group.a, "again"), group.story());
 }
 
-// The directory stays the same one, and the node file names an earlier boot.
-TEST_CASE_FIXTURE(Trio, "way on: a machine that was set back to a snapshot asks, if commits wait") {
-    a.daemon.stop();
-    write_text(a.db + "-tanist/tanist.toml", "ack = \"durable:1\"");
-    REQUIRE(shell(dir, "sh -c 'mkdir then; cp -a a.db* then; rm then/*/control'").code == 0);
-    REQUIRE(shell(dir, "sed -i '/^boot/y/0123456789/1234567890/' then/*/node").code == 0);
-    a.start(dir);
-    for (int i = 0; i < 10; ++i) REQUIRE(a.writes());
-    REQUIRE(equal_soon(a, {&b, &c}));
-    a.daemon.stop();
-    REQUIRE(shell(dir, "sh -c 'rm -r a.db-tanist/*; cp -a then/* .'").code == 0);
-    a.start(dir);
+TEST_CASE_FIXTURE(Snapshot, "way on: a machine that was set back to a snapshot asks") {
+    boot_snapshot();
+    CHECK_FALSE(a.writes());
     must(advice(*this, a.db, "promote") + " --yes");
-    CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "10"; }));
+    CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "1"; }));
+}
+
+TEST_CASE_FIXTURE(Snapshot, "way on: a snapshot asks when a replica comes back after its start") {
+    b.daemon.kill();
+    c.daemon.kill();
+    SUBCASE("in a new epoch") { boot_snapshot(); }
+    SUBCASE("in the same epoch, as with its memory") { resume_snapshot(); }
+    for (int i = 0; i < 3; ++i) REQUIRE(a.writes());
+    b.start(dir);
+    const std::string command = advice(*this, a.db, "unfence");
+    CHECK(eventually([&] { return run("status a.db").says("to set them aside"); }));
+    CHECK(b.ask("SELECT count(*) FROM t") == "1");
+    must(command);
+    c.start(dir);
+    CHECK(equal_soon(a, {&b, &c}));
+    CHECK(json("diverged list c.db")["diverged"].size() == 1);
+    CHECK(a.writes());
+}
+
+TEST_CASE_FIXTURE(Snapshot, "way on: a primary that lacks only what it had not synced goes on") {
+    for (TrioNode* node : {&b, &c}) {
+        node->daemon.kill();
+        std::filesystem::remove(Layout(node->db).primary_synced());
+        node->start(dir);
+    }
+    boot_snapshot();
+    CHECK(equal_soon(a, {&b, &c}));
+    CHECK(json("diverged list b.db")["diverged"].size() == 1);
+    CHECK(a.writes());
 }
 
 TEST_CASE_FIXTURE(Trio, "way on: a replica that is killed after a sync and then read is promoted") {

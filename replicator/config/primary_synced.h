@@ -1,0 +1,26 @@
+// How far the primary has synced its own log, as a replica last heard it. No power cut takes these
+// records, so a primary that lacks one was restored. The file is not synced: an older value, or
+// none, only proves less.
+#pragma once
+
+#include "replicator/base/ids.h"
+#include "replicator/os/file.h"
+#include "replicator/os/layout.h"
+
+namespace tanist {
+
+inline Position read_primary_synced(const Layout& layout) {
+    const Result<Bytes> bytes = read_file(layout.primary_synced(), 16);
+    if (!bytes || bytes->size() != 16) return {};
+    ByteReader in(*bytes);
+    return {Epoch(in.u64()), Lsn(in.u64())};
+}
+
+inline Status keep_primary_synced(const Layout& layout, Position synced) {
+    Bytes bytes;
+    for (const uint64_t word : {synced.epoch.value, synced.lsn.value}) ByteWriter(bytes).u64(word);
+    Result<File> file = File::open(layout.primary_synced(), File::Mode::create);
+    return file ? file->write_at(0, bytes) : file.error();
+}
+
+}  // namespace tanist
