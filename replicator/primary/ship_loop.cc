@@ -84,10 +84,7 @@ void ShipLoop::stop(Nanos patience, bool rests) {
                                .lsn = rests ? log_.end().position.lsn : Lsn(0),
                                .offset = control_->durable_lsn.load()},
                               Refuse{RefuseCode::shutting_down, "the primary's engine stops"}};
-        Bytes envelope;
-        Bytes body;
-        encode(goodbye, envelope, body);
-        if (peer->main != 0) link_->send(peer->main, envelope, std::move(body));
+        if (peer->main != 0) send_message(*link_, peer->main, goodbye);
     }
     for (auto& peer : peers_) perform(*peer, replica_progress_action::Disconnect{});
     witness_links_->maintain(*link_, {}, boot_now());  // the daemon's link outlives this engine
@@ -344,9 +341,6 @@ bool ShipLoop::served_apart(Peer* peer, const Incoming& incoming, const Envelope
 void ShipLoop::answer_history(const Incoming& incoming, const Envelope& envelope) {
     auto ask = decode_body(envelope, incoming.body.bytes());
     if (!ask) return;
-    Message answer;
-    answer.envelope.session = envelope.session;
-    answer.envelope.epoch = options_.self.epoch;
     History history;
     history.asked = std::get<HistoryAsk>(*ask).lsn;
     if (auto header = log_.reader()->header_of(history.asked)) {
@@ -358,11 +352,7 @@ void ShipLoop::answer_history(const Incoming& incoming, const Envelope& envelope
         history.position = log_.base().position;
         history.chain = log_.base().chain;
     }
-    answer.body = history;
-    Bytes bytes;
-    Bytes body;
-    encode(answer, bytes, body);
-    link_->send(incoming.from, bytes, std::move(body));
+    send_message(*link_, incoming.from, envelope.session, options_.self.epoch, history);
 }
 
 // The last settled record. The database's pages show at least the commits up to it.
@@ -430,10 +420,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Send& action) {
         heartbeat->sent_unix_ns = unix_now_ns();
         action.message.envelope.offset = control_->durable_lsn.load();
     }
-    Bytes envelope;
-    Bytes body;
-    encode(action.message, envelope, body);
-    if (!link_->send(action.on_sync_socket ? peer.sync : peer.main, envelope, std::move(body)))
+    if (!send_message(*link_, action.on_sync_socket ? peer.sync : peer.main, action.message))
         fail_link(peer);
 }
 

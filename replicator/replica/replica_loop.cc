@@ -162,11 +162,7 @@ void ReplicaLoop::perform(ReceiverAction& action) {
 }
 
 void ReplicaLoop::send(LinkId to, const Message& message) {
-    Bytes envelope;
-    Bytes body;
-    encode(message, envelope, body);
-    if (!link_->send(to, envelope, std::move(body)))
-        shared_.to_net.put(receiver_event::SendFailed{to});
+    if (!send_message(*link_, to, message)) shared_.to_net.put(receiver_event::SendFailed{to});
 }
 
 // Rule A1 of the failover protocol: only the holder of the epoch that this node promised is
@@ -293,12 +289,8 @@ void ReplicaLoop::note_primary() {
 void ReplicaLoop::go_on_with_sync() {
     if (std::optional<Lsn> asked = tail_check_.question()) {
         ReceiverView view = receiver_->view();
-        Message question;
-        question.envelope.session = view.session;
-        question.envelope.epoch = view.epoch;
-        question.body = HistoryAsk{*asked};
-        send(view.link, question);
-        return;
+        return send(view.link, {{.session = view.session, .epoch = view.epoch, .lsn = {}},
+                                HistoryAsk{*asked}});
     }
     const std::optional<Divergence> found = tail_check_.divergence();
     if (found && !is_database_saved(shared_.layout, shared_.log->end())) {

@@ -298,6 +298,7 @@ Result<Body> decode_body(const Envelope& envelope, ByteView frame);
 // empty. Texts that exceed their maximum length are cut.
 void encode(const Message& message, Bytes& envelope_out, Bytes& body_out);
 // Encodes and sends a message. False: see Link::send().
+bool send_message(Link& link, LinkId to, const Message& message);
 bool send_message(Link& link, LinkId to, uint64_t session, Epoch epoch, Body body);
 // The same for a record chunk, without a copy. `body` is kDataPrefixBytes of free space, then the
 // chunk. Fills the space and returns the envelope. Uses session, epoch, lsn, offset and

@@ -3,10 +3,11 @@
 namespace tanist {
 
 bool send_message(Link& link, LinkId to, uint64_t session, Epoch epoch, Body body) {
-    Message message;
-    message.envelope.session = session;
-    message.envelope.epoch = epoch;
-    message.body = std::move(body);
+    return send_message(link, to,
+                        {{.session = session, .epoch = epoch, .lsn = {}}, std::move(body)});
+}
+
+bool send_message(Link& link, LinkId to, const Message& message) {
     Bytes envelope;
     Bytes frame;
     encode(message, envelope, frame);
