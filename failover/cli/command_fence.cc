@@ -18,15 +18,10 @@ int run(const TargetOptions& options, OperatorCommand::Kind kind, const std::str
          .starting = kind == OperatorCommand::Kind::fence || kind == OperatorCommand::Kind::unfence,
          .patience = kFencePatience});
     if (!result) return print_error(result.error(), options.json);
-    if (options.json) {
-        print_json(*result);
-        return kExitDone;
-    }
-    print_line(options.target + (result->value("already", false) ? already : done));
-    if (const std::string stock = result->value("stock_processes", ""); !stock.empty()) {
-        print_line("  processes without the extension: " + stock);
-    }
-    return kExitDone;
+    std::string said = options.target + (result->value("already", false) ? already : done);
+    if (const std::string stock = result->value("stock_processes", ""); !stock.empty())
+        said += "\n  processes without the extension: " + stock;
+    return print_done(*result, said, options.json);
 }
 
 }  // namespace

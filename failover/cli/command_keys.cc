@@ -170,11 +170,7 @@ int run_keys_show(const KeysOptions& options) {
                     {"addresses", addresses_of(layout, identity->key())},
                     {"alarm", read_alarm(layout)},
                     {"list", list_json(*list)}};
-    if (options.json) {
-        print_json(keys);
-    } else {
-        print_keys(keys);
-    }
+    options.json ? print_json(keys) : print_keys(keys);
     return kExitDone;
 }
 
@@ -195,13 +191,10 @@ int run_keys_make(const KeysOptions& options) {
     if (fresh) made = fresh->save(path);
     if (!fresh || !made) return print_error(made ? fresh.error() : made.error(), options.json);
     const std::string key = to_string(fresh->key());
-    if (options.json) {
-        print_json({{"directory", options.directory}, {"key", key}});
-    } else {
-        print_line(key + "\n  Make it an operator's, on the primary: tanist members add " + key +
-                   " --operator --name NAME");
-    }
-    return kExitDone;
+    return print_done({{"directory", options.directory}, {"key", key}},
+                      key + "\n  Make it an operator's, on the primary: tanist members add " + key +
+                          " --operator --name NAME",
+                      options.json);
 }
 
 int run_keys_rotate(const KeysOptions& options) {
@@ -212,12 +205,7 @@ int run_keys_rotate(const KeysOptions& options) {
     audit_outcome(layout, "keys rotate", layout.db,
                   done ? ok_status() : Status(Error(done.error())));
     if (!done) return print_error(done.error(), options.json);
-    if (options.json) {
-        print_json({{"database", layout.db}, {"result", *done}});
-    } else {
-        print_line(*done);
-    }
-    return kExitDone;
+    return print_done({{"database", layout.db}, {"result", *done}}, *done, options.json);
 }
 
 }  // namespace tanist

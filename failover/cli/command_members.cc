@@ -52,12 +52,7 @@ Result<Json> carry_out(const MembersOptions& options, Kind kind) {
 int run(const MembersOptions& options, Kind kind, const char* done) {
     const Result<Json> membership = carry_out(options, kind);
     if (!membership) return print_error(membership.error(), options.json);
-    if (options.json) {
-        print_json(*membership);
-    } else {
-        print_line(target_of(command_of(options, kind)) + done);
-    }
-    return kExitDone;
+    return print_done(*membership, target_of(command_of(options, kind)) + done, options.json);
 }
 
 int run_on_member(MembersOptions options, Kind kind, const char* done) {
@@ -110,11 +105,7 @@ Result<std::string> member_name(const std::string& target, const std::string& as
 int run_members_list(const MembersOptions& options) {
     const Result<Json> membership = carry_out(options, Kind::members_list);
     if (!membership) return print_error(membership.error(), options.json);
-    if (options.json) {
-        print_json(*membership);
-    } else {
-        print_membership(options, *membership);
-    }
+    options.json ? print_json(*membership) : print_membership(options, *membership);
     return kExitDone;
 }
 
@@ -154,13 +145,10 @@ int run_members_move(const MembersOptions& options) {
          .starting = false,
          .patience = kMembersPatience});
     if (!answer) return print_error(answer.error(), options.json);
-    if (options.json) {
-        print_json(*answer);
-    } else {
-        print_line("This node reaches " + options.name + " at " + options.node +
-                   " now. With automatic failover, run this on every node.");
-    }
-    return kExitDone;
+    return print_done(*answer,
+                      "This node reaches " + options.name + " at " + options.node +
+                          " now. With automatic failover, run this on every node.",
+                      options.json);
 }
 
 int run_members_forget_voters(const MembersOptions& options) {

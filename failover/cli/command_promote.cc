@@ -16,16 +16,13 @@ void print_plan(const std::string& target, const Json& plan) {
                "; connections without the extension must be opened anew there.");
 }
 
-CommandAsk ask_to_promote(const PromoteOptions& options, bool dry_run) {
-    return {.target = options.target,
-            .command = {.kind = OperatorCommand::Kind::promote,
-                        .asserted = options.assert_fenced,
-                        .dry_run = dry_run,
-                        .force = options.force,
-                        .accept_loss = options.accept_loss},
-            .as = options.as,
-            .starting = false,
-            .patience = kPromotionPatience};
+void print_promoted(const std::string& target, const Json& result) {
+    if (!result.value("old_primary_fenced", true)) {
+        print_line(
+            "  NOT FENCED: too few members know the new epoch. Start the old primary only while " +
+            target + " runs.");
+    }
+    print_line(target + " is the primary, at " + text(result, "position"));
 }
 
 }  // namespace
@@ -37,21 +34,17 @@ int run_promote(const PromoteOptions& options) {
                             "promotion may lose commits"},
                            options.json, kExitUsage);
     }
-    const PlannedEnd end =
-        run_planned({.ask = [&](bool dry_run) { return ask_to_promote(options, dry_run); },
-                     .print_plan = [&](const Json& plan) { print_plan(options.target, plan); },
-                     .not_done = "not promoted",
-                     .dry_run = options.dry_run,
-                     .yes = options.yes,
-                     .json = options.json});
-    if (!end.result) return end.code;
-    if (!end.result->value("old_primary_fenced", true)) {
-        print_line(
-            "  NOT FENCED: too few members know the new epoch. Start the old primary only while " +
-            options.target + " runs.");
-    }
-    print_line(options.target + " is the primary, at " + text(*end.result, "position"));
-    return kExitDone;
+    const OperatorCommand command{.kind = OperatorCommand::Kind::promote,
+                                  .asserted = options.assert_fenced,
+                                  .dry_run = options.dry_run,
+                                  .force = options.force,
+                                  .accept_loss = options.accept_loss};
+    return run_planned({.ask = {options.target, command, options.as, false, kPromotionPatience},
+                        .print_plan = std::bind_front(print_plan, options.target),
+                        .print_result = std::bind_front(print_promoted, options.target),
+                        .not_done = "not promoted",
+                        .yes = options.yes,
+                        .json = options.json});
 }
 
 }  // namespace tanist

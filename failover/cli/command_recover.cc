@@ -21,14 +21,10 @@ void print_recovery_plan(const Json& plan) {
     print_survey(plan);
 }
 
-CommandAsk ask_to_recover(const RecoverOptions& options, bool dry_run) {
-    return {.target = options.target,
-            .command = {.kind = OperatorCommand::Kind::recover,
-                        .dry_run = dry_run,
-                        .accept_loss = options.accept_suspect},
-            .as = options.as,
-            .starting = false,
-            .patience = kRecoveryPatience};
+void print_recovered(const std::string& target, const Json& result) {
+    print_line(target + (result.value("already", false)
+                             ? " counts already: it is not suspect, and knows its ballot"
+                             : " counts again"));
 }
 
 }  // namespace
@@ -40,18 +36,15 @@ int run_recover(const RecoverOptions& options) {
                             "--accept-suspect is your word"},
                            options.json, kExitUsage);
     }
-    const PlannedEnd end =
-        run_planned({.ask = [&](bool dry_run) { return ask_to_recover(options, dry_run); },
-                     .print_plan = print_recovery_plan,
-                     .not_done = "nothing was done",
-                     .dry_run = options.dry_run,
-                     .yes = options.yes,
-                     .json = options.json});
-    if (!end.result) return end.code;
-    print_line(options.target + (end.result->value("already", false)
-                                     ? " counts already: it is not suspect, and knows its ballot"
-                                     : " counts again"));
-    return kExitDone;
+    const OperatorCommand command{.kind = OperatorCommand::Kind::recover,
+                                  .dry_run = options.dry_run,
+                                  .accept_loss = options.accept_suspect};
+    return run_planned({.ask = {options.target, command, options.as, false, kRecoveryPatience},
+                        .print_plan = print_recovery_plan,
+                        .print_result = std::bind_front(print_recovered, options.target),
+                        .not_done = "nothing was done",
+                        .yes = options.yes,
+                        .json = options.json});
 }
 
 }  // namespace tanist

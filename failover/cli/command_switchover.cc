@@ -1,9 +1,6 @@
-#include <chrono>
-#include <thread>
-
 #include "failover/cli/commands.h"
 #include "failover/cli/node_command.h"
-#include "replicator/os/clock.h"
+#include "replicator/os/event.h"
 
 namespace tanist {
 namespace {
@@ -12,11 +9,6 @@ using namespace std::chrono_literals;
 
 constexpr Nanos kSwitchoverPatience = 60s;
 constexpr Nanos kWaitSlack = 20ms;
-
-// If the answer has `wait_seconds`, nothing was changed; a switchover is possible after that time.
-double seconds_to_wait(const Json& answer) {
-    return answer.is_object() ? answer.value("wait_seconds", 0.0) : 0.0;
-}
 
 // Waits if that helps: a member that started a moment ago does not vote at once.
 Result<Json> switch_over(const SwitchoverOptions& options) {
@@ -32,11 +24,12 @@ Result<Json> switch_over(const SwitchoverOptions& options) {
         ask.patience = give_up - boot_now();
         Json answer;
         Result<Json> result = command_node(ask, &answer);
-        const double wait = seconds_to_wait(answer);
+        // With `wait_seconds` nothing was changed; a switchover is possible after that time.
+        const double wait = answer.is_object() ? answer.value("wait_seconds", 0.0) : 0.0;
         const Nanos nap = Nanos(static_cast<int64_t>(wait * 1e9)) + kWaitSlack;
         if (result || options.dry_run || wait <= 0 || boot_now() + nap >= give_up) return result;
         if (!told) print_line("Waiting: " + result.error().message);
-        std::this_thread::sleep_for(nap);
+        pause_for(nap);
     }
 }
 
@@ -45,20 +38,13 @@ Result<Json> switch_over(const SwitchoverOptions& options) {
 int run_switchover(const SwitchoverOptions& options) {
     Result<Json> result = switch_over(options);
     if (!result) return print_error(result.error(), options.json);
-    if (options.json) {
-        print_json(*result);
-        return kExitDone;
-    }
     const std::string to = result->value("to", "");
-    if (options.dry_run) {
-        print_line("It can begin: " + options.target + " at " + result->value("position", "") +
-                   ", " + to + " is " + std::to_string(result->value("behind", uint64_t{0})) +
-                   " commits behind");
-        return kExitDone;
-    }
-    print_line(to + " is the primary; " + options.target + " follows it. It took " +
-               say_seconds(result->value("seconds", 0.0)) + ".");
-    return kExitDone;
+    const std::string planned =
+        "It can begin: " + options.target + " at " + result->value("position", "") + ", " + to +
+        " is " + std::to_string(result->value("behind", uint64_t{0})) + " commits behind";
+    const std::string done = to + " is the primary; " + options.target + " follows it. It took " +
+                             say_seconds(result->value("seconds", 0.0)) + ".";
+    return print_done(*result, options.dry_run ? planned : done, options.json);
 }
 
 }  // namespace tanist

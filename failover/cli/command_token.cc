@@ -104,11 +104,7 @@ void print_token(const Token& token) {
 int run_token_show(const TokenOptions& options) {
     Result<Token> token = read_token(options.token);
     if (!token) return print_error(token.error(), options.json);
-    if (options.json) {
-        print_json(token_json(*token));
-    } else {
-        print_token(*token);
-    }
+    options.json ? print_json(token_json(*token)) : print_token(*token);
     return kExitDone;
 }
 
@@ -121,18 +117,15 @@ int run_token_verify(const TokenOptions& options) {
     if (!signer) return print_error(signer.error(), options.json);
     Status valid = failover::verify(*token, *config, IdentitySigner(*signer));
     if (!valid) return print_error(valid.error(), options.json, kExitRefused);
-    if (options.json) {
-        Json json = token_json(*token);
-        json["valid"] = true;
-        json["voters"] = config->voters().size();
-        print_json(json);
-    } else {
-        print_line("Valid: " + std::to_string(token->grants.size()) + " of " +
-                   std::to_string(config->voters().size()) + " voters made " +
-                   to_string(token->leader()) + " the holder of epoch " +
-                   std::to_string(token->epoch().value));
-    }
-    return kExitDone;
+    Json json = token_json(*token);
+    json["valid"] = true;
+    json["voters"] = config->voters().size();
+    return print_done(json,
+                      "Valid: " + std::to_string(token->grants.size()) + " of " +
+                          std::to_string(config->voters().size()) + " voters made " +
+                          to_string(token->leader()) + " the holder of epoch " +
+                          std::to_string(token->epoch().value),
+                      options.json);
 }
 
 }  // namespace tanist

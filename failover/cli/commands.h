@@ -116,34 +116,25 @@ int run_unfence(const TargetOptions& options);
 int run_pause(const TargetOptions& options);
 int run_resume(const TargetOptions& options);
 
-struct PromoteOptions {
-    std::string target;  // a replica's database, or the endpoint of its daemon's admin socket
-    std::string as;      // with a tanist:// address: the directory of an operator's key
+struct PromoteOptions : TargetOptions {
     bool dry_run = false;
     bool force = false;
     bool accept_loss = false;
     std::string assert_fenced;  // the old primary that the operator asserts to be dead
     bool yes = false;           // do not ask
-    bool json = false;
 };
 int run_promote(const PromoteOptions& options);
 
-struct RecoverOptions {
-    std::string target;  // the suspect node's database, or its tanist:// address
-    std::string as;      // with a tanist:// address: the directory of an operator's key
+struct RecoverOptions : TargetOptions {
     bool accept_suspect = false;
     bool dry_run = false;
     bool yes = false;  // do not ask
-    bool json = false;
 };
 int run_recover(const RecoverOptions& options);
 
-struct SwitchoverOptions {
-    std::string target;  // the primary's database, or its daemon's admin socket
-    std::string as;      // with a tanist:// address: the directory of an operator's key
-    std::string to;      // name or endpoint of a member
+struct SwitchoverOptions : TargetOptions {
+    std::string to;  // name or endpoint of a member
     bool dry_run = false;
-    bool json = false;
 };
 int run_switchover(const SwitchoverOptions& options);
 

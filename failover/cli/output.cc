@@ -63,6 +63,11 @@ int print_error(const Error& error, bool json, ExitCode code) {
     return code;
 }
 
+int print_done(const Json& result, const std::string& sentence, bool json) {
+    json ? print_json(result) : print_line(sentence);
+    return kExitDone;
+}
+
 int print_error(const Error& error, bool json) {
     return print_error(error, json, exit_code_of(error));
 }

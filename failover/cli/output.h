@@ -20,6 +20,7 @@ std::string text(const Json& json, const char* key);
 std::string coloured(const std::string& text);
 void print_line(const std::string& text);
 void print_json(const Json& json);
+int print_done(const Json& result, const std::string& sentence, bool json);  // returns kExitDone
 // To stderr for people, as {"error": ...} to stdout for programs.
 int print_error(const Error& error, bool json);
 int print_error(const Error& error, bool json, ExitCode code);

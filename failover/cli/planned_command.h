@@ -3,7 +3,6 @@
 #pragma once
 
 #include <functional>
-#include <optional>
 #include <string>
 
 #include "failover/cli/node_command.h"
@@ -11,21 +10,15 @@
 namespace tanist {
 
 struct PlannedCommand {
-    std::function<CommandAsk(bool dry_run)> ask;
+    CommandAsk ask;
     std::function<void(const Json& plan)> print_plan;
+    std::function<void(const Json& result)> print_result;
     std::string not_done;  // "not promoted": begins the error if the operator does not agree
-    bool dry_run = false;
     bool yes = false;
     bool json = false;
 };
 
-// `result` is set if the command was carried out and people must still be told what that means.
-struct PlannedEnd {
-    int code = 0;
-    std::optional<Json> result;
-};
-
-PlannedEnd run_planned(const PlannedCommand& command);
+int run_planned(const PlannedCommand& command);  // returns the exit code
 // Prints the members' answers, the loss, and the reasons against the plan.
 void print_survey(const Json& plan);
 
