@@ -134,7 +134,9 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
     for (const Asked& node : answering) {
         if (node.said.role == "fenced" && !node.said.votes &&
             node.said.log_end >= best_of(answering)->said.log_end)
-            return way("the primary is fenced", node, "unfence", "");
+            return way(node.said.suspect ? "start the replicas, or to set their commits aside"
+                                         : "the primary is fenced",
+                       node, "unfence", "");
     }
     const Json authority = failover.is_object() ? failover.value("authority", Json()) : Json();
     const bool votes = authority.is_object() && authority.value("votes", false);

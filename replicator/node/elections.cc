@@ -252,6 +252,9 @@ void Elections::take(failover::event::Received& vote) {
 }
 
 Status Elections::start_host() {
+    const auto log_state = [this, set_back = role_.file().behind] {  // as in read_status()
+        return set_back && role_.role() == Role::fenced ? failover::LogState{} : role_.log_state();
+    };
     FailoverStart start{site_.layout,
                         site_.settings,
                         voters_,
@@ -259,7 +262,7 @@ Status Elections::start_host() {
                         was_away_,
                         site_.host.own_endpoint(),
                         role_.file().epoch,
-                        [this] { return role_.log_state(); },
+                        log_state,
                         [this](failover::Action order) { orders_.put(std::move(order)); }};
     auto started = FailoverHost::start(std::move(start), site_.host.epoch_guard());
     if (!started) return std::move(started).error();

@@ -90,7 +90,8 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
     }
     const size_t all = members.size() + 1 + authority.has_value();  // with this node
     const size_t reached = plan.answering.size() + 1 + (authority && authority->would_elect);
-    plan.needed = config.manual() ? all - config.sync_k : all / 2 + 1;
+    const size_t suspects = std::ranges::count_if(answers, &PolledStatus::suspect);
+    plan.needed = config.manual() ? std::min(all, all - config.sync_k + suspects) : all / 2 + 1;
     plan.json["reached"] = reached;
     plan.json["voters"] = all;
     plan.json["needed"] = plan.needed;

@@ -25,9 +25,10 @@ struct PolledStatus {
     Lsn applied;
     bool late = false;  // it applies late on purpose
     bool held = false;
-    bool whole = false;  // its log leads its database to log_end
-    bool open = false;   // it takes writes
-    Lsn primary_end;     // as a replica last heard it
+    bool suspect = false;  // its log may lack confirmed commits
+    bool whole = false;    // its log leads its database to log_end
+    bool open = false;     // it takes writes
+    Lsn primary_end;       // as a replica last heard it
     Position primary_synced;
     std::string database;
     std::string key;  // hex; "": the node runs a version with member lists of format 1
@@ -39,7 +40,6 @@ struct PolledStatus {
     Nanos withholds{0};      // how long the node will grant no vote (Voter::withholds_until)
     bool leads = false;      // the node holds an epoch
     size_t data_needed = 0;  // data members for a promotion that loses nothing
-    bool suspect = false;
     bool lost_hard_state = false;
 };
 

@@ -433,6 +433,7 @@ std::string status_json(const Layout& layout) {
     else
         add_live(json, *control, layout, node->role);
     if (node->behind) {
+        json["set_back"] = true;
         json["problem"] =
             "fenced: a replica has commits that this primary lacks, as after a restore; to keep "
             "them, run `tanist promote` on that replica; to set them aside: tanist unfence " +

@@ -72,7 +72,9 @@ struct Snapshot : Trio {
         REQUIRE(a.writes());
         REQUIRE(equal_soon(a, {&b, &c}));
         REQUIRE(eventually([&] {
-            return json("status b.db")["primary_synced"] == json("status a.db")["position"];
+            const auto end = json("status a.db")["position"];
+            return json("status b.db")["primary_synced"] == end &&
+                   json("status c.db")["primary_synced"] == end;
         }));
         a.daemon.kill();
     }
@@ -219,14 +221,30 @@ TEST_CASE_FIXTURE(Snapshot, "way on: a snapshot asks when a replica comes back a
     SUBCASE("in the same epoch, as with its memory") { resume_snapshot(); }
     for (int i = 0; i < 3; ++i) REQUIRE(a.writes());
     b.start(dir);
-    const std::string command = advice(*this, a.db, "unfence");
-    CHECK(eventually([&] { return run("status a.db").says("to set them aside"); }));
+    advice(*this, a.db, "promote " + b.db);
+    CHECK_FALSE(a.writes());
     CHECK(b.ask("SELECT count(*) FROM t") == "1");
-    must(command);
+    must("unfence a.db");
     c.start(dir);
     CHECK(equal_soon(a, {&b, &c}));
     CHECK(json("diverged list c.db")["diverged"].size() == 1);
     CHECK(a.writes());
+}
+
+TEST_CASE_FIXTURE(Snapshot,
+                  "way on: the log of a snapshot neither outranks nor replaces a replica") {
+    b.daemon.kill();
+    c.daemon.kill();
+    boot_snapshot();
+    for (int i = 0; i < 3; ++i) REQUIRE(a.writes());
+    b.start(dir);
+    advice(*this, a.db, "--force");
+    CHECK(run("promote b.db --yes").says("too few"));
+    c.start(dir);
+    must("promote b.db --yes");
+    CHECK(equal_soon(b, {&a, &c}));
+    CHECK(a.ask("SELECT count(*) FROM t") == "1");
+    CHECK(json("diverged list a.db")["diverged"].size() == 1);
 }
 
 TEST_CASE_FIXTURE(Snapshot, "way on: a primary that lacks only what it had not synced goes on") {
