@@ -64,6 +64,23 @@ void make_application(Database& db, const std::string& path) {
 
 }  // namespace
 
+TEST_CASE("disk full: a first copy that does not fit is completed when there is room") {
+    TempDir dir;
+    const SmallDisk disk(dir.path("disk"), "64m");
+    if (!disk.mounted()) return;
+    ReplicaFixture pair(dir.path("app.db"), disk.path("replica.db"));
+    Database app;
+    make_application(app, pair.primary());
+    REQUIRE(insert(app, 100) == 0);
+    pair.start_replica({"--log-segment-bytes", "1MiB"});
+    disk.fill();
+    pair.start_engine();
+    CHECK(eventually([&] { return shell(dir, kTanist + " status app.db").says("No space"); }));
+    disk.empty();
+    CHECK(
+        eventually([&] { return image_of(disk.path("replica.db")) == image_of(pair.primary()); }));
+}
+
 TEST_CASE("disk full: a replica refuses, says so, and resumes by itself") {
     TempDir dir;
     const SmallDisk disk(dir.path("disk"), "64m");

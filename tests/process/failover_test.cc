@@ -143,6 +143,17 @@ TEST_CASE("promote: a connection of the extension that was opened on a replica w
     CHECK(trio.c.ask("SELECT group_concat(x) FROM t") == "w,late");
 }
 
+TEST_CASE_FIXTURE(Trio, "promote: rows that the old primary took without its daemon are saved") {
+    a.daemon.kill();
+    StockSqlite(a.db).must("INSERT INTO t VALUES('only here')");
+    must("promote b.db --yes");
+    a.start(dir);
+    REQUIRE(equal_soon(b, {&a}));
+    const std::string name = json("diverged list a.db")["diverged"][0]["name"];
+    must("diverged export a.db " + name + " lost.db");
+    CHECK(StockSqlite(dir.path("lost.db")).ask("SELECT here FROM tanist_row") == "only here");
+}
+
 TEST_CASE("promote: the old primary comes back as a replica, its lost commits saved") {
     Trio trio;
     trio.b.daemon.kill();
