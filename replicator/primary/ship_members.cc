@@ -41,10 +41,11 @@ void ShipLoop::complete(MemberList& list) const {
         return m.endpoint == own_endpoint_ || has(endpoints_, m.endpoint) ||
                (own_settings && m.of_settings && !has(replicas, m.endpoint));
     });
-    // The address of a wildcard is a guess, and voters have proved the address in the list.
+    // The address of a wildcard is a guess, and other voters have proved the address in the list.
     Member& self = *list.node_of(key);
+    const auto voters = config_of(list);
     const bool knows_better =
-        list.voters.empty() && !endpoints_.empty() &&
+        voters && voters->members.size() < 2 && !endpoints_.empty() &&
         (!options_.settings.advertise.empty() || !is_wildcard(endpoints_.front()));
     if (self.endpoint.empty() || knows_better) self.endpoint = own_endpoint_;
     self.priority = options_.settings.failover.priority;

@@ -187,6 +187,14 @@ TEST_CASE_FIXTURE(Voters, "way on: all voters have moved") {
     CHECK_MESSAGE(all_go_on(), story());
 }
 
+TEST_CASE_FIXTURE(Voters, "way on: all have moved, and a forced node gives its new address") {
+    restart_elsewhere({&a, &b, &c});
+    must("promote a.db --yes --force --accept-loss --assert-fenced b");
+    for (const Voter* node : {&b, &c})
+        must("members move a.db " + node->name + " " + node->endpoint);
+    CHECK_MESSAGE(all_go_on(), story());
+}
+
 TEST_CASE_FIXTURE(Voters, "way on: a lost ballot is replaced if the third voter is gone") {
     a.daemon.kill();
     c.daemon.kill();
