@@ -31,8 +31,8 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     std::erase_if(*members, [&](const Member& member) { return !list->may_lead(member.key); });
     const bool booted = !self.moved && self.boot != to_string(boot_id());
     std::optional<Superseded> highest;
-    for (const PolledStatus& answer :
-         poll_status(layout, settings, *members, patience_of(settings))) {
+    for (const PolledStatus& answer : poll_status(
+             layout, settings, *members, self.moved ? kPollPatience : patience_of(settings))) {
         if (!answer.reached || answer.cluster != to_string(self.cluster) ||
             answer.group != to_string(self.group)) {
             continue;

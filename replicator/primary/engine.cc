@@ -34,12 +34,12 @@ constexpr Nanos kSyncLook = 200us;
 constexpr Nanos kServiceStays = 300ms;
 
 // A new boot of the machine starts a new epoch: the log's unsynced tail may be gone, and its LSNs
-// must not get another meaning.
-Result<NodeFile> enter_epoch(const Layout& layout, NodeFile node, bool elected) {
+// must not get another meaning. So does a log that has lost records in this boot.
+Result<NodeFile> enter_epoch(const Layout& layout, NodeFile node, bool elected, bool log_failed) {
     std::string boot = to_string(boot_id());
     // With elections, only a token begins an epoch. Until then commits belong to the last one.
     if (elected && node.epoch.value != 0) return node;
-    if (node.epoch.value == 0 || node.boot != boot) {
+    if (node.epoch.value == 0 || node.boot != boot || log_failed) {
         bool first_start = node.epoch.value != 0 && node.boot.empty();
         if (!first_start) node.epoch = node.epoch.next();
         node.boot = boot;
@@ -76,7 +76,6 @@ struct Engine::State {
 
     Status open();
     Status enter();
-    bool log_has_failed() const;
     Status run(const SqliteApi& api);
     void begin_acks();
     void publish_rule();
@@ -89,12 +88,6 @@ struct Engine::State {
     void hear_of(const Superseded& news);
     void fence(const Superseded& news);
 };
-
-// Replicas may also be ahead if the log failed in this boot. The database then lacks no commit.
-bool Engine::State::log_has_failed() const {
-    return !node.moved && node.boot == to_string(boot_id()) &&
-           (log->recovery().created || control.captured().position.lsn > log->end().position.lsn);
-}
 
 // Was this node superseded while it was away? This is asked before a new boot begins an epoch,
 // whose number may be the new primary's, and before the application may write. If it was, the
@@ -109,7 +102,10 @@ Status Engine::State::enter() {
             return ok_status();
         }
     }
-    if (!options.elected && !log_has_failed()) began = {node.epoch, log->end().position.lsn};
+    // If the log failed in this boot, replicas are ahead although the database lacks no commit.
+    const bool log_failed = !node.moved && !options.database_is_at_log_end &&
+                            control.captured().position.lsn > log->end().position.lsn;
+    if (!options.elected && !log_failed) began = {node.epoch, log->end().position.lsn};
     if (const bool behind = began && options.furthest > log->end().position; behind || node.moved) {
         node.moved = false;
         node.behind |= behind;
@@ -121,7 +117,7 @@ Status Engine::State::enter() {
         options.holds_epoch = false;
         return ok_status();
     }
-    auto entered = enter_epoch(layout, std::move(node), options.elected);
+    auto entered = enter_epoch(layout, std::move(node), options.elected, log_failed);
     if (!entered) return std::move(entered).error();
     node = std::move(entered).value();
     return ok_status();

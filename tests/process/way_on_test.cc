@@ -267,6 +267,19 @@ TEST_CASE_FIXTURE(Snapshot, "way on: a primary that lacks only what it had not s
     CHECK(a.writes());
 }
 
+TEST_CASE_FIXTURE(Trio, "way on: a primary that lost only its log goes on in a new epoch") {
+    for (int i = 0; i < 10; ++i) REQUIRE(a.writes());
+    REQUIRE(equal_soon(a, {&b, &c}));
+    b.daemon.stop();
+    a.daemon.stop();
+    std::filesystem::remove_all(Layout(a.db).log());
+    a.start(dir);
+    REQUIRE(a.writes());
+    restart();
+    CHECK(equal_soon(a, {&b, &c}));
+    CHECK(run("status a.db").says("primary, epoch 2"));
+}
+
 TEST_CASE_FIXTURE(Trio, "way on: a replica that is killed after a sync and then read is promoted") {
     a.daemon.stop();
     REQUIRE(a.writes());
