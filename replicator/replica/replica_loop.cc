@@ -26,6 +26,7 @@ void ReplicaLoop::start(ReceiverStart start) {
     peer_auth_ = &shared_.host->peer_auth();
     receiver_ = std::make_unique<Receiver>(std::move(start));
     synced_ = synced_kept_ = read_primary_synced(shared_.layout);
+    publish_view();  // a killed daemon may have left an older position
     thread_ = std::thread([this] { run(); });
 }
 
