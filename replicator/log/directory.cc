@@ -229,6 +229,7 @@ class Finder {
         if (!scan.ok()) return Error(scan.error()).in(directory_ + "/" + name);
         found_.segments.push_back(opened->found);
         found_.segments.back().end_offset = scan->end_offset;
+        found_.segments.back().record_bytes = scan->record_bytes;
         found_.records += scan->records;
         found_.end = scan->end;
         if (scan->last) found_.last = scan->last;

@@ -25,6 +25,7 @@ struct FoundSegment {
     RecordForm form;
     uint64_t file_bytes = 0;
     uint64_t end_offset = kRecordsAt;  // after its last record
+    uint64_t record_bytes = 0;         // with whole pages
 };
 
 struct FoundLog {

@@ -225,7 +225,7 @@ Status Log::State::complete(RecordHeader& header,
         form().seal_head(nonce, header.lsn, bytes, sealed);
         head = sealed;
     }
-    const uint64_t end = record_at + form().stored_bytes(payload_bytes);
+    uint64_t end = record_at + form().stored_bytes(payload_bytes);
     buffer.resize(static_cast<size_t>(end - buffer_at));
     if (through) {
         // The head is written last: without it the record does not exist.
@@ -241,13 +241,29 @@ Status Log::State::complete(RecordHeader& header,
     } else {
         std::copy(head.begin(), head.end(),
                   buffer.begin() + static_cast<ptrdiff_t>(record_at - buffer_at));
+        if (deltas) end = store_as_delta(header);
     }
     appending = false;
     last = header;
     finished = {header.position(), header.chain};
     std::lock_guard lock(mutex);
     segments.back().end_offset = end;
+    segments.back().record_bytes += header.record_bytes();
     return ok_status();
+}
+
+// Shortens the buffer's last record if that pays, and returns its end.
+uint64_t Log::State::store_as_delta(const RecordHeader& header) {
+    const size_t from = static_cast<size_t>(record_at - buffer_at);
+    const ByteView stored =
+        deltas->encode(header, ByteView(buffer).subspan(from + kRecordHeaderBytes), record_at);
+    if (!stored.empty()) {
+        buffer.resize(from + kRecordHeaderBytes);
+        mark_as_delta(stored, MutableBytes(buffer).subspan(from));
+        ByteWriter(buffer).raw(stored);
+        buffer.resize(from + form().stored_bytes(stored.size()));
+    }
+    return buffer_at + buffer.size();
 }
 
 void Log::State::drop_append() {
@@ -276,7 +292,8 @@ Status Log::State::flush_buffer() {
 Status Log::State::make_room(uint64_t payload) {
     // Only the owner thread changes `segments`, so it reads them without the lock.
     const LiveSegment& end = segments.back();
-    if (end.end_offset + form().stored_bytes(payload) <= end.file_bytes) return ok_status();
+    const uint64_t filled = kRecordsAt + end.counted_bytes();
+    if (filled + form().stored_bytes(payload) <= end.file_bytes) return ok_status();
     // The next segment may be sealed or plain. Sealed records are longer.
     const uint64_t record_bytes =
         std::max(form().stored_bytes(payload), new_form().stored_bytes(payload));
@@ -293,6 +310,7 @@ Status Log::State::make_room(uint64_t payload) {
 // one.
 Status Log::State::roll(uint64_t bytes) {
     TANIST_TRY(flush_buffer());
+    trim_tail();
     if (!options.sync_later) {
         TANIST_TRY(sync_tail());
         durable = finished.position.lsn;
@@ -394,7 +412,7 @@ Result<std::optional<LogSync>> Log::begin_sync(bool records) {
         task->head_first_ = s.segments.back().first();
         // The mark is left out; it is written separately.
         task->head_bytes_.resize(kSegmentHeaderBytes);
-        seal_segment({s.group, s.segments.back().previous, s.form().key_id()},
+        seal_segment({s.group, s.segments.back().previous, s.form().key_id(), s.deltas.has_value()},
                      std::span(task->head_bytes_).first<kSegmentHeaderBytes>());
         task->directory_ = s.directory;
     }
@@ -475,13 +493,14 @@ bool Log::was_removed() const {
 Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes) {
     State& s = *state_;
     s.recent.release_if_idle();
-    uint64_t held = stat().bytes;
+    uint64_t held = 0;
+    for (const LiveSegment& segment : s.segments) held += segment.counted_bytes();
     while (s.segments.size() > 1) {
         const LiveSegment oldest = s.segments.front();
         const Lsn next_first = s.segments[1].first();
         if (next_first > s.published.position.lsn.next()) break;
         if (next_first > s.head_durable) break;
-        const uint64_t bytes = oldest.end_offset - kRecordsAt;
+        const uint64_t bytes = oldest.counted_bytes();
         const bool over = held > s.options.bytes_max;
         const bool unneeded =
             needed.value != 0 && next_first <= needed && held - bytes >= keep_bytes;

@@ -38,6 +38,9 @@ struct LogOptions {
     // So much of the newest records stays in memory for the readers, until retain() finds the log
     // idle.
     size_t recent_bytes = 0;
+    // New segments store small commits as deltas, unless they are sealed. segment_bytes and
+    // retention count whole pages all the same: they bound the work of a start and of a catch-up.
+    bool deltas = false;
 };
 
 // A sync that another thread performs: Log::begin_sync(), LogSync::run(), Log::end_sync().
@@ -61,7 +64,7 @@ class LogSync {
 
 struct LogStat {
     uint64_t segments = 0;
-    uint64_t bytes = 0;  // of records
+    uint64_t bytes = 0;  // of records, as stored
     Lsn first;           // oldest record; zero if there is none
     LogPoint base;       // the point before `first`
     LogPoint end;

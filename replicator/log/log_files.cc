@@ -10,6 +10,7 @@ namespace tanist {
 namespace {
 
 constexpr size_t kSparesMax = 3;
+constexpr size_t kReusedSegments = 8;
 constexpr uint64_t kZeroBytes = 1u << 20;
 constexpr uint64_t kCopiedTogether = 1u << 20;
 constexpr uint64_t kSmallSync = 64u << 10;
@@ -42,6 +43,7 @@ Status write_again(File& file, uint64_t bytes) {
 Result<File> Log::State::make_segment(const std::string& name, const LogPoint& previous,
                                       uint64_t bytes) {
     const std::string fresh = path(kFreshName);
+    const bool has_deltas = options.deltas && !options.seal;
     const bool recycle = !spares.empty() && bytes == options.segment_bytes && name != kResetName;
     if (recycle) {
         TANIST_TRY(rename_path(path(spares.back()), fresh));
@@ -54,7 +56,7 @@ Result<File> Log::State::make_segment(const std::string& name, const LogPoint& p
         if (!file.ok()) return file;
         TANIST_TRY(file->allocate(bytes));
         std::array<uint8_t, kRecordsAt> head{};
-        SegmentHeader header{group, previous, new_form().key_id()};
+        SegmentHeader header{group, previous, new_form().key_id(), has_deltas};
         seal_segment(header, std::span(head).first<kSegmentHeaderBytes>());
         const Lsn known = name == kResetName ? previous.position.lsn : durable;
         seal_mark({boot, known}, std::span(head).subspan<kMarkAt, kMarkBytes>());
@@ -68,9 +70,11 @@ Result<File> Log::State::make_segment(const std::string& name, const LogPoint& p
     };
     Result<File> file = fill();
     if (!file.ok()) static_cast<void>(remove_path(fresh).ok());
+    if (file.ok()) deltas = has_deltas ? std::optional(StoredDeltas()) : std::nullopt;
     mark_place = 1;
     synced_at = kRecordsAt;
-    blocks_to = recycle ? bytes : kRecordsAt;
+    // Deltas may have used only the start of a spare.
+    blocks_to = recycle && !has_deltas ? bytes : kRecordsAt;
     return file;
 }
 
@@ -112,8 +116,9 @@ Status Log::State::adopt(FoundLog&& found) {
     last = found.last;
     published = finished = found.end;
     for (const FoundSegment& s : found.segments) {
-        segments.push_back({s.header.previous, s.file_bytes, s.end_offset, s.form});
+        segments.push_back({s.header.previous, s.file_bytes, s.end_offset, s.form, s.record_bytes});
     }
+    if (found.segments.back().header.has_deltas) deltas.emplace();
     if (options.seal) TANIST_TRY(drop_spares());
     if (found.resetting) TANIST_TRY(finish_reset());
     if (!found.unfinished.empty()) {
@@ -225,6 +230,17 @@ void Log::State::write_blocks_ahead() {
     const uint64_t from = std::max(buffer_at, blocks_to);
     const uint64_t to = std::min(buffer_at + kBlocksAhead, segments.back().file_bytes);
     if (from < to && write_zeros(tail, from, to).ok()) blocks_to = to;
+}
+
+// A short log reuses its files, so it needs no new space. A long one gives back what deltas have
+// saved.
+void Log::State::trim_tail() {
+    const uint64_t used = segments.back().end_offset;
+    if (!deltas || segments.size() <= kReusedSegments || used > segments.back().file_bytes / 2 ||
+        !tail.truncate(used).ok())
+        return;
+    std::lock_guard lock(mutex);
+    segments.back().file_bytes = used;
 }
 
 // Requires: the segment is no longer in `segments`.

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <array>
 
+#include <utility>
 #include "replicator/log/log_state.h"
 
 namespace tanist {
@@ -8,6 +9,7 @@ namespace {
 
 // One offset is kept per this many records. A step back reads half as many headers.
 constexpr uint64_t kIndexEvery = 4;
+constexpr uint64_t kReadAheadBytes = 32u << 10;
 
 Error gone(Lsn lsn) {
     return {Errc::not_found, "LSN " + std::to_string(lsn.value) + " is not in the log"};
@@ -30,7 +32,13 @@ struct LogReader::State {
     std::optional<StoredHead> cached;
     uint64_t cached_at = 0;
     RecordForm form;  // of the open segment
-    Bytes sealed;     // stored bytes, for read_run()
+    Bytes stored;     // read from the open segment; it only grows
+    StoredDeltas deltas;
+    Bytes decoded;            // the payload of a delta record...
+    uint64_t decoded_at = 0;  // ...and its offset; 0: none
+    const StoredRead from_segment = [this](uint64_t at, MutableBytes out) {
+        return read_at(at, out);
+    };
 
     explicit State(const Log::State& l) : log(l) {}
 
@@ -62,6 +70,8 @@ struct LogReader::State {
     void forget() {
         file.close();
         index.clear();
+        deltas = {};
+        decoded_at = 0;
         cached.reset();
     }
 
@@ -105,13 +115,32 @@ struct LogReader::State {
                                         " belongs"};
     }
 
-    uint64_t stored_bytes(const RecordHeader& header) const {
-        return form.stored_bytes(header.payload_bytes);
-    }
-    uint64_t behind_cached() const { return cached_at + stored_bytes(cached->header); }
+    uint64_t behind_cached() const { return cached_at + form.stored_bytes(*cached); }
 
-    // Reads bytes of the record in `cached` as on the wire, also if the segment is sealed.
-    Status read_wire(uint64_t offset, MutableBytes out) const {
+    MutableBytes room_for(size_t bytes) {
+        if (stored.size() < bytes) stored.resize(bytes);
+        return MutableBytes(stored).first(bytes);
+    }
+
+    // Of the record in `cached`. A delta record has its page numbers where a whole one has them.
+    Status read_payload(uint64_t from, MutableBytes out) {
+        const RecordHeader& header = cached->header;
+        if (!cached->is_delta() || from + out.size() <= uint64_t{header.page_count} * 4) {
+            return form.read_payload(from_segment, cached_at, *cached, from, out);
+        }
+        if (std::exchange(decoded_at, 0) != cached_at) {
+            const MutableBytes bytes = room_for(cached->delta_bytes);
+            decoded.resize(header.payload_bytes);
+            TANIST_TRY(form.read_payload(from_segment, cached_at, *cached, 0, bytes));
+            TANIST_TRY(deltas.decode(from_segment, cached_at, *cached, bytes, decoded));
+        }
+        decoded_at = cached_at;
+        std::copy_n(&decoded[from], out.size(), out.begin());
+        return ok_status();
+    }
+
+    // Reads bytes of the record in `cached` as on the wire, however it is stored.
+    Status read_wire(uint64_t offset, MutableBytes out) {
         if (offset < kRecordHeaderBytes) {
             const size_t count = std::min<size_t>(out.size(), kRecordHeaderBytes - offset);
             std::copy_n(cached->bytes.begin() + static_cast<ptrdiff_t>(offset), count, out.begin());
@@ -121,11 +150,7 @@ struct LogReader::State {
         const uint64_t payload_end = kRecordHeaderBytes + cached->header.payload_bytes;
         if (offset < payload_end && !out.empty()) {
             const size_t count = std::min<uint64_t>(out.size(), payload_end - offset);
-            const StoredRead from_file = [this](uint64_t at, MutableBytes bytes) {
-                return read_at(at, bytes);
-            };
-            Status got = form.read_payload(from_file, cached_at, *cached,
-                                           offset - kRecordHeaderBytes, out.first(count));
+            Status got = read_payload(offset - kRecordHeaderBytes, out.first(count));
             if (!got.ok()) return Error(got.error()).in(file.path());
             out = out.subspan(count);
         }
@@ -168,7 +193,7 @@ struct LogReader::State {
     }
 
     Result<LogReader::Run> read_records(Lsn from, Lsn end, size_t bytes_max, Bytes& out);
-    Status open_record(const StoredHead& head, ByteView stored, Bytes& out) const;
+    Status open_cached(ByteView record, Bytes& out);
 
     // Makes `cached` the header of `lsn`.
     Status locate(Lsn lsn) {
@@ -228,30 +253,32 @@ Result<LogReader::Run> LogReader::read_run(Lsn from, Lsn last, size_t bytes_max,
 Result<LogReader::Run> LogReader::State::read_records(Lsn from, Lsn end, size_t bytes_max,
                                                       Bytes& out) {
     const uint64_t start = cached_at;
-    const size_t before = out.size();
-    // Bytes after the last record may be anything, so a single record is read alone. Plain records
-    // are read directly into `out`.
-    Bytes& stored = form.sealed() ? sealed : out;
-    const size_t stored_from = form.sealed() ? 0 : before;
-    stored.resize(stored_from + (from == end ? stored_bytes(cached->header) : bytes_max));
-    Result<size_t> got = read_at(start, MutableBytes(stored).subspan(stored_from));
+    // Bytes after the last record may be anything, so a single record is read alone. For several,
+    // the first one tells
+    // roughly how much is stored of a run.
+    const uint64_t first_bytes = form.stored_bytes(*cached);
+    const uint64_t records =
+        std::min(end.value - from.value + 1, bytes_max / cached->header.record_bytes());
+    const uint64_t guess = cached->is_delta() ? records * first_bytes + kReadAheadBytes : bytes_max;
+    const MutableBytes bytes = room_for(from == end ? first_bytes : std::max(first_bytes, guess));
+    Result<size_t> got = read_at(start, bytes);
     if (!got.ok()) return std::move(got).error();
-    const size_t stored_bytes_read = *got;
+    out.reserve(out.size() + records * cached->header.record_bytes());
     Run run{from, 0};
     uint64_t at = 0;  // of the next record, in what was read
     for (Lsn lsn = from; lsn <= end; lsn = lsn.next()) {
-        const ByteView left = ByteView(stored).subspan(stored_from, stored_bytes_read).subspan(at);
+        const ByteView left = bytes.first(*got).subspan(at);
         if (left.size() < form.head_bytes()) break;
         Result<StoredHead> head = decode(left.first(form.head_bytes()), start + at, lsn);
         if (!head.ok()) {
             if (lsn == from || present(from)) return std::move(head).error();
             break;
         }
-        const uint64_t whole = stored_bytes(head->header);
+        const uint64_t whole = form.stored_bytes(*head);
         if (whole > left.size() || run.bytes + head->header.record_bytes() > bytes_max) break;
-        if (form.sealed()) TANIST_TRY(open_record(*head, left, out));
         cached = *head;
         cached_at = start + at;
+        TANIST_TRY(open_cached(left.first(whole), out));
         run = {lsn, run.bytes + head->header.record_bytes()};
         at += whole;
     }
@@ -259,19 +286,28 @@ Result<LogReader::Run> LogReader::State::read_records(Lsn from, Lsn end, size_t 
     return run;
 }
 
-// Opens the sealed record at the beginning of `stored` and appends it to `out`.
-Status LogReader::State::open_record(const StoredHead& head, ByteView stored, Bytes& out) const {
-    const StoredRead from_memory = [stored](uint64_t at, MutableBytes bytes) -> Result<size_t> {
-        const size_t count = std::min<size_t>(bytes.size(), stored.size() - at);
-        std::copy_n(stored.begin() + static_cast<ptrdiff_t>(at), count, bytes.begin());
+// Appends the record in `cached` to `out`, as on the wire. `record`: its stored bytes.
+Status LogReader::State::open_cached(ByteView record, Bytes& out) {
+    const StoredHead& head = *cached;
+    if (!form.sealed() && !head.is_delta()) {
+        ByteWriter(out).raw(record);
+        return ok_status();
+    }
+    const auto from_memory = [record](uint64_t at, MutableBytes bytes) -> Result<size_t> {
+        const size_t count = std::min<size_t>(bytes.size(), record.size() - at);
+        std::copy_n(record.begin() + static_cast<ptrdiff_t>(at), count, bytes.begin());
         return count;
     };
     const size_t at = out.size();
     out.resize(at + head.header.record_bytes());
-    std::copy(head.bytes.begin(), head.bytes.end(), out.begin() + static_cast<ptrdiff_t>(at));
+    std::ranges::copy(head.bytes, &out[at]);
     const MutableBytes payload = MutableBytes(out).subspan(
         at + kRecordHeaderBytes, static_cast<size_t>(head.header.payload_bytes));
-    Status opened = form.read_payload(from_memory, 0, head, 0, payload);
+    Status opened =
+        form.sealed()
+            ? form.read_payload(from_memory, 0, head, 0, payload)
+            : deltas.decode(from_segment, cached_at, head,
+                            record.subspan(kRecordHeaderBytes, head.delta_bytes), payload);
     return opened.ok() ? std::move(opened) : Status(Error(opened.error()).in(file.path()));
 }
 

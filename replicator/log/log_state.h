@@ -11,6 +11,7 @@
 #include "replicator/log/log.h"
 #include "replicator/log/recent_writes.h"
 #include "replicator/log/record_form.h"
+#include "replicator/log/stored_delta.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -21,6 +22,9 @@ struct LiveSegment {
     uint64_t file_bytes = 0;
     uint64_t end_offset = kRecordsAt;  // after the last record written or buffered
     RecordForm form;
+    uint64_t record_bytes = 0;  // with whole pages
+    // Counts against the bounds. Sealed records are longer than whole ones.
+    uint64_t counted_bytes() const { return std::max(record_bytes, end_offset - kRecordsAt); }
     Lsn first() const { return previous.position.lsn.next(); }
 };
 
@@ -44,7 +48,8 @@ struct Log::State {
     RecentWrites recent;
 
     // -- owner thread only, from here on.
-    File tail;  // the last segment
+    File tail;                           // the last segment
+    std::optional<StoredDeltas> deltas;  // of the tail; nothing: it stores whole pages
     // Earlier segments that are not yet synced (LogOptions::sync_later), oldest first.
     struct Unsynced {
         Lsn first;
@@ -99,6 +104,8 @@ struct Log::State {
     const RecordForm& form() const { return segments.back().form; }
     Status make_room(uint64_t payload_bytes);
     Status roll(uint64_t bytes);
+    void trim_tail();
+    uint64_t store_as_delta(const RecordHeader& header);
     Status flush_buffer();
     Status sync_tail();
     Result<LogPoint> synced_through(const LogPoint& point);

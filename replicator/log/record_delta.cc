@@ -46,14 +46,7 @@ struct DeltaEncoder {
 
     bool piece(Bytes& base) {
         const ByteView image = in.raw(base.size());
-        for (size_t at = 0; at < image.size();) {
-            const Match match = next_match(image, base, at);
-            out.u16(static_cast<uint16_t>(match.begin - at));
-            out.raw(image.subspan(at, match.begin - at));
-            out.u16(static_cast<uint16_t>(match.end - match.begin));
-            out.u8(static_cast<uint8_t>(match.shift));
-            at = match.end;
-        }
+        append_delta(image, base, out);
         std::copy(image.begin(), image.end(), base.begin());
         return in.ok();
     }
@@ -66,15 +59,7 @@ struct DeltaDecoder {
 
     bool piece(Bytes& base) {
         const size_t begin = run.size();
-        while (run.size() - begin < base.size()) {
-            out.raw(in.raw(in.u16()));
-            const size_t at = run.size() - begin;
-            const size_t count = in.u16();
-            const size_t there = at + static_cast<int8_t>(in.u8());  // wraps below zero
-            if (!in.ok() || count > base.size() || std::max(at, there) > base.size() - count)
-                return false;
-            out.raw(ByteView(base).subspan(there, count));
-        }
+        if (!apply_delta(in, base, run)) return false;
         std::copy_n(&run[begin], base.size(), base.begin());
         return true;
     }
@@ -83,6 +68,32 @@ struct DeltaDecoder {
 Error malformed_run() { return {Errc::corrupt, "the deltas of a message are not whole records"}; }
 
 }  // namespace
+
+void append_delta(ByteView image, ByteView base, ByteWriter& out) {
+    for (size_t at = 0; at < image.size();) {
+        const Match match = next_match(image, base, at);
+        out.u16(static_cast<uint16_t>(match.begin - at));
+        out.raw(image.subspan(at, match.begin - at));
+        out.u16(static_cast<uint16_t>(match.end - match.begin));
+        out.u8(static_cast<uint8_t>(match.shift));
+        at = match.end;
+    }
+}
+
+bool apply_delta(ByteReader& steps, ByteView base, Bytes& out) {
+    ByteWriter image(out);
+    const size_t begin = out.size();
+    while (out.size() - begin < base.size()) {
+        image.raw(steps.raw(steps.u16()));
+        const size_t at = out.size() - begin;
+        const size_t count = steps.u16();
+        const size_t there = at + static_cast<int8_t>(steps.u8());  // wraps below zero
+        if (!steps.ok() || count > base.size() || std::max(at, there) > base.size() - count)
+            return false;
+        image.raw(ByteView(base).subspan(there, count));
+    }
+    return true;
+}
 
 // A slot has no tag. The image of another page is a poor base, but both sides have the same one.
 Bytes& RecordDeltas::base_of(uint32_t page, uint32_t page_bytes) {

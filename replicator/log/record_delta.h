@@ -16,6 +16,11 @@ namespace tanist {
 constexpr size_t kRunBytesMax = 64u << 10;     // of the records of one call
 constexpr size_t kDeltaCacheBytes = 8u << 20;  // of the images that an object keeps
 
+// Appends the steps that make `image` of `base`. Requires: both have one size, below 64 KiB.
+void append_delta(ByteView image, ByteView base, ByteWriter& out);
+// Takes the steps of one image from `steps`, and appends that image. False: they are malformed.
+bool apply_delta(ByteReader& steps, ByteView base, Bytes& out);
+
 class RecordDeltas {
   public:
     // Appends the deltas of `run` to `out`. They are at most 3 % longer than the run. corrupt: the

@@ -1,5 +1,5 @@
-// How a segment stores records: as on the wire ("plain"), or sealed by a LogCipher. Format:
-// docs/log-format.md, "Sealed records". Pure; the caller supplies the nonce.
+// How a segment stores records: as on the wire ("plain"), as deltas (stored_delta.h), or sealed by
+// a LogCipher. Format: docs/log-format.md, "Sealed records". Pure; the caller supplies the nonce.
 //
 // A RecordForm is a value that may be copied freely. Copies share the immutable cipher.
 #pragma once
@@ -18,15 +18,26 @@ constexpr uint16_t kSealedVersion = 1;
 constexpr size_t kSealedOpenBytes = 32;
 constexpr size_t kSealedHeadBytes = kSealedOpenBytes + kRecordHeaderBytes + kSealTagBytes;
 
+// A commit with a longer payload is stored whole. Part of the format.
+constexpr size_t kDeltaPayloadBytesMax = 64u << 10;
+
 // The head of a stored record, opened.
 struct StoredHead {
     RecordHeader header;
     std::array<uint8_t, kRecordHeaderBytes> bytes{};  // as on the wire
     SealNonce nonce;                                  // zeros when plain
+    uint32_t delta_bytes = 0;  // of the stored payload; 0: the record is stored whole
+    uint64_t delta_hash = 0;
+    bool is_delta() const { return delta_bytes != 0; }
 };
 
 // Reads stored bytes of the segment. Returns fewer than requested only at the end.
 using StoredRead = std::function<Result<size_t>(uint64_t offset, MutableBytes out)>;
+
+// corrupt: the segment ends before `out` is full.
+Status read_stored(const StoredRead& read, uint64_t offset, MutableBytes out);
+// Makes the header in `head` that of a delta record with this stored payload.
+void mark_as_delta(ByteView stored_payload, MutableBytes head);
 
 class RecordForm {
   public:
@@ -42,11 +53,15 @@ class RecordForm {
     uint64_t stored_payload_bytes(uint64_t payload_bytes) const;
     // Stored size of head and payload, padded to a multiple of 8.
     uint64_t stored_bytes(uint64_t payload_bytes) const;
+    uint64_t stored_bytes(const StoredHead& head) const {
+        return stored_bytes(head.is_delta() ? head.delta_bytes : head.header.payload_bytes);
+    }
 
     // Errors as for decode_record_header(); also corrupt if the seal does not match. Requires:
     // `stored` has head_bytes() bytes, or the rest of the segment.
     Result<StoredHead> open_head(ByteView stored) const;
     // Payload bytes [from, from + out.size()) of the record whose head is at `record_at`.
+    // Deltas are not decoded.
     Status read_payload(const StoredRead& read, uint64_t record_at, const StoredHead& head,
                         uint64_t from, MutableBytes out) const;
 

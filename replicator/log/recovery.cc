@@ -4,6 +4,7 @@
 
 #include <cstring>
 #include "replicator/base/hash.h"
+#include "replicator/log/stored_delta.h"
 
 namespace tanist {
 namespace {
@@ -47,7 +48,8 @@ class Window {
 struct Spot {
     enum class Kind { good, empty, broken_header, broken_payload };
     Kind kind = Kind::empty;
-    RecordHeader header;  // good and broken_payload
+    RecordHeader header;        // good and broken_payload
+    uint64_t stored_bytes = 0;  // the same
     std::string why;
 };
 
@@ -71,9 +73,10 @@ class Scanner {
                 break;
             }
             const uint64_t offset = scan_.end_offset;
-            scan_.end_offset += stored_bytes(spot->header);
+            scan_.end_offset += spot->stored_bytes;
             scan_.end = {spot->header.position(), spot->header.chain};
             scan_.records += 1;
+            scan_.record_bytes += spot->header.record_bytes();
             scan_.last = spot->header;
             if (ask_.visit && !ask_.visit(offset, spot->header)) {
                 scan_.stopped = true;
@@ -84,9 +87,6 @@ class Scanner {
     }
 
   private:
-    uint64_t stored_bytes(const RecordHeader& header) const {
-        return ask_.form.stored_bytes(header.payload_bytes);
-    }
     bool is_last_segment() const { return !ask_.until.has_value(); }
     bool may_be_missing(Lsn lsn) const { return ask_.power_lost && lsn > ask_.durable; }
     Lsn expected() const { return scan_.end.position.lsn.next(); }
@@ -118,6 +118,7 @@ class Scanner {
         }
         const RecordHeader* header = &head->header;
         spot.header = *header;
+        spot.stored_bytes = ask_.form.stored_bytes(*head);
         // A recycled segment has old records after its tail. They are whole, but not the next ones.
         spot.why = why_not_next(*header, ask_.header.group, scan_.end);
         if (!spot.why.empty()) {
@@ -125,14 +126,14 @@ class Scanner {
             if (!stale) spot.kind = Spot::Kind::broken_header;
             return spot;
         }
-        if (at + stored_bytes(*header) > source_.bytes()) {
+        if (at + spot.stored_bytes > source_.bytes()) {
             spot.kind = Spot::Kind::broken_payload;
             spot.why = "the file ends within the record";
             return spot;
         }
         spot.kind = Spot::Kind::good;
         if (wants_payload(header->lsn)) {
-            Result<bool> fits = payload_fits(at, *head);
+            Result<bool> fits = head->is_delta() ? deltas_fit(at, *head) : payload_fits(at, *head);
             if (!fits.ok()) return std::move(fits).error();
             if (!*fits) {
                 spot.kind = Spot::Kind::broken_payload;
@@ -140,6 +141,20 @@ class Scanner {
             }
         }
         return spot;
+    }
+
+    // The hash of the stored bytes shows a torn write. Only a full check builds the pages.
+    Result<bool> deltas_fit(uint64_t at, const StoredHead& head) {
+        Result<ByteView> stored =
+            window_.at(at + kRecordHeaderBytes, head.delta_bytes, kWindowBytes);
+        if (!stored.ok()) return std::move(stored).error();
+        if (hash64(*stored) != head.delta_hash) return false;
+        if (!ask_.check_payloads) return true;
+        part_.resize(head.header.payload_bytes);
+        Status got = deltas_.decode(std::bind_front(&SegmentSource::read_at, &source_), at, head,
+                                    *stored, part_);
+        if (!got.ok() && got.error().code != Errc::corrupt) return std::move(got).error();
+        return got.ok() && hash128(part_) == head.header.payload_hash;
     }
 
     Result<bool> payload_fits(uint64_t at, const StoredHead& head) {
@@ -190,7 +205,7 @@ class Scanner {
         }
         if (spot.kind == Spot::Kind::empty && !later->has_value()) return ok_status();
         uint64_t bytes = ask_.form.head_bytes();
-        if (spot.kind == Spot::Kind::broken_payload) bytes = stored_bytes(spot.header);
+        if (spot.kind == Spot::Kind::broken_payload) bytes = spot.stored_bytes;
         if (later->has_value()) bytes = source_.bytes() - at;
         scan_.torn_bytes = std::min(bytes, source_.bytes() - at);
         scan_.torn_reason = where + ": " + spot.why;
@@ -205,7 +220,7 @@ class Scanner {
         // A page image may contain the bytes of a record. If the bad record's length is known, the
         // search skips its payload.
         if (spot.kind == Spot::Kind::broken_payload) {
-            offset = scan_.end_offset + stored_bytes(spot.header);
+            offset = scan_.end_offset + spot.stored_bytes;
         }
         const size_t head_bytes = ask_.form.head_bytes();
         while (offset + head_bytes <= source_.bytes()) {
@@ -232,6 +247,7 @@ class Scanner {
     Window window_;
     Hasher128 hasher_;
     Bytes part_;
+    StoredDeltas deltas_;
     SegmentScan scan_;
 };
 

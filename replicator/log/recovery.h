@@ -39,6 +39,7 @@ struct SegmentScan {
     LogPoint end;
     uint64_t end_offset = kRecordsAt;
     uint64_t records = 0;
+    uint64_t record_bytes = 0;  // with whole pages
     std::optional<RecordHeader> last;
     uint64_t torn_bytes = 0;
     std::string torn_reason;  // empty: the end is clean

@@ -9,6 +9,7 @@ namespace tanist {
 namespace {
 
 constexpr uint64_t kFlagSealed = 1;
+constexpr uint64_t kFlagDeltas = 2;
 constexpr size_t kSegmentReservedBytes = 40;
 constexpr size_t kNameDigits = 20;
 constexpr std::string_view kNameEnd = ".log";
@@ -22,7 +23,7 @@ void seal_segment(const SegmentHeader& header, std::span<uint8_t, kSegmentHeader
     w.u32(kSegmentMagic);
     w.u16(kSegmentVersion);
     w.u16(kSegmentHeaderBytes);
-    w.u64(header.sealed_by != 0 ? kFlagSealed : 0);
+    w.u64(header.sealed_by != 0 ? kFlagSealed : header.has_deltas ? kFlagDeltas : 0);
     w.from(header.group.bytes);
     w.u64(header.first().value);
     encode(header.previous, w);
@@ -53,15 +54,16 @@ Result<SegmentHeader> decode_segment_header(ByteView bytes) {
         return Error{Errc::corrupt, "the segment header does not fit its checksum"};
     }
     const uint64_t flags = in.u64();
-    if ((flags & ~kFlagSealed) != 0) {
+    if (flags > kFlagDeltas) {
         return Error{Errc::version, "segment flags " + std::to_string(flags) +
-                                        " are not known; this Tanist knows only 0 and 1"};
+                                        " are not known; this Tanist knows only 0, 1 and 2"};
     }
     SegmentHeader header;
     in.into(header.group.bytes);
     const Lsn first(in.u64());
     header.previous = decode_log_point(in);
     header.sealed_by = in.u64();
+    header.has_deltas = flags == kFlagDeltas;
     for (uint8_t byte : in.raw(kSegmentReservedBytes)) {
         if (byte != 0) return Error{Errc::corrupt, "reserved bytes of the segment are not zero"};
     }

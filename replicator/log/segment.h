@@ -27,8 +27,9 @@ using BootId = Id128<struct BootTag>;
 
 struct SegmentHeader {
     GroupId group;
-    LogPoint previous;       // the point before the first record
-    uint64_t sealed_by = 0;  // LogCipher::id(); zero: the records are plain
+    LogPoint previous;        // the point before the first record
+    uint64_t sealed_by = 0;   // LogCipher::id(); zero: the records are plain
+    bool has_deltas = false;  // records may be deltas; never if they are sealed
     Lsn first() const { return previous.position.lsn.next(); }
     bool operator==(const SegmentHeader&) const = default;
 };

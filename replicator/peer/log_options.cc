@@ -9,6 +9,7 @@ Result<LogOptions> log_options(const Layout& layout, const Settings& settings) {
     if (!cipher) return std::move(cipher).error();
     LogOptions options;
     options.recent_bytes = 8u << 20;
+    options.deltas = true;
     options.segment_bytes = settings.log_segment_bytes;
     options.bytes_max = settings.log_bytes_max;
     options.cipher = *std::move(cipher);

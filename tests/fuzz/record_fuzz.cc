@@ -6,6 +6,7 @@
 
 #include "replicator/log/record_delta.h"
 #include "replicator/log/recovery.h"
+#include "replicator/log/stored_delta.h"
 
 namespace {
 
@@ -48,6 +49,19 @@ void try_deltas(ByteView bytes) {
     require(*RecordDeltas().decode(again) == *run);
 }
 
+// A scan stops at the hash of the stored bytes, but a reader decodes without it.
+void try_stored_deltas(ByteView bytes) {
+    const MemorySource source(bytes);
+    for (size_t at = kRecordsAt; at + kRecordHeaderBytes < bytes.size(); at += 8) {
+        const Result<StoredHead> head = RecordForm().open_head(bytes.subspan(at));
+        if (!head || !head->is_delta()) continue;
+        Bytes payload(head->header.payload_bytes);
+        static_cast<void>(StoredDeltas().decode(std::bind_front(&MemorySource::read_at, &source),
+                                                at, *head, bytes.subspan(at + kRecordHeaderBytes),
+                                                payload));
+    }
+}
+
 void try_segment(ByteView bytes) {
     Result<SegmentHeader> header = decode_segment_header(bytes);
     ScanAsk ask;
@@ -66,6 +80,7 @@ void try_segment(ByteView bytes) {
     }
     for (bool power_lost : {false, true}) {
         ask.power_lost = power_lost;
+        ask.check_payloads = power_lost;
         Result<SegmentScan> scan = scan_segment(MemorySource(bytes), ask);
         if (!scan.ok()) continue;
         require(scan->end_offset <= bytes.size());
@@ -82,5 +97,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     try_record(bytes);
     try_segment(bytes);
     try_deltas(bytes);
+    try_stored_deltas(bytes);
     return 0;
 }
