@@ -95,6 +95,23 @@ bool start_daemon_at_open(DatabaseFile& file) {
     return file.daemon_of_open.start(file.layout, file.own_archive).ok();
 }
 
+bool has_fresh_beat(const Control& control) {
+    if (!control) return false;
+    const int64_t beat_ns = control->engine_beat_ns.load(std::memory_order_acquire);
+    return beat_ns != 0 && boot_now().ns - beat_ns < kBeatFreshNs;
+}
+
+void await_last_close(Control& control, uint32_t mine, Nanos patience) {
+    const Instant give_up = boot_now() + patience;
+    while (true) {
+        const uint32_t done = control->last_closes_done.load(std::memory_order_seq_cst);
+        const Nanos left = give_up - boot_now();
+        if (static_cast<int32_t>(done - mine) >= 0 || left.count() <= 0) return;
+        control.wake_engine(true);
+        futex_wait(&control->last_closes_done, done, std::min(left, kRingAgain));
+    }
+}
+
 }  // namespace
 
 void log_line(DatabaseFile& file, const std::string& sentence) {
@@ -176,11 +193,7 @@ Status DatabaseFile::check_rule(const AckRule& rule) {
     return ok_status();
 }
 
-bool DatabaseFile::engine_answers() const {
-    if (!control) return false;
-    const int64_t beat_ns = control->engine_beat_ns.load(std::memory_order_acquire);
-    return beat_ns != 0 && boot_now().ns - beat_ns < kBeatFreshNs;
-}
+bool DatabaseFile::engine_answers() const { return has_fresh_beat(control); }
 
 bool DatabaseFile::ensure_engine() {
     if (!daemon_of_open.wait()) return true;
@@ -228,22 +241,31 @@ void DatabaseFile::call_engine() {
     }
 }
 
-// The last program may have left without telling the engine, and a restore may have followed. So
-// the first connection reports a last close, on which the engine checks the file.
 void DatabaseFile::wait_for_engine_to_watch() {
     const Instant give_up = boot_now() + kAttachPatience;
-    const bool asks = control.came_first() && role() == Role::primary &&
-                      control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
-    const uint32_t mine = asks ? control->last_closes.fetch_add(1) + 1 : 0;
-    while (engine_answers()) {
-        const uint32_t done = control->last_closes_done.load();
-        const bool is_checked = !asks || static_cast<int32_t>(done - mine) >= 0;
-        const Nanos left = std::min(give_up - boot_now(), kRingAgain);
-        if ((is_checked && control->at_rest.load() == 0) || left.count() <= 0) return;
+    while (control->at_rest.load(std::memory_order_seq_cst) != 0 && engine_answers()) {
+        const Nanos left = give_up - boot_now();
+        if (left.count() <= 0) return;
         control.wake_engine(true);
-        futex_wait(is_checked ? &control->at_rest : &control->last_closes_done,
-                   is_checked ? 1 : done, left);
+        futex_wait(&control->at_rest, 1, std::min(left, kRingAgain));
     }
+}
+
+void DatabaseFile::wait_for_file_check() {
+    if (std::exchange(file_is_checked, true) || node_role != Role::primary || is_copy) return;
+    const Result<FileStat> left = stat_path(layout.db + "-wal");
+    if (!left || left->bytes == 0) return;
+    const ActingAsOwner owner(layout.db);
+    Result<Control> opened = Control::open(layout.control(), false, true);
+    if (!opened) return;
+    Control& shared = *opened;
+    const bool is_due =
+        shared.came_first() || shared->last_closes.load() != shared->last_closes_done.load();
+    const bool is_running =
+        shared->engine_state.load() == static_cast<uint32_t>(EngineState::running) &&
+        engine_sign(*shared) != EngineSign::gone && has_fresh_beat(shared);
+    if (is_due && is_running)
+        await_last_close(shared, shared->last_closes.fetch_add(1) + 1, kAttachPatience);
 }
 
 void DatabaseFile::has_closed() {
@@ -253,14 +275,7 @@ void DatabaseFile::has_closed() {
     if (!control.nobody_present()) return;
     const uint32_t mine = control->last_closes.fetch_add(1, std::memory_order_seq_cst) + 1;
     if (!ensure_engine()) return;
-    const Instant give_up = boot_now() + kClosePatience;
-    while (true) {
-        const uint32_t done = control->last_closes_done.load(std::memory_order_seq_cst);
-        const Nanos left = give_up - boot_now();
-        if (static_cast<int32_t>(done - mine) >= 0 || left.count() <= 0) return;
-        control.wake_engine(true);
-        futex_wait(&control->last_closes_done, done, std::min(left, kRingAgain));
-    }
+    await_last_close(control, mine, kClosePatience);
 }
 
 // The control block names the file that the engine finds at the path. Only if that is another one,

@@ -98,6 +98,11 @@ struct DatabaseFile {
     bool engine_answers() const;
     // Waits for at most 2 s until the engine watches the database that this connection has open.
     void wait_for_engine_to_watch();
+    // Call before the first lock. The last program may have left a WAL, and a restore may have
+    // followed. So the first connection reports a last close, and waits for at most 2 s until the
+    // engine has checked the file.
+    void wait_for_file_check();
+    bool file_is_checked = false;
     // Call after the connection was closed, without any lock left. If it was the last one, waits
     // for at most 1 s until the engine has written the WAL back, as SQLite would have done. A copy
     // of the database file is then complete.

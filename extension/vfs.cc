@@ -127,8 +127,10 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     if (db.gate.region() != nullptr) {
         if (level == SQLITE_LOCK_EXCLUSIVE) return SQLITE_BUSY;
     } else if (level == SQLITE_LOCK_SHARED && db.lock_level == SQLITE_LOCK_NONE) {
-        db.without_wal = guarded(kUnreplicated,
-                                 [&] { return turn_to_wal(db, real_of(file), root_vfs()->zName); });
+        db.without_wal = guarded(kUnreplicated, [&] {
+            db.wait_for_file_check();
+            return turn_to_wal(db, real_of(file), root_vfs()->zName);
+        });
     } else if (level == SQLITE_LOCK_RESERVED) {
         return db.without_wal;
     }

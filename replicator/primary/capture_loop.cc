@@ -242,7 +242,10 @@ void CaptureLoop::keep_open(bool keeps) {
 
 Status CaptureLoop::settle_under_write_lock() {
     const std::lock_guard lock(looking_);
-    if (!capturer_) TANIST_TRY(attach({.busy_timeout_ms = 5000}));
+    if (Status attached = capturer_ ? ok_status() : attach({.busy_timeout_ms = 5000}); !attached) {
+        detach();
+        return attached;
+    }
     const Lsn before = capturer_->captured();
     Status settled = capturer_->settle_under_write_lock();
     if (capturer_->captured() != before) log_grew_();

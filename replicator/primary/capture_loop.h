@@ -103,7 +103,7 @@ class CaptureLoop {
     void detach();
     Company come_to_rest(bool somebody_waits);
     Company release(bool program_closes);
-    void leave_stale_wal();
+    bool leave_stale_wal();  // true: the file was restored
     Company drop_wal();
     Result<bool> remove_wal();
     bool has_connections();

@@ -24,22 +24,10 @@ bool same_file_state(const FileStat& a, const FileStat& b) {
     return a.inode == b.inode && a.bytes == b.bytes && a.modified_ns == b.modified_ns;
 }
 
-enum class WalAge { none, older, newer, unknown };
-
-// Compares the WAL with a file that was overwritten, or moved into place, after `since_ns`.
-WalAge age_of_wal(const std::string& db, bool is_moved, int64_t since_ns) {
-    const Result<FileStat> file = stat_path(db), wal = stat_path(db + "-wal"),
-                           index = stat_path(db + "-shm");
-    if (!file || !wal || wal->bytes == 0) return WalAge::none;
-    // A WAL that came with the backup was copied after the file, or renamed, or given its old time.
-    if (!index || (file->bytes > 0 && wal->changed_ns > file->changed_ns)) return WalAge::newer;
-    if (!is_moved && wal_is_newer(db, since_ns, false)) return WalAge::newer;
-    if (wal->modified_ns != wal->changed_ns) return WalAge::unknown;
-    // Both may have the same tick. No lock keeps the WAL of a file that was moved into place.
-    // Otherwise the wal-index tells whether its program was there before.
-    const bool is_older =
-        is_moved || !wal_is_newer(db, since_ns, index->modified_ns >= wal->modified_ns);
-    return is_older ? WalAge::older : WalAge::unknown;
+// Whether a program closed the file before anybody wrote it. Otherwise a WAL beside a restored file
+// is that file's own: it came with the backup, or later.
+bool was_closed_first(const std::string& history) {
+    return history.starts_with("C") || history.starts_with("AC");
 }
 
 // True if no checkpoint has begun on this wal-index. Requires: this process has no connection.
@@ -88,6 +76,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     if (!capturer) return std::move(capturer).error();
     file_lock_.release();
     stood_at_ns_ = 0;
+    watch_.arm_for_company(db);
     moved_lock_ = {};
     capturer_ = std::move(capturer).value();
     options_.database_is_at_log_end = options_.barrier = false;
@@ -111,8 +100,7 @@ void CaptureLoop::detach() {
 
 CaptureLoop::Company CaptureLoop::come_to_rest(bool somebody_waits) {
     leave_moved_file();
-    leave_stale_wal();
-    if (!capturer_) return Company::unknown;
+    if (leave_stale_wal() || !capturer_) return Company::unknown;
     const Instant now = boot_now();
     if (keeps_open_.load() || has_company()) {
         alone_since_ = {};
@@ -163,27 +151,32 @@ CaptureLoop::Company CaptureLoop::release(bool program_closes) {
     stood_at_ns_ = file_clock_ns();
     detach();
     wal_.close();
+    watch_.record(options_.layout.db);
     const Status taken = file_lock_.take();
     if (taken && !path_exists(options_.layout.db + "-wal")) return Company::none;
     const Status back = attach({.busy_timeout_ms = kBusyTimeoutMs});
+    if (!back) detach();
     return back ? Company::unknown : Company::none;
 }
 
 // Without the engine, the last close would have removed the WAL. So people may restore the file
 // now, and the WAL must go before the next program reads. A program without the extension does not
 // wait for that.
-void CaptureLoop::leave_stale_wal() {
-    if (!capturer_ || keeps_open_.load() || has_connections()) return;
+bool CaptureLoop::leave_stale_wal() {
+    if (!capturer_ || keeps_open_.load() || has_connections()) return false;
     leave_moved_file();
     const bool is_awaited = control_->last_closes.load() != control_->last_closes_done.load();
     // A program that is present is about to ask: as the first one to open, or after it has left.
     const bool is_present = has_company();
-    if (!capturer_ || (is_present && !is_awaited)) return;
-    if (capturer_->check_file(is_awaited && !is_present) == FileChange::restored) drop_wal();
+    if (!capturer_ || (is_present && !is_awaited)) return false;
+    if (capturer_->check_file(is_awaited && !is_present) != FileChange::restored) return false;
+    drop_wal();
+    return true;
 }
 
 // While file_lock_ is taken, SQLite does not write the WAL back when our connections close.
 CaptureLoop::Company CaptureLoop::drop_wal() {
+    if (file_use_.readers.load() != 0) file_use_.replaced.fetch_add(1);
     if (!file_lock_.take() || file_use_.readers.load() != 0) return Company::unknown;
     control_->at_rest.store(1, std::memory_order_seq_cst);
     detach();
@@ -201,18 +194,23 @@ void CaptureLoop::find_stale_wal_at_rest() {
     const Result<FileStat> file = stat_path(db);
     if (stood_at_ns_ == 0 || !file || (!was_truncated && same_file_state(*file, stood_))) return;
     const bool is_moved = moved_lock_.is_open();
+    const Result<FileStat> wal = stat_path(db + "-wal");
+    if (!wal && (is_moved || was_truncated)) end_restore_notice();
+    const std::string history = watch_.history();
+    const bool is_kept = wal && wal->bytes > 0 && was_closed_first(history);
+    const bool is_older = is_kept && (is_moved ? wal->changed_ns <= file->changed_ns
+                                               : !wal_is_newer(db, stood_at_ns_, false));
+    // A checkpoint writes in place, too. If the WAL was restarted after it, a commit came later.
     const auto is_rewritten = [&] {
         const bool may_open_index = !options_.in_application && file_use_.readers.load() == 0;
-        return may_open_index && overwrites_->differs_from(stood_sample_) &&
+        return (history == "CW" || history == "CWC") && !wal_is_newer(db, stood_at_ns_, true) &&
+               may_open_index && overwrites_->differs_from(stood_sample_) &&
                is_never_checkpointed(db);
     };
-    const WalAge age = age_of_wal(db, is_moved, stood_at_ns_);
-    if (age == WalAge::none) end_restore_notice();
-    const bool may_be_stale = age == WalAge::older || age == WalAge::unknown;
-    if (may_be_stale && !is_moved && !was_truncated && !is_rewritten()) return;  // no proof yet
+    if (is_older && !is_moved && !was_truncated && !is_rewritten()) return;  // no proof yet
     stood_at_ns_ = 0;
-    if (may_be_stale) control_.set_notice(kRestoredInUse);
-    if (age != WalAge::older || has_connections()) return;
+    if (is_older || (is_kept && (is_moved || was_truncated))) control_.set_notice(kRestoredInUse);
+    if (!is_older || has_connections()) return;
     if (auto kept = File::open_unchecked(db + "-wal", File::Mode::read)) wal_ = std::move(*kept);
     if (!is_moved) drop_wal();  // otherwise wal_is_of_file() decides
 }
@@ -254,11 +252,11 @@ void CaptureLoop::stay_at_rest() {
     const std::string& db = options_.layout.db;
     const uint32_t wake_word = control_->wake_word.load();
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::asleep));
-    watch_.arm_for_company(db);
     watch_.arm(db + "-wal");  // a reading connection creates it
     Nanos longest = kLooksAtRest;
     {
         const std::lock_guard lock(looking_);
+        if (stood_at_ns_ == 0) watch_.arm_for_company(db);  // else it records
         // settle_under_write_lock() may have attached meanwhile.
         if (at_rest_.load()) attach_if_wanted();
         if (changed_at_.ns != 0) longest = kFileSettles;
@@ -296,6 +294,14 @@ bool CaptureLoop::is_wanted() {
     }
     control_->last_closes_done.store(closes);
     futex_wake_all(&control_->last_closes_done);
+    // A WAL that no program has left may be a part of a backup that is being copied in.
+    const Result<FileStat> wal = stat_path(db + "-wal");
+    const bool is_young =
+        wal && std::chrono::abs(Nanos(file_clock_ns() - wal->changed_ns)) < kFileSettles;
+    if (is_young && !stopping_.load() && watch_.works() && !was_closed_first(watch_.history())) {
+        changed_at_ = boot_now();
+        return false;
+    }
     if (!same_file_state(*found, stood_)) return has_settled(*found);
     changed_at_ = {};
     return epoch_record_due_.load() || barriers_asked_.load() != view_.barriers_done ||
@@ -367,6 +373,11 @@ void CaptureLoop::leave_moved_file() {
     if (!found && found.error().code != Errc::not_found) return;
     const bool is_other = !found || found->inode != file_lock_.inode();
     if (!is_other && capturer_->stands() && (wal_is_ours() || file_lock_.others())) return;
+    const bool would_write_back = !is_other && wal_is_ours() && !has_connections();
+    if (would_write_back && capturer_->check_file(true) == FileChange::restored) {
+        drop_wal();
+        return;
+    }
     note(NoteLevel::warning, "the database file was moved, replaced or deleted",
          {{"database", options_.layout.db}});
     file_use_.replaced.fetch_add(1);

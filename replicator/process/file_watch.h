@@ -2,6 +2,7 @@
 // sleeps, so that a busy writer does not pay for notifications.
 #pragma once
 
+#include <mutex>
 #include <string>
 
 namespace tanist {
@@ -16,6 +17,12 @@ class FileWatch {
     bool arm(const std::string& path);
     // Reports when a process opens, writes, closes, moves or removes the file.
     void arm_for_company(const std::string& path);
+    // As arm_for_company(), but stays armed until that is called, and begins a new history.
+    void record(const std::string& path);
+    // The first events since record(), in order and without repeats. C: a program that could write
+    // has closed the file. W: the file was written. A: its attributes or links changed. Empty if
+    // works() is false. Any thread.
+    std::string history();
     bool drain();  // true: there was an event
     // False: the user has reached the limit of inotify instances, and arm() does nothing.
     bool works() const { return fd_ >= 0; }
@@ -24,6 +31,9 @@ class FileWatch {
 
   private:
     int fd_ = -1;
+    std::mutex mutex_;  // guards the rest, and the order of reads
+    int recorded_ = -1;
+    std::string history_;
 };
 
 }  // namespace tanist

@@ -7,6 +7,14 @@
 
 namespace tanist {
 
+namespace {
+
+constexpr uint32_t kCompanyEvents =
+    IN_OPEN | IN_CLOSE | IN_MODIFY | IN_ATTRIB | IN_MOVE_SELF | IN_DELETE_SELF;
+constexpr size_t kHistoryMax = 8;
+
+}  // namespace
+
 FileWatch::FileWatch() : fd_(inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {}
 
 FileWatch::~FileWatch() {
@@ -22,9 +30,20 @@ bool FileWatch::arm(const std::string& path) {
 }
 
 void FileWatch::arm_for_company(const std::string& path) {
-    constexpr uint32_t kEvents =
-        IN_OPEN | IN_CLOSE | IN_MODIFY | IN_ATTRIB | IN_MOVE_SELF | IN_DELETE_SELF;
-    if (fd_ >= 0) inotify_add_watch(fd_, path.c_str(), kEvents | IN_ONESHOT);
+    if (fd_ >= 0) inotify_add_watch(fd_, path.c_str(), kCompanyEvents | IN_ONESHOT);
+}
+
+void FileWatch::record(const std::string& path) {
+    drain();
+    const std::lock_guard lock(mutex_);
+    history_.clear();
+    if (fd_ >= 0) recorded_ = inotify_add_watch(fd_, path.c_str(), kCompanyEvents);
+}
+
+std::string FileWatch::history() {
+    drain();
+    const std::lock_guard lock(mutex_);
+    return history_;
 }
 
 std::string FileWatch::why_none() {
@@ -33,9 +52,23 @@ std::string FileWatch::why_none() {
 }
 
 bool FileWatch::drain() {
-    std::array<char, 4096> buffer;
+    const std::lock_guard lock(mutex_);
+    alignas(inotify_event) std::array<char, 4096> buffer;
     bool something = false;
-    while (fd_ >= 0 && ::read(fd_, buffer.data(), buffer.size()) > 0) something = true;
+    for (ssize_t got; fd_ >= 0 && (got = ::read(fd_, buffer.data(), buffer.size())) > 0;
+         something = true) {
+        for (ssize_t at = 0; at < got;) {
+            const auto& event = *reinterpret_cast<const inotify_event*>(&buffer[at]);
+            at += sizeof event + event.len;
+            const char kind = event.mask & IN_CLOSE_WRITE ? 'C'
+                              : event.mask & IN_MODIFY    ? 'W'
+                              : event.mask & IN_ATTRIB    ? 'A'
+                                                          : 0;
+            const bool is_new =
+                kind != 0 && !history_.ends_with(kind) && history_.size() < kHistoryMax;
+            if (event.wd == recorded_ && is_new) history_ += kind;
+        }
+    }
     return something;
 }
 

@@ -6,6 +6,7 @@
 #include "replicator/sqlite/shared_lock.h"
 #include "tests/support/application.h"
 #include "tests/support/cluster.h"
+#include "tests/support/stock_program.h"
 
 using namespace tanist;
 using namespace tanist::testing;
@@ -15,13 +16,6 @@ namespace fs = std::filesystem;
 namespace {
 
 constexpr const char* kShow = "SELECT group_concat(x) FROM t";
-constexpr const char* kShowBoth =
-    "SELECT group_concat(x) FROM (SELECT x FROM t UNION ALL SELECT x FROM u)";
-
-// A process that has SQLite alone.
-std::string stock(const std::string& db, const std::string& sql) {
-    return output_of({"sqlite3", "-batch", "-cmd", ".timeout 10000", db, sql});
-}
 
 // A database of a former day, or of another program.
 std::string another(const Cluster& cluster, const std::string& first = "") {
@@ -38,31 +32,6 @@ uint64_t gaps(const Cluster& cluster) {
     auto control = Control::open(Layout(cluster.primary()).control(), false, false);
     REQUIRE(control.ok());
     return (*control)->gaps.load();
-}
-
-bool is_one_file(const std::string& db) {
-    return eventually([&] { return !fs::exists(db + "-wal") && !fs::exists(db + "-shm"); });
-}
-
-// backup.db lacks a commit that the file has, and has the file's size and counters.
-void back_up_and_go_on(Cluster& cluster) {
-    cluster.shell(
-        "CREATE TABLE t(x); CREATE INDEX i ON t(x); CREATE TABLE u(x); INSERT INTO t "
-        "VALUES('restored')");
-    REQUIRE(is_one_file(cluster.primary()));
-    copy_over(cluster.primary(), cluster.path("backup.db"));
-    cluster.shell("UPDATE t SET x = 'replaced'");
-    REQUIRE(is_one_file(cluster.primary()));
-}
-
-const std::string kRestores[] = {"cp $0 $1", "cp -p $0 $1", "mv $0 $1",
-                                 "dd conv=notrunc status=none if=$0 of=$1"};
-
-// The restore falls into a later tick of the file system's clock than the last commit.
-void restore_backup(const Cluster& cluster, const std::string& command) {
-    const Result<FileStat> wal = stat_path(cluster.primary() + "-wal");
-    REQUIRE(eventually([&] { return !wal || file_clock_ns() > wal->changed_ns; }));
-    output_of({"sh", "-c", command, cluster.path("backup.db"), cluster.primary()});
 }
 
 }  // namespace
@@ -257,49 +226,6 @@ TEST_CASE("file: a restore under a running program stays whole if no commit foll
     }
     app.reset();
     CHECK(cluster.replica_answers(kShow, "restored"));
-}
-
-TEST_CASE("file: a restore is whole although the engine has slept through the commit before it") {
-    for (const std::string& command : kRestores) {
-        CAPTURE(command);
-        Cluster cluster;
-        back_up_and_go_on(cluster);
-        cluster.signal_engine(SIGSTOP);
-        stock(cluster.primary(), "INSERT INTO u VALUES('later')");
-        restore_backup(cluster, command);
-        cluster.signal_engine(SIGCONT);
-        CHECK(cluster.replica_answers(kShowBoth, "restored"));
-    }
-}
-
-TEST_CASE("file: a program with the extension may start right after a restore") {
-    for (const std::string& command : kRestores) {
-        CAPTURE(command);
-        Cluster cluster;
-        back_up_and_go_on(cluster);
-        Application killed(cluster.primary());
-        killed.run("INSERT INTO u VALUES('later')");
-        REQUIRE(cluster.replica_answers(kShowBoth, "replaced,later"));
-        cluster.signal_engine(SIGSTOP);
-        killed.kill();
-        restore_backup(cluster, command);
-        cluster.signal_engine(SIGCONT);
-        cluster.shell("INSERT INTO u VALUES('new')");
-        CHECK(cluster.replica_answers(kShowBoth, "restored,new"));
-    }
-}
-
-TEST_CASE("file: a commit after a restore is kept although the engine has slept through both") {
-    for (const std::string& command : kRestores) {
-        CAPTURE(command);
-        Cluster cluster;
-        back_up_and_go_on(cluster);
-        cluster.signal_engine(SIGSTOP);
-        restore_backup(cluster, command);
-        stock(cluster.primary(), "INSERT INTO u VALUES('new')");
-        cluster.signal_engine(SIGCONT);
-        CHECK(cluster.replica_answers(kShowBoth, "restored,new"));
-    }
 }
 
 TEST_CASE("file: the status warns of a restore under a program that goes on") {

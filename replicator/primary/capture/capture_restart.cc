@@ -243,6 +243,7 @@ Result<bool> Capturer::State::write_back_all() {
 // Requires: checkpoint_lock. False: a reader needs the old pages of some frame up to `target`.
 Result<bool> Capturer::State::write_back(uint32_t target) {
     if (read_checkpoint_info(index).backfilled >= target) return true;
+    if (check_file(true) == FileChange::restored) return false;
     const Instant begun = boot_now();
     Result<SqliteHandle::Checkpointed> done = checkpoints.checkpoint_passive();
     write_back_took = boot_now() - begun;

@@ -1,0 +1,121 @@
+// The engine keeps a WAL that the last close would have removed. A restore may follow before the
+// engine gets a processor.
+#include "tests/support/application.h"
+#include "tests/support/cluster.h"
+#include "tests/support/stock_program.h"
+
+using namespace tanist;
+using namespace tanist::testing;
+
+namespace {
+
+constexpr const char* kShowBoth =
+    "SELECT group_concat(x) FROM (SELECT x FROM t UNION ALL SELECT x FROM u)";
+
+// backup.db lacks a commit that the file has, and has the file's size and counters.
+void back_up_and_go_on(Cluster& cluster) {
+    cluster.shell(
+        "CREATE TABLE t(x); CREATE INDEX i ON t(x); CREATE TABLE u(x); INSERT INTO t "
+        "VALUES('restored')");
+    REQUIRE(is_one_file(cluster.primary()));
+    std::filesystem::copy_file(cluster.primary(), cluster.path("backup.db"));
+    cluster.shell("UPDATE t SET x = 'replaced'");
+    REQUIRE(is_one_file(cluster.primary()));
+}
+
+const std::string kRestores[] = {"cp $0 $1", "cp -p $0 $1", "mv $0 $1",
+                                 "dd conv=notrunc status=none if=$0 of=$1"};
+
+// The restore falls into a later tick of the file system's clock than the last commit.
+void restore_backup(const Cluster& cluster, const std::string& command) {
+    const Result<FileStat> wal = stat_path(cluster.primary() + "-wal");
+    REQUIRE(eventually([&] { return !wal || file_clock_ns() > wal->changed_ns; }));
+    output_of({"sh", "-c", command, cluster.path("backup.db"), cluster.primary()});
+}
+
+std::jthread wake_engine_when_asked(const Cluster& cluster) {
+    auto control = Control::open(Layout(cluster.primary()).control(), false, false);
+    (*control)->engine_beat_ns.store(boot_now().ns);  // however long the test has taken
+    return std::jthread([&cluster, shared = std::move(*control)] {
+        eventually([&] { return shared->last_closes != shared->last_closes_done; });
+        cluster.signal_engine(SIGCONT);
+    });
+}
+
+// The engine holds no lock but the one that keeps a WAL, and waits.
+void freeze_engine_at_rest(const Cluster& cluster) {
+    auto control = Control::open(Layout(cluster.primary()).control(), false, false);
+    REQUIRE(eventually([&] {
+        return (*control)->at_rest &&
+               (*control)->wake_mode == static_cast<uint32_t>(WakeMode::asleep);
+    }));
+    cluster.signal_engine(SIGSTOP);
+}
+
+}  // namespace
+
+TEST_CASE("file: a restore is whole although the engine has slept through the commit before it") {
+    for (const std::string& command : kRestores) {
+        CAPTURE(command);
+        Cluster cluster;
+        back_up_and_go_on(cluster);
+        freeze_engine_at_rest(cluster);
+        stock(cluster.primary(), "INSERT INTO u VALUES('later')");
+        restore_backup(cluster, command);
+        cluster.signal_engine(SIGCONT);
+        CHECK(cluster.replica_answers(kShowBoth, "restored"));
+    }
+}
+
+TEST_CASE("file: a program with the extension may start right after a restore") {
+    for (const std::string& command : kRestores) {
+        CAPTURE(command);
+        Cluster cluster;
+        back_up_and_go_on(cluster);
+        Application killed(cluster.primary());
+        killed.run("INSERT INTO u VALUES('later')");
+        REQUIRE(cluster.replica_answers(kShowBoth, "replaced,later"));
+        cluster.signal_engine(SIGSTOP);
+        killed.kill();
+        restore_backup(cluster, command);
+        std::jthread waker = wake_engine_when_asked(cluster);
+        cluster.shell("INSERT INTO u VALUES('new')");
+        CHECK(cluster.replica_answers(kShowBoth, "restored,new"));
+    }
+}
+
+TEST_CASE("file: a commit after a restore is kept although the engine has slept through both") {
+    for (const std::string& command : kRestores) {
+        CAPTURE(command);
+        Cluster cluster;
+        back_up_and_go_on(cluster);
+        freeze_engine_at_rest(cluster);
+        restore_backup(cluster, command);
+        stock(cluster.primary(), "INSERT INTO u VALUES('new')");
+        output_of({"chmod", "600", cluster.primary()});
+        cluster.signal_engine(SIGCONT);
+        CHECK(cluster.replica_answers(kShowBoth, "restored,new"));
+    }
+}
+
+TEST_CASE("file: a checkpoint that the engine has slept through is no restore") {
+    Cluster cluster;
+    back_up_and_go_on(cluster);
+    freeze_engine_at_rest(cluster);
+    stock(cluster.primary(), "UPDATE t SET x = 'kept'");
+    stock(cluster.primary(), "PRAGMA wal_checkpoint(TRUNCATE); INSERT INTO u VALUES('too')");
+    restore_backup(cluster, "touch $1");
+    cluster.signal_engine(SIGCONT);
+    CHECK(cluster.replica_answers(kShowBoth, "kept,too"));
+}
+
+TEST_CASE("file: a backup keeps its WAL, also if that is copied first") {
+    Cluster cluster;
+    back_up_and_go_on(cluster);
+    Application source(cluster.path("backup.db"));
+    source.run("INSERT INTO u VALUES('in the WAL')");
+    freeze_engine_at_rest(cluster);
+    restore_backup(cluster, "cp $0-shm $1-shm; cp $0-wal $1-wal; cp $0 $1");
+    cluster.signal_engine(SIGCONT);
+    CHECK(cluster.replica_answers(kShowBoth, "restored,in the WAL"));
+}
