@@ -1,6 +1,6 @@
 # Tanist: an heir for every SQLite database.
 #
-# The folders (docs/architecture.md) make six static libraries; then come the loadable extension,
+# The folders (docs/architecture.md) make seven static libraries; then come the loadable extension,
 # the daemon, the command line and the tests. Sources are found by folder, so adding a file needs no
 # change here; adding a folder does.
 cmake_minimum_required(VERSION 3.25)
@@ -94,7 +94,10 @@ tanist_layer(layer_node
 tanist_layer(layer_roles
   FOLDERS replicator/primary/capture replicator/primary/ship replicator/primary/archive_command
           replicator/primary replicator/replica/receive replicator/replica
-  USES layer_services)
+  USES layer_services layer_group)
+tanist_layer(layer_group
+  FOLDERS replicator/group
+  USES layer_data layer_settings)
 tanist_layer(layer_services
   FOLDERS replicator/process replicator/store replicator/archive failover/core failover/adapters
           replicator/authority replicator/peer
@@ -123,7 +126,7 @@ target_include_directories(layer_node PRIVATE ${CMAKE_BINARY_DIR}/generated)
 
 file(GLOB_RECURSE tanist_sources CONFIGURE_DEPENDS failover/cli/*.cc)
 add_executable(tanist failover/tanist_main.cc ${tanist_sources})
-target_link_libraries(tanist PRIVATE layer_services)
+target_link_libraries(tanist PRIVATE layer_services layer_group)
 
 file(GLOB extension_sources CONFIGURE_DEPENDS extension/*.cc)
 add_library(tanist_so MODULE ${extension_sources})

@@ -12,6 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr uint32_t kSlowFrom = 50;  // percent of the bound
+constexpr Nanos kPackerSilent = 3s;
 constexpr Nanos kSlowest = 10ms;
 constexpr Nanos kPatience = 100ms;  // beyond the bound
 
@@ -23,6 +24,15 @@ AtRisk at_risk(const DatabaseFile& file) {
     AtRisk risk = control.at_risk(now);
     const CapturedPoint captured = control.captured();
     const auto header = read_wal_index_header(file.gate.region());
+    if (header && file.in_group()) {
+        // If the packer hangs or is gone, nobody knows how much of this WAL it has.
+        const Nanos silent = now - Instant{control->group.beat_ns.load()};
+        if (silent < kPackerSilent) return risk;
+        risk.commits += header->change;
+        risk.bytes += uint64_t{std::max(header->max_frame, header->change)} * header->page_bytes;
+        risk.age = std::max(risk.age, silent);
+        return risk;
+    }
     if (!header || header->change == captured.change) return risk;
     // Commits that no engine has captured. After a recovery their number is unknown.
     const uint32_t commits = header->change - captured.change;

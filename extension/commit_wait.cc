@@ -7,6 +7,7 @@
 #include "extension/database_file.h"
 #include "extension/host.h"
 #include "replicator/base/bytes.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/shm/prepare_slot.h"
@@ -132,8 +133,8 @@ int CommitWait::may_begin(DatabaseFile& file) {
 }
 
 int CommitWait::may_wait(DatabaseFile& file) {
-    Status possible = ok_status();
-    if (file.settings.commit.on_timeout == OnTimeout::fail)
+    Status possible = check_commit_mode(file.layout, file.settings.commit);
+    if (possible && file.settings.commit.on_timeout == OnTimeout::fail)
         possible = file.check_rule(file.settings.commit.rule);
     if (possible.ok() && !file.control) {
         possible = Error{Errc::invalid, "the control block of " + file.layout.db +
@@ -145,7 +146,7 @@ int CommitWait::may_wait(DatabaseFile& file) {
                                             " was opened without the VFS tanist, so no commit can "
                                             "be held back"};
     }
-    if (possible.ok() && !marked_ && !path_exists(file.layout.waited())) {
+    if (possible.ok() && !marked_ && !file.in_group() && !path_exists(file.layout.waited())) {
         possible = make_waited(file.layout, file.control);
     }
     if (!possible.ok()) {
@@ -154,7 +155,7 @@ int CommitWait::may_wait(DatabaseFile& file) {
         return kRuleImpossible;
     }
     marked_ = true;
-    if (wal_syncs_ == nullptr) wal_syncs_ = GroupSync::of(file.layout.db);
+    if (wal_syncs_ == nullptr) wal_syncs_ = GroupSync::of(file.opened_as);
     return SQLITE_OK;
 }
 
@@ -213,11 +214,12 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
     if (committed) last_ = LastCommit::unconfirmed;
     if (!committed || !file.control || !policy_.rule.waits()) return;
     synchronous_full_ = synced_;
-    const auto header = read_wal_index_header(file.gate.region());
+    const bool has_wal = file.gate.region() != nullptr;  // see wal_mode.h
+    const auto header = has_wal ? read_wal_index_header(file.gate.region()) : std::nullopt;
     if (header) generation_ = uint64_t{header->salt.salt1} << 32 | header->salt.salt2;
     const bool pipelined = policy_.mode == CommitMode::pipelined;
     const bool durable = policy_.rule.level != AckLevel::received;
-    if (pipelined && durable && !degraded_ && !synced_) sync_later_ = SQLITE_SYNC_NORMAL;
+    if (has_wal && pipelined && durable && !degraded_ && !synced_) sync_later_ = SQLITE_SYNC_NORMAL;
     if (sync_later_ != 0 && wal_syncs_ != nullptr) sync_owed_ = wal_syncs_->ask(generation_);
     if (degraded_) {
         file.control->degraded_commits.fetch_add(1, std::memory_order_relaxed);
@@ -228,11 +230,16 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
         return;
     }
     if (policy_.rule.level == AckLevel::applied) want_applied(file.control);
-    if (!header) return;
     if (!durable) want_receipt(file.control);
-    const WalMoment moment{header->change, header->salt.salt1, header->salt.salt2,
-                           header->max_frame};
-    unconfirmed_ = Unconfirmed{moment, pipelined ? Lsn(0) : lsn_};
+    if (file.in_group()) {
+        // Asked under WRITE, so that a drain finds the request.
+        unconfirmed_ = Unconfirmed{{}, Lsn(0), {}, file.control->epoch.load()};
+        unconfirmed_->question = file.ask_packer(false);
+    } else if (header) {
+        const WalMoment moment{header->change, header->salt.salt1, header->salt.salt2,
+                               header->max_frame};
+        unconfirmed_ = Unconfirmed{moment, pipelined ? Lsn(0) : lsn_};
+    }
 }
 
 // -- from the -wal file
@@ -244,6 +251,11 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, const void* data, 
     // The size of the database after the transaction. Only a transaction's last frame has one.
     const bool ends = count == static_cast<int>(kWalFrameHeaderBytes) && load_be32(bytes + 4) != 0;
     ended_ = ended_ || ends;
+    // In locking_mode=EXCLUSIVE SQLite takes no WRITE lock, so the gate has not run.
+    if (ends && !writing_ && file.in_group()) {
+        file.last_error = "a database of a group takes no write in locking_mode=EXCLUSIVE";
+        return kUnreplicated;
+    }
     if (!withholds_) {
         // The lease may have run out since the transaction began.
         if (ends && writing_ && !file.may_commit()) {
@@ -452,8 +464,9 @@ void CommitWait::withdraw(DatabaseFile& file) {
 
 // -- the wait after the commit
 
-std::optional<Lsn> CommitWait::lsn_of(const Control& control, const Unconfirmed& commit) const {
+std::optional<Lsn> CommitWait::lsn_of(const Control& control, Unconfirmed& commit) const {
     if (commit.lsn.value != 0) return commit.lsn;
+    if (commit.question) return commit.question->answer(control);
     if (auto lsn = control.find_commit_lsn(commit.moment)) return lsn;
     // Later commits have overwritten its entry, or a GAP covers it. Everything captured by now
     // includes it.
@@ -486,7 +499,7 @@ int CommitWait::confirm(DatabaseFile& file) {
     const bool met = await_rule(file);
     if (ticket != 0 && wal_syncs_->await(ticket, sync) != 0) {
         last_ = LastCommit::unconfirmed;
-        file.last_error = "committed here, not confirmed: the WAL of " + file.layout.db +
+        file.last_error = "committed here, not confirmed: the WAL of " + file.opened_as +
                           " cannot be synced; look at its disk";
         return kCommittedUnconfirmed;
     }
@@ -500,7 +513,7 @@ int CommitWait::confirm(DatabaseFile& file) {
 int CommitWait::sync_wal(DatabaseFile& file) {
     const int rc = file.wal->pMethods->xSync(file.wal, sync_later_);
     if (rc != SQLITE_OK || wal_name_synced_) return rc;
-    wal_name_synced_ = sync_directory(directory_of(file.layout.db)).ok();
+    wal_name_synced_ = sync_directory(directory_of(file.opened_as)).ok();
     return wal_name_synced_ ? SQLITE_OK : SQLITE_IOERR_DIR_FSYNC;
 }
 
@@ -514,7 +527,10 @@ bool CommitWait::await_rule(DatabaseFile& file) {
         const uint32_t tick = control->ack_tick.load(std::memory_order_seq_cst);
         // An old commit gets the log's present end as its LSN, which must not move with each look.
         commit.lsn = lsn_of(control, commit).value_or(Lsn(0));
-        if (commit.lsn.value != 0 && met(control, policy_.rule, commit.lsn)) {
+        const bool is_met = commit.lsn.value != 0 && met(control, policy_.rule, commit.lsn);
+        // An engine of a later epoch may answer for a file that has lost the commit.
+        if (commit.question && control->epoch.load() != commit.epoch) return false;
+        if (is_met) {
             last_ = LastCommit::confirmed;
             return true;
         }

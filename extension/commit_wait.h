@@ -28,6 +28,7 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/group_sync.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/shm/pack_request.h"
 
 struct sqlite3_file;
 
@@ -74,6 +75,7 @@ class CommitWait {
     // Call when the connection has opened a WAL.
     void wal_opened() { wal_name_synced_ = false; }
 
+    bool has_waited() const { return marked_; }
     LastCommit last() const { return writing_ ? LastCommit::open : last_; }
 
     // Call before PRAGMA synchronous changes the level.
@@ -83,7 +85,9 @@ class CommitWait {
     enum class End { confirmed, refused, unconfirmed };
     struct Unconfirmed {  // visible, but its rule is not known to be met
         WalMoment moment;
-        Lsn lsn;  // zero until it is known
+        Lsn lsn;                                    // zero until it is known
+        std::optional<PackQuestion> question = {};  // in a group
+        uint64_t epoch = 0;                         // in which it was asked
     };
 
     int may_wait(DatabaseFile& file);
@@ -98,7 +102,7 @@ class CommitWait {
     bool decide_slot(Control& control, PreparePhase phase);
     void withdraw(DatabaseFile& file);
     void resolve_leftover(DatabaseFile& file);
-    std::optional<Lsn> lsn_of(const Control& control, const Unconfirmed& commit) const;
+    std::optional<Lsn> lsn_of(const Control& control, Unconfirmed& commit) const;
     bool met(const Control& control, AckRule rule, Lsn lsn) const;
     bool await_rule(DatabaseFile& file);
     int sync_wal(DatabaseFile& file);

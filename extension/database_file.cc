@@ -6,6 +6,7 @@
 
 #include "extension/host.h"
 #include "replicator/config/commit_settings.h"
+#include "replicator/config/patterns.h"
 #include "replicator/config/trust.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
@@ -33,7 +34,7 @@ Status open_wal(sqlite3* db, const DatabaseFile& file) {
     Status opened = ok_status();
     if (rc != SQLITE_OK && (rc & 0xff) != SQLITE_BUSY) {
         opened =
-            Error{Errc::invalid, file.layout.db + " cannot be replicated: " + sqlite3_errmsg(db)};
+            Error{Errc::invalid, file.opened_as + " cannot be replicated: " + sqlite3_errmsg(db)};
     }
     // sqlite3_open() returns the code of the last statement, so the last one must succeed.
     sqlite3_exec(db, "", nullptr, nullptr, nullptr);
@@ -73,6 +74,7 @@ Status add_given_replicas(const DatabaseFile& file) {
 // The environment concerns every file that the program opens, the output of VACUUM INTO too. So
 // there a file is restored only from a history of its own path.
 Status restore_if_missing(DatabaseFile& file) {
+    if (file.in_group()) return ok_status();  // a missing file is a new database
     if (!file.settings.archive.restore_if_missing || !file.role_allows_write()) return ok_status();
     const Result<FileStat> found = stat_path(file.layout.db);
     if (found && found->bytes > 0) return ok_status();
@@ -132,7 +134,21 @@ bool DatabaseFile::role_allows_write() const {
     return now == Role::primary || now == Role::unknown;
 }
 
+bool DatabaseFile::group_pauses() const {
+    if (!in_group()) return false;
+    if (!control || control->group.files_lead.load() == 0) {
+        if (path_exists(layout.follows())) return true;
+        const ActingAsOwner owner(layout.db);
+        const Result<NameSet> behind = read_names(layout.behind());
+        if (!behind || behind->contains(name_in_group)) return true;
+    }
+    // A killed engine leaves the word as it was.
+    return control && control->group.writers_wait.load() != 0 &&
+           engine_sign(*control) != EngineSign::gone;
+}
+
 LeaseGate DatabaseFile::lease() const {
+    if (group_pauses()) return LeaseGate::wait;
     if (!control) return elects ? LeaseGate::wait : LeaseGate::open;
     // If leases are off, no clock is read.
     if (control->lease_deadline_ns.load(std::memory_order_acquire) == 0) {
@@ -149,6 +165,8 @@ bool DatabaseFile::may_commit() const {
 }
 
 void DatabaseFile::follow_control() {
+    // A program may have thousands of connections to a group. Its engine leaves a removed block.
+    if (in_group() && control && engine_sign(*control) == EngineSign::at_work) return;
     const int64_t now_ns = coarse_now_ns();
     if (!control || now_ns - control_checked_ns < kEngineCheckEveryNs) return;
     control_checked_ns = now_ns;
@@ -252,7 +270,8 @@ void DatabaseFile::wait_for_engine_to_watch() {
 }
 
 void DatabaseFile::wait_for_file_check() {
-    if (std::exchange(file_is_checked, true) || node_role != Role::primary || is_copy) return;
+    if (std::exchange(file_is_checked, true) || node_role != Role::primary || is_copy || in_group())
+        return;
     const Result<FileStat> left = stat_path(layout.db + "-wal");
     if (!left || left->bytes == 0) return;
     const ActingAsOwner owner(layout.db);
@@ -268,7 +287,23 @@ void DatabaseFile::wait_for_file_check() {
         await_last_close(shared, shared->last_closes.fetch_add(1) + 1, kAttachPatience);
 }
 
+PackQuestion DatabaseFile::ask_packer(bool release) const {
+    return {layout, control, {name_in_group, inode, release}};
+}
+
+void DatabaseFile::wait_for_packer(bool release) {
+    if (!active || role() != Role::primary || !engine_answers() ||
+        engine_sign(*control) == EngineSign::gone)
+        return;
+    const Result<FileStat> found = stat_path(opened_as);
+    const Result<FileStat> log = stat_path(opened_as + "-wal");
+    if (found && log && log->bytes > 0 && found->inode == inode &&
+        found->bytes + log->bytes >= limits::kLargeFileBytes)
+        ask_packer(release).await(control, release ? kClosePatience : kRingAgain);
+}
+
 void DatabaseFile::has_closed() {
+    if (in_group()) return wait_for_packer(true);
     // A child of fork() that closes an inherited connection shares the lock that marks its parent
     // as present.
     if (!active || !control || role() != Role::primary || own_process() != opened_by) return;
@@ -287,6 +322,23 @@ bool DatabaseFile::is_replaced(sqlite3_file* real) const {
     int moved = 0;
     const int rc = real->pMethods->xFileControl(real, SQLITE_FCNTL_HAS_MOVED, &moved);
     return rc == SQLITE_OK && moved != 0;
+}
+
+// A look at the file system would cost a small commit 7 %.
+bool DatabaseFile::has_left_group() {
+    if (!in_group()) return false;
+    std::optional<uint32_t> changes;
+    if (control && role() == Role::primary && engine_sign(*control) == EngineSign::at_work)
+        changes = control->group.name_changes.load();
+    if (changes && changes == in_place_at) return false;
+    const Result<FileStat> found = stat_path(opened_as);
+    const bool has_left = !found || found->inode != inode;
+    in_place_at = has_left ? std::nullopt : changes;
+    return has_left;
+}
+
+std::string DatabaseFile::why_replaced() const {
+    return opened_as + " was moved, replaced or deleted; open it again";
 }
 
 bool DatabaseFile::application_waits() const {
@@ -309,6 +361,10 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
         return std::unique_ptr<DatabaseFile>();
     }
     const ActingAsOwner owner(path);
+    if (std::optional<GroupFile> found = find_group(file->layout)) {
+        file->layout = std::move(found->group);
+        file->name_in_group = std::move(found->name);
+    }
     const DirectoryJudgement directory = judge_directory(path, file->layout.directory);
     if (directory.trust == DirectoryTrust::refused) {
         return Error{Errc::refused,
@@ -356,6 +412,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
             TANIST_TRY(apply_setting(file->settings, name, file->chosen[name]));
         }
     }
+    TANIST_TRY(check_commit_mode(file->layout, file->settings.commit));
     TANIST_TRY(restore_if_missing(*file));
     return file;
 }

@@ -21,6 +21,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/layout.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/shm/pack_request.h"
 
 struct sqlite3;
 struct sqlite3_file;
@@ -32,8 +33,12 @@ struct DatabaseFile {
     DatabaseFile(const DatabaseFile&) = delete;
     DatabaseFile& operator=(const DatabaseFile&) = delete;
 
-    Layout layout;
-    const std::string opened_as;  // SQLite derives the WAL's name from it
+    Layout layout;              // of the node: for a database of a group, that of the pack
+    std::string name_in_group;  // "": it is replicated by itself
+    // The engine of a group needs no help with the WAL, so SQLite restarts and deletes it freely.
+    bool in_group() const { return !name_in_group.empty(); }
+    PackQuestion ask_packer(bool release) const;  // requires: in_group(), control
+    const std::string opened_as;                  // SQLite derives the WAL's name from it
     // Expires with this object.
     const std::shared_ptr<DatabaseFile*> self = std::make_shared<DatabaseFile*>(this);
     Settings settings;
@@ -47,7 +52,9 @@ struct DatabaseFile {
     bool active = false;  // set up, control block mapped
     bool elects = false;  // its group elects the primary: no writes without a lease
     int without_wal = 0;  // result code of a write outside WAL mode: see wal_mode.h
-    int lock_level = 0;   // lock on the database file: SQLITE_LOCK_...
+    // Only in a group. `barred`: SQLite may have kept its EXCLUSIVE lock, so no gate would run.
+    enum class Journal { none, first_transaction, barred } journal = Journal::none;
+    int lock_level = 0;  // lock on the database file: SQLITE_LOCK_...
     Role node_role = Role::unknown;
     Control control;
     WalGate gate;
@@ -73,6 +80,10 @@ struct DatabaseFile {
     // lasts.
     bool role_allows_write() const;
     LeaseGate lease() const;
+    bool has_left_group();                // its name in the group now means another file, or none
+    std::optional<uint32_t> in_place_at;  // ControlGroup::name_changes at the last check
+    std::string why_replaced() const;
+    bool group_pauses() const;  // a change of role has not ended: group/packer.h
     // Checked at the moment a commit completes. A writer that began before a hand-over may still
     // finish.
     bool may_commit() const;
@@ -103,6 +114,9 @@ struct DatabaseFile {
     // engine has checked the file.
     void wait_for_file_check();
     bool file_is_checked = false;
+    // The last close deletes the WAL, and with it the list of changed pages. So for a large
+    // database of a group it waits briefly until the engine has looked.
+    void wait_for_packer(bool release);
     // Call after the connection was closed, without any lock left. If it was the last one, waits
     // for at most 1 s until the engine has written the WAL back, as SQLite would have done. A copy
     // of the database file is then complete.

@@ -13,6 +13,7 @@
 #include "extension/functions.h"
 #include "extension/host.h"
 #include "extension/vfs.h"
+#include "replicator/config/patterns.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 
@@ -49,7 +50,8 @@ Status check_plain(sqlite3* db) {
 // and ack rule.
 Status check_opened_before(sqlite3* db) {
     const std::string path = plain_database(db);
-    if (path.empty() || !path_exists(Layout(path).node())) return ok_status();
+    if (path.empty() || !(path_exists(Layout(path).node()) || find_group(Layout(path))))
+        return ok_status();
     return Error{Errc::refused, path +
                                     " is replicated, and this connection opened it before Tanist "
                                     "was loaded; load Tanist in a connection to \":memory:\", then "

@@ -38,7 +38,7 @@ bool covers(const CapturedPoint& point, const WalIndexHeader& header) {
 }
 
 Error not_reachable(const DatabaseFile& file) {
-    std::string sentence = "the engine of " + file.layout.db + " does not answer";
+    std::string sentence = "the engine of " + file.layout.named() + " does not answer";
     if (!file.last_error.empty()) sentence += " (" + file.last_error + ")";
     return Error{Errc::unreachable, sentence + "; see " + file.layout.engine_log() +
                                         ", or run `tanistd --engine --db " + file.layout.db + "`"};
@@ -84,10 +84,19 @@ Result<std::string> position_text(DatabaseFile& file) {
     }
     if (file.role() == Role::replica) {
         const Epoch epoch{file.control->epoch.load(std::memory_order_acquire)};
-        const Lsn lsn{file.control->applied_lsn.load(std::memory_order_acquire)};
+        const Lsn lsn{file.in_group() ? file.control->group.shown_lsn.load()
+                                      : file.control->applied_lsn.load()};
+        if (file.has_left_group()) return Error{Errc::refused, file.why_replaced()};
         return to_string(Position{epoch, lsn});
     }
-    return captured_position(file);
+    if (!file.in_group()) return captured_position(file);
+    file.ensure_engine();
+    const std::optional<Lsn> lsn = file.ask_packer(false).await(file.control, kPositionPatience);
+    if (!lsn && file.engine_answers())
+        return Error{Errc::unreachable,
+                     file.opened_as + " is not replicated now; see: tanist status"};
+    if (!lsn) return not_reachable(file);
+    return to_string(Position{Epoch(file.control->epoch.load()), *lsn});
 }
 
 Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted) {
@@ -121,6 +130,7 @@ Result<std::string> commit_setting(DatabaseFile& file, const std::string& name,
     if (value) {
         Settings changed = file.settings;
         TANIST_TRY(apply_setting(changed, name, *value));
+        TANIST_TRY(check_commit_mode(file.layout, changed.commit));
         if (name == "ack") TANIST_TRY(file.check_rule(changed.commit.rule));
         file.settings.commit = changed.commit;
         file.chosen[name] = *value;
@@ -159,7 +169,8 @@ int run_pragma(DatabaseFile& file, char** words) {
     if (same(name, "locking_mode") && same(value, "exclusive")) make_question(words[2]);
     if (same(name, "journal_mode")) {
         if (*value == 0) return answer(words, SQLITE_OK, "wal");  // SQLite would take "" for DELETE
-        make_question(words[2]);
+        if (!(file.in_group() && same(value, "wal") && file.role_allows_write()))
+            make_question(words[2]);
     }
     return SQLITE_NOTFOUND;
 }

@@ -6,6 +6,7 @@
 #include <new>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "extension/database_file.h"
 #include "extension/host.h"
@@ -13,11 +14,15 @@
 #include "extension/wal_file.h"
 #include "extension/wal_mode.h"
 #include "extension/wrapped_file.h"
+#include "replicator/config/patterns.h"
+#include "replicator/members/setup.h"
 #include "replicator/os/owner.h"
 #include "replicator/sqlite/database_header.h"
 
 namespace tanist {
 namespace {
+
+using Journal = DatabaseFile::Journal;
 
 // Two names of one VFS. An application names the first in its URI; SQLite takes the second if none
 // is named. So an open that asked for replication, and does not get it, can be refused.
@@ -49,7 +54,19 @@ thread_local std::weak_ptr<DatabaseFile*> last_locked;
 DatabaseFile* database_of_wal(std::string_view name) {
     const auto found = last_locked.lock();
     if (found == nullptr || name != (*found)->opened_as + "-wal") return nullptr;
-    return *found;
+    const DatabaseFile& db = **found;
+    const bool is_another = db.lock_level == SQLITE_LOCK_NONE || db.wal != nullptr;
+    return db.in_group() && is_another ? nullptr : *found;
+}
+
+// In locking_mode=EXCLUSIVE a connection may open its WAL long after its last lock. No gate would
+// see the writes to that WAL.
+bool is_wal_in_group(const std::string& name) {
+    const ActingAsOwner owner(name);
+    const std::optional<GroupFile> found = find_group(Layout(name.substr(0, name.rfind('-'))));
+    if (!found) return false;
+    const Result<NodeFile> node = read_node_file(found->group.node());
+    return node && !is_copy(found->group, *node);
 }
 
 // A method of our file that only calls the same method of the real file.
@@ -78,6 +95,7 @@ int file_close(sqlite3_file* file) noexcept {
     return rc;
 }
 int file_read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) noexcept {
+    if (database(file).journal == Journal::barred) return SQLITE_IOERR_READ;
     const int rc = real_of(file)->pMethods->xRead(real_of(file), out, count, offset);
     if (rc == SQLITE_OK) WriteVersion::show_from_database(out, count, offset);
     return rc;
@@ -109,9 +127,30 @@ constexpr sqlite3_io_methods kPlainMethods = {
 
 // In WAL mode only checkpoints write to the database file.
 int file_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offset) noexcept {
+    if (database(file).journal == Journal::barred) return kUnreplicated;
     return guarded(SQLITE_IOERR, [&] {
         const void* bytes = database(file).write_version.restore(in, count, offset);
         return real_of(file)->pMethods->xWrite(real_of(file), bytes, count, offset);
+    });
+}
+
+// A complete checkpoint ends here. In synchronous=OFF, SQLite would then drop a WAL with confirmed
+// commits without a sync.
+int file_truncate(sqlite3_file* file, sqlite3_int64 bytes) noexcept {
+    const DatabaseFile& db = database(file);
+    if (db.journal == Journal::barred) return kUnreplicated;
+    const int rc = real_of(file)->pMethods->xTruncate(real_of(file), bytes);
+    const bool waits = db.commits.has_waited() || db.settings.commit.rule.waits();
+    if (rc != SQLITE_OK || !db.in_group() || !waits) return rc;
+    return real_of(file)->pMethods->xSync(real_of(file), SQLITE_SYNC_NORMAL);
+}
+
+// Called before and after the checkpoint of a last close.
+void let_packer_look(DatabaseFile& db, bool after) noexcept {
+    if (!db.in_group() || db.lock_level != SQLITE_LOCK_EXCLUSIVE || !db.gate.region()) return;
+    guarded(SQLITE_OK, [&] {
+        db.wait_for_packer(after);
+        return SQLITE_OK;
     });
 }
 
@@ -125,22 +164,26 @@ int file_lock(sqlite3_file* file, int level) noexcept {
         return real_of(file)->pMethods->xLock(real_of(file), level);
     }
     if (db.gate.region() != nullptr) {
-        if (level == SQLITE_LOCK_EXCLUSIVE) return SQLITE_BUSY;
+        if (level == SQLITE_LOCK_EXCLUSIVE && !db.in_group()) return SQLITE_BUSY;
     } else if (level == SQLITE_LOCK_SHARED && db.lock_level == SQLITE_LOCK_NONE) {
         db.without_wal = guarded(kUnreplicated, [&] {
             db.wait_for_file_check();
             return turn_to_wal(db, real_of(file), root_vfs()->zName);
         });
     } else if (level == SQLITE_LOCK_RESERVED) {
-        return db.without_wal;
+        return guarded(kUnreplicated, [&] { return begin_without_wal(db, real_of(file)); });
     }
     last_locked = db.self;
     const int rc = real_of(file)->pMethods->xLock(real_of(file), level);
     if (rc == SQLITE_OK) db.lock_level = level;
+    let_packer_look(db, false);
     return rc;
 }
 int file_unlock(sqlite3_file* file, int level) noexcept {
-    database(file).lock_level = level;
+    DatabaseFile& db = database(file);
+    db.lock_level = level;
+    if (std::exchange(db.journal, Journal::none) == Journal::first_transaction)
+        db.commits.ending(db, false);
     return real_of(file)->pMethods->xUnlock(real_of(file), level);
 }
 
@@ -152,9 +195,16 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
     }
     switch (op) {
         case SQLITE_FCNTL_PERSIST_WAL:
+            if (db.in_group()) break;
             // The WAL must stay at the last close, whatever the program asks for.
             *static_cast<int*>(argument) = 1;
             return SQLITE_OK;
+        case SQLITE_FCNTL_SYNC:
+            if (db.journal != Journal::first_transaction) break;
+            if (!db.may_commit()) return kReadOnlyHere;
+            // With a super-journal, SQLite would ignore that the commit is not confirmed.
+            if (argument != nullptr && db.settings.commit.rule.waits()) return kRuleImpossible;
+            break;
         case SQLITE_FCNTL_BUSYHANDLER:
             db.busy_handler = static_cast<void**>(argument);
             break;
@@ -167,7 +217,11 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
         case SQLITE_FCNTL_COMMIT_PHASETWO: {
             const int rc = real_of(file)->pMethods->xFileControl(real_of(file), op, argument);
             if (rc != SQLITE_OK && rc != SQLITE_NOTFOUND) return rc;
-            const int confirmed = guarded(SQLITE_IOERR, [&] { return db.commits.confirm(db); });
+            const int confirmed = guarded(SQLITE_IOERR, [&] {
+                return db.journal == Journal::first_transaction
+                           ? end_first_transaction(db, real_of(file))
+                           : db.commits.confirm(db);
+            });
             return confirmed == SQLITE_OK ? rc : confirmed;
         }
         case SQLITE_FCNTL_VFSNAME: {
@@ -196,7 +250,10 @@ int file_shm_lock(sqlite3_file* file, int first, int count, int flags) noexcept 
                    [&] { return db.gate.lock(db, real_of(file), first, count, flags); });
 }
 int file_shm_unmap(sqlite3_file* file, int remove) noexcept {
-    database(file).gate.set_region(nullptr);
+    DatabaseFile& db = database(file);
+    let_packer_look(db, true);
+    if (db.in_group()) db.journal = Journal::barred;
+    db.gate.set_region(nullptr);
     return real_of(file)->pMethods->xShmUnmap(real_of(file), remove);
 }
 int file_fetch(sqlite3_file* file, sqlite3_int64 offset, int count, void** out) noexcept {
@@ -212,7 +269,7 @@ constexpr sqlite3_io_methods kMethods = {
     file_close,
     file_read,
     file_write,
-    pass<&sqlite3_io_methods::xTruncate>,
+    file_truncate,
     pass<&sqlite3_io_methods::xSync>,
     pass<&sqlite3_io_methods::xFileSize>,
     file_lock,
@@ -384,7 +441,10 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
     DatabaseFile* of_wal = nullptr;
     std::unique_ptr<DatabaseFile> db;
     int rc = guarded(SQLITE_CANTOPEN, [&] {
-        if ((flags & SQLITE_OPEN_WAL) != 0 && name != nullptr) of_wal = database_of_wal(name);
+        if ((flags & SQLITE_OPEN_WAL) != 0 && name != nullptr) {
+            of_wal = database_of_wal(name);
+            if (of_wal == nullptr && is_wal_in_group(name)) return SQLITE_CANTOPEN;
+        }
         db = database_for(name, flags);
         return SQLITE_OK;
     });
@@ -414,7 +474,7 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         // A database that root creates in a user's directory belongs to that user, as the files
         // beside it will.
         std::optional<ActingAsOwner> owner;
-        if (!path_exists(db->layout.db)) owner.emplace(db->layout.db);
+        if (!path_exists(db->opened_as)) owner.emplace(db->opened_as);
         return root_vfs()->xOpen(root_vfs(), name, real_of(file), flags, &opened_flags);
     });
     if (out_flags != nullptr) *out_flags = opened_flags;
@@ -423,7 +483,7 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         return rc;
     }
     rc = guarded(SQLITE_CANTOPEN, [&] {
-        db->refusal = why_refused(db->layout.db, real_of(file));
+        db->refusal = why_refused(db->opened_as, real_of(file));
         return SQLITE_OK;
     });
     if (rc != SQLITE_OK || !db->refusal.empty()) {
@@ -431,7 +491,7 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         return rc != SQLITE_OK ? rc : open_refused(file, std::move(db));
     }
     db->writable = (opened_flags & SQLITE_OPEN_READWRITE) != 0;
-    if (auto found = stat_path(db->layout.db); found.ok()) db->inode = found->inode;
+    if (auto found = stat_path(db->opened_as); found.ok()) db->inode = found->inode;
     wrapped(file)->database = db.release();
     file->pMethods = &kMethods;
     return SQLITE_OK;

@@ -87,7 +87,7 @@ int open_wal_file(sqlite3_vfs* root, const char* name, sqlite3_file* file, int f
     // locking_mode=EXCLUSIVE was set while another database was the main one. The wal-index would
     // be private to this connection.
     if (database.lock_level == SQLITE_LOCK_EXCLUSIVE) {
-        database.last_error = database.layout.db +
+        database.last_error = database.opened_as +
                               " is replicated and cannot be opened in locking_mode=EXCLUSIVE; set "
                               "the connection to locking_mode=NORMAL before ATTACH";
         log_line(database, database.last_error);

@@ -83,16 +83,19 @@ WalMoment WalGate::moment() const {
 int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, int flags) {
     const uint32_t slots = mask_of(first, count);
     const bool exclusive = (flags & SQLITE_SHM_EXCLUSIVE) != 0;
-    const bool reads = !exclusive && (slots & kReadSlots) != 0 && file.control;
+    const bool alone = !file.in_group();
+    const bool reads = alone && !exclusive && (slots & kReadSlots) != 0 && file.control;
     int rc;
     if ((flags & SQLITE_SHM_LOCK) != 0) {
+        // A replica's daemon deletes and renames files under their readers.
+        if (!alone && !exclusive && file.has_left_group()) return SQLITE_READONLY_DBMOVED;
         if (reads && turn_.take_starving()) wait_for_writer(file, real);
         if (reads) turn_.about_to_read(file.control->turn, file.settings.commit.pipelines());
         if (exclusive && first == kLockWrite) {
             rc = take_write(file, real);
         } else if (exclusive && first == kFirstRestartSlot && count == kRestartSlots) {
             rc = take_restart(file, real);
-        } else if (exclusive && first == kLockCheckpoint && count == 1 &&
+        } else if (alone && exclusive && first == kLockCheckpoint && count == 1 &&
                    (exclusive_ & mask_of(kLockWrite, 1)) == 0) {
             rc = take_checkpoint(file, real);
         } else {
@@ -108,7 +111,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     }
     const int given = real_lock(real, first, count, flags);
     if (reads) turn_.has_read(file.control->turn);
-    if (!exclusive && std::exchange(has_committed_, false)) let_engine_catch_up(file);
+    if (alone && !exclusive && std::exchange(has_committed_, false)) let_engine_catch_up(file);
     return given;
 }
 
@@ -149,37 +152,46 @@ void WalGate::let_engine_catch_up(const DatabaseFile& file) {
     }
 }
 
+int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
+    file.commits.asked();
+    deliver_notes();
+    if (!file.active) {
+        // An attached database is set up at its first write.
+        if (auto done = activate_files(file); !done.ok()) {
+            file.last_error = done.error().message;
+            log_line(file, file.last_error);
+            return kUnreplicated;
+        }
+    }
+    file.follow_control();
+    if (!file.role_allows_write()) return kReadOnlyHere;
+    if (!file.in_group() && file.is_replaced(real)) {
+        log_line(file, file.why_replaced());
+        return SQLITE_READONLY_DBMOVED;
+    }
+    if (file.daemon_of_open.is_open()) file.ensure_engine();
+    if (const int rc = ask_lease(file); rc != SQLITE_OK) return rc;
+    if (const int rc = file.commits.may_begin(file); rc != SQLITE_OK) return rc;
+    return brake(file);
+}
+
 int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
     const bool writer = (shared_ & kReadSlots) != 0 && (exclusive_ & kCheckpointSlot) == 0;
-    if (writer) {
-        file.commits.asked();
-        deliver_notes();
-        if (!file.active) {
-            // An attached database is set up at its first write.
-            if (auto done = activate_files(file); !done.ok()) {
-                file.last_error = done.error().message;
-                log_line(file, file.last_error);
-                return kUnreplicated;
-            }
-        }
-        file.follow_control();
-        if (!file.role_allows_write()) return kReadOnlyHere;
-        if (file.is_replaced(real)) {
-            log_line(file, file.layout.db + " was moved, replaced or deleted; open it again");
-            return SQLITE_READONLY_DBMOVED;
-        }
-        if (file.daemon_of_open.is_open()) file.ensure_engine();
-        if (const int rc = ask_lease(file); rc != SQLITE_OK) return rc;
-        if (const int rc = file.commits.may_begin(file); rc != SQLITE_OK) return rc;
-        if (const int rc = brake(file); rc != SQLITE_OK) return rc;
-    }
+    if (const int rc = writer ? may_write(file, real) : SQLITE_OK; rc != SQLITE_OK) return rc;
     int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
-    if (rc == SQLITE_BUSY && writer && file.control) rc = wait_for_engine(file, real);
-    if (writer && file.control) turn_.asked_to_write(file.control->turn, rc == SQLITE_OK);
+    if (writer && file.control && !file.in_group()) {
+        if (rc == SQLITE_BUSY) rc = wait_for_engine(file, real);
+        turn_.asked_to_write(file.control->turn, rc == SQLITE_OK);
+    }
     const bool tries_again = file.busy_handler != nullptr && file.busy_handler[0] != nullptr;
     if (rc == SQLITE_BUSY && writer && tries_again && region0_ != nullptr)
         turn_.was_refused(word(kChangeAt), boot_now());
     if (rc != SQLITE_OK) return rc;
+    // A drain relies on a check that is made under the lock.
+    if (writer && (file.group_pauses() || file.has_left_group())) {
+        real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
+        return file.has_left_group() ? SQLITE_READONLY_DBMOVED : SQLITE_BUSY;
+    }
     if (!writer && engine_must_mark(file)) {
         real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
         // Wake the engine only after the unlock. A fast engine would otherwise find WRITE taken,
@@ -197,7 +209,7 @@ int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
 // iChange yet needs WRITE before the restart can be granted. So the checkpoint waits in its busy
 // handler without WRITE. This has a limit, because a FULL checkpoint asks for no restart.
 bool WalGate::engine_must_mark(DatabaseFile& file) {
-    const bool checkpointer = (exclusive_ & kCheckpointSlot) != 0;
+    const bool checkpointer = (exclusive_ & kCheckpointSlot) != 0 && !file.in_group();
     if (!checkpointer || region0_ == nullptr || !file.active || !file.control) return false;
     if (file.role() != Role::primary || is_marked(word(kChangeAt))) return false;
     const int64_t now = coarse_now_ns();
@@ -247,6 +259,13 @@ int WalGate::give_write(DatabaseFile& file, sqlite3_file* real) {
     has_committed_ = committed;
     if (region0_ != nullptr) file.commits.ending(file, committed);
     const int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
+    if (file.in_group()) {
+        // The kernel tells the engine of the commit.
+        if (committed && file.control && file.role() == Role::primary &&
+            engine_sign(*file.control) != EngineSign::at_work)
+            file.engine_after_commit(true);
+        return rc;
+    }
     if (file.control) turn_.has_written(file.control->turn);
     if (committed && file.control && file.role() != Role::replica) {
         if (file.commits.was_held_back()) {
@@ -414,7 +433,7 @@ int WalGate::take_restart(DatabaseFile& file, sqlite3_file* real) {
     if ((exclusive_ & mask_of(kLockWrite, 1)) == 0 || file.role() == Role::replica) {
         return real_lock(real, kFirstRestartSlot, kRestartSlots, kTake);
     }
-    const bool granted = file.control && restart_granted(file, for_checkpoint);
+    const bool granted = file.in_group() || (file.control && restart_granted(file, for_checkpoint));
     const bool answers = !granted && file.control && file.engine_answers();
     if (!granted && wal_bytes() <= file.settings.wal_bytes_max * kOverrunFactor) {
         remember_refusal(answers);
@@ -453,7 +472,7 @@ int WalGate::take_restart(DatabaseFile& file, sqlite3_file* real) {
 // is written. If the writer is killed in its first commit, a recovery leaves only the salts of the
 // WAL. If commits wait, a power cut may do the same.
 void WalGate::record_begun(DatabaseFile& file, uint32_t salt1, uint32_t salt2) const {
-    if (!file.control || !at_lock_is_settled_) return;
+    if (!file.control || !at_lock_is_settled_ || file.in_group()) return;
     const WalBegun last = file.control.begun();
     if (last.salt1 == salt1 && last.salt2 == salt2) return;
     WalBegun begun{salt1, salt2, at_lock_};

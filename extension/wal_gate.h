@@ -33,6 +33,8 @@ class WalGate {
   public:
     // Replaces the real file's xShmLock.
     int lock(DatabaseFile& file, sqlite3_file* real, int first, int count, int flags);
+    // Role, lease, ack rule and max_lag. SQLITE_OK: a write transaction may begin.
+    int may_write(DatabaseFile& file, sqlite3_file* real);
     // Call before the header of a new WAL is written. Requires: WRITE.
     void wal_begins(DatabaseFile& file, const void* header) const;
     // Region 0 of the wal-index, or null when it is unmapped.

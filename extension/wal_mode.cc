@@ -3,6 +3,7 @@
 #include "extension/database_file.h"
 #include "extension/host.h"
 #include "replicator/members/setup.h"
+#include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 #include "replicator/sqlite/database_header.h"
 
@@ -15,6 +16,11 @@ bool is_in_wal_mode(sqlite3_file* real) {
     unsigned char version = 0;
     const int rc = real->pMethods->xRead(real, &version, 1, int64_t{kReadVersionAt});
     return rc == SQLITE_OK && version == kWalVersion;
+}
+
+bool is_new_in_group(const DatabaseFile& file, sqlite3_file* real) {
+    sqlite3_int64 bytes = 0;
+    return file.in_group() && real->pMethods->xFileSize(real, &bytes) == SQLITE_OK && bytes == 0;
 }
 
 int first_column(void* out, int count, char** values, char**) {
@@ -42,7 +48,7 @@ struct OwnConnection {
 };
 
 int keeps_journal(DatabaseFile& file, int code, const std::string& why) {
-    const std::string sentence = file.layout.db +
+    const std::string sentence = file.opened_as +
                                  " is not in WAL mode, which replication needs: " + why +
                                  "; it takes no writes until it can be switched";
     if (file.last_error != sentence) log_line(file, sentence);
@@ -55,6 +61,7 @@ int keeps_journal(DatabaseFile& file, int code, const std::string& why) {
 int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath) {
     if (is_in_wal_mode(real)) return SQLITE_BUSY;
     if (!file.writable || file.role() == Role::replica) return kUnreplicated;
+    if (file.group_pauses() || is_new_in_group(file, real)) return SQLITE_BUSY;
     if (!file.active) {
         const ActingAsOwner owner(file.layout.db);
         const Status place = check_place(file.layout);
@@ -65,9 +72,33 @@ int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath)
     const std::string now = own.mode("PRAGMA journal_mode=WAL");
     if ((own.rc & 0xff) == SQLITE_BUSY) return keeps_journal(file, SQLITE_BUSY, now);
     if (own.rc != SQLITE_OK || now != "wal") return keeps_journal(file, kUnreplicated, now);
-    log_line(file, file.layout.db + " was switched from journal_mode=" + before +
+    if (file.in_group()) return SQLITE_BUSY;  // as every new database there
+    log_line(file, file.opened_as + " was switched from journal_mode=" + before +
                        " to WAL, which replication needs");
     return SQLITE_BUSY;
+}
+
+int begin_without_wal(DatabaseFile& file, sqlite3_file* real) {
+    if (!is_new_in_group(file, real)) return file.without_wal;
+    int rc = file.gate.may_write(file, real);
+    if (rc == SQLITE_OK) rc = real->pMethods->xLock(real, SQLITE_LOCK_RESERVED);
+    if (rc != SQLITE_OK) return rc;
+    file.lock_level = SQLITE_LOCK_RESERVED;
+    file.journal = DatabaseFile::Journal::first_transaction;
+    file.commits.began(file);
+    return SQLITE_OK;
+}
+
+int end_first_transaction(DatabaseFile& file, sqlite3_file* real) {
+    file.journal = DatabaseFile::Journal::barred;
+    // The engine reads no locked file. A transaction that turns to WAL mode has no open cursor.
+    real->pMethods->xUnlock(real, is_in_wal_mode(real) ? SQLITE_LOCK_NONE : SQLITE_LOCK_SHARED);
+    file.commits.ending(file, !is_new_in_group(file, real));
+    file.engine_after_commit(true);
+    const bool is_durable = !file.commits.has_waited() ||
+                            (real->pMethods->xSync(real, SQLITE_SYNC_NORMAL) == SQLITE_OK &&
+                             sync_directory(directory_of(file.opened_as)));
+    return is_durable ? file.commits.confirm(file) : kCommittedUnconfirmed;
 }
 
 }  // namespace tanist

@@ -18,4 +18,10 @@ struct DatabaseFile;
 // switched.
 int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath);
 
+// In a group, programs create databases all the time. The first transaction of an empty file runs
+// without a WAL, as VACUUM INTO, the backup API and PRAGMA page_size need. It passes the gate and
+// waits for replicas like any other.
+int begin_without_wal(DatabaseFile& file, sqlite3_file* real);      // takes RESERVED, or refuses
+int end_first_transaction(DatabaseFile& file, sqlite3_file* real);  // in COMMIT_PHASETWO
+
 }  // namespace tanist

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "failover/cli/commands.h"
+#include "failover/cli/groups.h"
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
 
@@ -28,6 +29,7 @@ struct Options {
     BackupOptions backup;
     RestoreOptions restore;
     VerifyOptions verify;
+    MoveOptions move;
     HoldOptions hold;
     LogCommandOptions log;
     TargetOptions fence;
@@ -60,11 +62,17 @@ int wrong_usage(const CLI::App& app, const CLI::ParseError& error, int argc, cha
 void define_init(CLI::App& app, InitOptions& options, Chosen& chosen) {
     CLI::App* command = app.add_subcommand(
         "init", "Make a database the primary of a new cluster (in WAL mode, if it is not yet)");
-    command->add_option("database", options.db, "the database")->required();
+    command->add_option("database", options.db, "the database, or a directory of databases")
+        ->required();
+    command
+        ->add_option("--pattern", options.patterns,
+                     "which files of the directory (repeatable; *.db, *.sqlite, *.sqlite3)")
+        ->allow_extra_args(false);
+    command->add_flag("--drop", options.drop, "replicas delete what the new patterns leave out");
     command->add_flag("--create", options.create, "make the database when it does not exist");
     command->add_flag("--keep", options.keep,
                       "keep the directory beside it, which was moved here or written by you");
-    finish_command(*command, "  tanist init app.db\n", options.json);
+    finish_command(*command, "  tanist init app.db\n  tanist init /srv/tenants\n", options.json);
     command->callback([&] { chosen = [&] { return run_init(options); }; });
 }
 
@@ -213,6 +221,7 @@ void define_restore(CLI::App& app, RestoreOptions& options, Chosen& chosen) {
         ->excludes(add_goal("--to-position", options.to_position, "this commit: EPOCH:LSN"));
     command->add_option("--key-file", options.key_files, "key of an encrypted archive (repeatable)")
         ->allow_extra_args(false);
+    command->add_option("--database", options.only, "of a group: only the one of this name");
     command->add_flag("--list", options.list, "show what can be restored")->excludes(out);
     command->add_flag("--check", options.check, "run integrity_check on the result")
         ->excludes(command->add_flag("--dry-run", options.dry_run, "show the plan and do nothing"));
@@ -240,6 +249,15 @@ void define_verify(CLI::App& app, VerifyOptions& options, Chosen& chosen) {
     resync->add_option("node", options.node, "a member: its name or endpoint")->required();
     finish_command(*resync, "  tanist resync app.db b\n", options.json);
     resync->callback([&] { chosen = [&] { return run_resync(options); }; });
+}
+
+void define_move(CLI::App& app, MoveOptions& options, Chosen& chosen) {
+    CLI::App* command = app.add_subcommand(
+        "move", "Move a database to another group whose primary is on this machine");
+    command->add_option("database", options.db, "a database of a group")->required();
+    command->add_option("--to", options.to, "the other group's directory")->required();
+    finish_command(*command, "  tanist move /srv/small/acme.db --to /srv/large\n", options.json);
+    command->callback([&] { chosen = [&] { return run_move(options); }; });
 }
 
 void define_hold(CLI::App& app, HoldOptions& options, Chosen& chosen) {
@@ -416,7 +434,7 @@ std::string place_of(const Options& options) {
           &options.status.target, &options.verify.target, &options.hold.target,
           &options.log.directory, &options.fence.target, &options.promote.target,
           &options.pause.target, &options.diverged.db, &options.recover.target,
-          &options.switchover.target, &options.token.token}) {
+          &options.switchover.target, &options.token.token, &options.move.db}) {
         if (!named->empty()) return named->find("://") == std::string::npos ? *named : "";
     }
     return "";
@@ -447,6 +465,7 @@ int run(int argc, char** argv) {
     define_backup(app, options.backup, chosen);
     define_restore(app, options.restore, chosen);
     define_verify(app, options.verify, chosen);
+    define_move(app, options.move, chosen);
     define_hold(app, options.hold, chosen);
     define_log(app, options.log, chosen);
     define_fence(app, options.fence, chosen);
@@ -468,10 +487,18 @@ int run(int argc, char** argv) {
         return wrong_usage(app, error, argc, argv);
     }
     hide_secrets(argc, argv);
+    options.status.only = name_its_group(options.status.target);
+    options.verify.only = name_its_group(options.verify.target);
+    options.diverged.only = name_its_group(options.diverged.db);
+    for (std::string* target :
+         {&options.doctor.db, &options.promote.target, &options.switchover.target}) {
+        if (!name_its_group(*target).empty()) print_whole_group(*target);
+    }
     if (const std::string place = place_of(options); !place.empty()) {
         const bool takes_copy = place == options.init.db || place == options.status.target;
         Status entered = takes_copy ? enter_place(place) : enter_node(place);
-        if (!entered) return print_error(entered.error(), false);
+        if (entered && options.move.db.empty()) entered = refuse_other_than_group(place);
+        if (!entered) return print_error(entered.error(), options.init.json);
     }
     try {
         return chosen();

@@ -12,8 +12,10 @@
 #include "replicator/base/exit_code.h"
 #include "replicator/base/printable.h"
 #include "replicator/config/commit_settings.h"
+#include "replicator/config/patterns.h"
 #include "replicator/config/settings.h"
 #include "replicator/config/toml_text.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/http/http_server.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
@@ -60,6 +62,7 @@ Examples:
   tanistd --db app.db --listen tcp://0.0.0.0:7400 --failover automatic
   tanistd --db w.db --witness --listen tcp://0.0.0.0:7400   (votes, holds no data)
   tanistd --db app.db --archive s3://backups/app --restore-if-missing true
+  tanistd --db tenants/ --listen tcp://0.0.0.0:7400         (a replica of a directory)
   tanistd --config /etc/tanist/app.toml
 
 SIGTERM and SIGINT finish what has arrived and exit with 0. An elected primary hands over first.
@@ -112,6 +115,7 @@ struct Arguments {
     std::string db;
     std::string config;
     std::vector<TomlEntry> config_entries;
+    std::optional<Patterns> patterns;  // of a group in --config
     std::vector<std::string> listen;
     std::vector<std::string> replicas;
     std::array<std::string, kSettingOptions.size()> settings;
@@ -135,7 +139,8 @@ std::string join(const std::vector<std::string>& texts) {
 }
 
 void define_options(CLI::App& app, Arguments& arguments) {
-    app.add_option("--db", arguments.db, "the database")->type_name("PATH");
+    app.add_option("--db", arguments.db, "the database, or a directory of databases")
+        ->type_name("PATH");
     app.add_option("--listen", arguments.listen, "serve here (repeatable)")->type_name("ENDPOINT");
     app.add_option("--replicas", arguments.replicas, "replicas of this primary")
         ->type_name("ENDPOINT")
@@ -166,6 +171,9 @@ Status read_config(Arguments& arguments) {
     if (!path_exists(path)) return Error{Errc::not_found, path + " does not exist"};
     Result<std::vector<TomlEntry>> entries = read_named_toml(path);
     if (!entries) return std::move(entries).error();
+    Result<std::optional<Patterns>> patterns = take_group(path, *entries);
+    if (!patterns) return patterns.error();
+    arguments.patterns = std::move(*patterns);
     arguments.config_entries = std::move(*entries);
     return ok_status();
 }
@@ -176,12 +184,13 @@ Status apply_config(Arguments& arguments, Settings& settings) {
     const std::string& path = arguments.config;
     for (const TomlEntry& entry : arguments.config_entries) {
         if (entry.table != "database") {
-            return toml_error(path, entry.line, "only [[database]] tables belong here");
+            return toml_error(path, entry.line,
+                              "only [[database]], [[directory]] and [group] tables belong here");
         }
         if (entry.table_index > 0) {
             return toml_error(path, entry.line,
-                              "this version serves one database in each tanistd; start another "
-                              "tanistd for the second [[database]]");
+                              "a second [[database]] needs a [group] table with the settings of "
+                              "all, or another tanistd");
         }
         std::string value;
         if (const auto* list = std::get_if<std::vector<std::string>>(&entry.value)) {
@@ -316,7 +325,12 @@ Result<std::unique_ptr<HttpServer>> serve_http(const Layout& layout, const Setti
         const Result<std::string> json = membership_json(layout);
         return json ? *json : "";
     };
-    return HttpServer::start(settings.http, {.status = status, .members = members});
+    const auto status_of = [layout](const std::string& name) {
+        if (!layout.is_group()) return status_json(layout);
+        return status_with_database(status_json(layout), layout, name,
+                                    packed_bytes(linked_sqlite(), layout, name));
+    };
+    return HttpServer::start(settings.http, {status, members, status_of});
 }
 
 // True if the holder of ship.lock makes another engine unnecessary. It is a working engine, or a
@@ -392,6 +406,13 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
 
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
                int stop_fd, std::optional<PlaceInLine> place) {
+    // A replica takes the patterns of its primary.
+    if (const auto file = read_node_file(layout.node());
+        arguments.patterns && file && file->role != Role::replica) {
+        if (Status written = change_patterns(linked_sqlite(), layout, *arguments.patterns);
+            !written)
+            return fail(written.error());
+    }
     NodeOptions options;
     options.db_path = layout.db;
     options.settings = settings;
@@ -407,7 +428,7 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
     const std::string endpoints = join((*node)->endpoints());
     const Role serves = (*node)->role();
     if (serves == Role::replica || serves == Role::witness) {
-        say_ready(std::string(to_string(serves)) + " " + layout.db + " ready on " + endpoints);
+        say_ready(std::string(to_string(serves)) + " " + layout.named() + " ready on " + endpoints);
         for (const std::string& address : (*node)->invitations()) {
             say_ready(
                 "it waits to be added; run this on its primary, the secret is good once:\n"
@@ -415,8 +436,8 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
                 address + (serves == Role::witness ? "' --witness" : "'"));
         }
     } else {
-        say_ready("engine of " + layout.db + " ready, process " + std::to_string(process_id()) +
-                  (endpoints.empty() ? "" : ", on " + endpoints));
+        say_ready("engine of " + layout.named() + " ready, process " +
+                  std::to_string(process_id()) + (endpoints.empty() ? "" : ", on " + endpoints));
     }
     if (*http) say_ready("HTTP on " + (*http)->address());
     return run_until_stopped(std::move(node).value(), std::move(options), stop_fd);
@@ -435,9 +456,10 @@ Role role_of_settings(const NodeFile& node) {
 std::optional<Error> why_unfit(const Layout& layout, const NodeFile& node,
                                const Arguments& arguments, const Settings& settings) {
     const Role role = node.role;
+    if (Status fits = check_commit_mode(layout, settings.commit); !fits) return fits.error();
     if (arguments.witness != (role == Role::witness) && role != Role::unknown) {
         return Error{Errc::refused,
-                     layout.db + " is " + (arguments.witness ? "no witness but a " : "a ") +
+                     layout.named() + " is " + (arguments.witness ? "no witness but a " : "a ") +
                          to_string(role) + (arguments.witness ? "" : "; serve it with --witness")};
     }
     if (role == Role::primary || role == Role::fenced) {
@@ -464,7 +486,7 @@ std::optional<Error> why_unfit(const Layout& layout, const NodeFile& node,
                                "primary of it, --listen ENDPOINT a replica"};
     }
     if (!arguments.replicas.empty() && role_of_settings(node) == Role::replica) {
-        return Error{Errc::invalid, "--replicas is for a primary, and " + layout.db +
+        return Error{Errc::invalid, "--replicas is for a primary, and " + layout.named() +
                                         " is none; `tanist init` makes it one"};
     }
     return std::nullopt;
@@ -480,6 +502,14 @@ int restore_for_extension(const Layout& layout, const Settings& settings, bool b
     return kExitDone;
 }
 
+// A path that ends in a slash is that of a group, whose directory a new replica creates.
+Status enter_place(std::string& db) {
+    const bool is_directory = db.size() > 1 && db.ends_with('/');
+    if (is_directory) db.pop_back();
+    TANIST_TRY(become_owner_of(db));
+    return is_directory ? make_directory(db) : refuse_file_of_group(Layout(db));
+}
+
 int serve(Arguments& arguments) {
     if (!arguments.config.empty()) {
         Settings ignored;
@@ -490,8 +520,8 @@ int serve(Arguments& arguments) {
     if (arguments.db.empty()) {
         return fail({Errc::invalid, "which database? give --db PATH (see --help)"}, kExitUsage);
     }
+    if (Status entered = enter_place(arguments.db); !entered) return fail(entered.error());
     const Layout layout(arguments.db);
-    if (Status became = become_owner_of(arguments.db); !became) return fail(became.error());
     Result<NodeFile> node = find_node(layout);
     if (!node) return fail(node.error());
     Result<Settings> settings = gather_settings(layout, role_of_settings(*node), arguments);

@@ -1,6 +1,8 @@
 #include "failover/cli/commands.h"
+#include "failover/cli/groups.h"
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
+#include "replicator/config/patterns.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/backup.h"
@@ -22,8 +24,18 @@ Status choose_user(const BackupOptions& options) {
 int run_backup(const BackupOptions& options) {
     if (Status chosen = choose_user(options); !chosen)
         return print_error(chosen.error(), options.json);
-    const Result<Backup> done = back_up(linked_sqlite(), Layout(options.db),
-                                        {.out = options.out, .check = !options.no_check});
+    const Layout layout(options.db);
+    const auto copy = [&](const std::string& out) {
+        return back_up(linked_sqlite(), layout, {.out = out, .check = !options.no_check});
+    };
+    const Result<Backup> done = layout.is_group()
+                                    ? copy_group({options.out, "", !options.no_check}, copy)
+                                    : copy(options.out);
+    if (!done && done.error().code == Errc::invalid && find_group(layout)) {
+        return print_error(invalid(layout.db + " is no writable database in WAL mode; back up its "
+                                               "whole group, or set PRAGMA journal_mode=WAL"),
+                           options.json);
+    }
     if (!done) return print_error(done.error(), options.json);
     const std::string position = done->position ? to_string(*done->position) : "";
     if (options.json) {

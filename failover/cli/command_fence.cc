@@ -18,10 +18,15 @@ int run(const TargetOptions& options, OperatorCommand::Kind kind, const std::str
          .starting = kind == OperatorCommand::Kind::fence || kind == OperatorCommand::Kind::unfence,
          .patience = kFencePatience});
     if (!result) return print_error(result.error(), options.json);
-    std::string said = options.target + (result->value("already", false) ? already : done);
-    if (const std::string stock = result->value("stock_processes", ""); !stock.empty())
-        said += "\n  processes without the extension: " + stock;
-    return print_done(*result, said, options.json);
+    if (const std::string stock = result->value("stock_processes", ""); !stock.empty()) {
+        print_done(*result,
+                   options.target +
+                       " is fenced only for processes with the extension; the others are " + stock,
+                   options.json);
+        return kExitFailed;
+    }
+    return print_done(*result, options.target + (result->value("already", false) ? already : done),
+                      options.json);
 }
 
 }  // namespace

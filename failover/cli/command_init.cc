@@ -1,4 +1,5 @@
 #include "failover/cli/commands.h"
+#include "failover/cli/groups.h"
 #include "failover/cli/output.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
@@ -13,6 +14,9 @@ constexpr Nanos kMendPatience = std::chrono::seconds(5);
 
 // Opens the database once through SQLite: proves that it is a database, and leaves it in WAL mode.
 Status prepare_database(const InitOptions& options, const Layout& layout) {
+    if (layout.is_group()) return set_up_group(layout, options);
+    if (!options.patterns.empty() || options.db.ends_with('/'))
+        return invalid(options.db + " is no directory; a group needs one that exists");
     if (!path_exists(layout.db) && !options.create) {
         return Error{Errc::not_found, layout.db +
                                           " does not exist; let the application make it "
@@ -30,9 +34,10 @@ Status prepare_database(const InitOptions& options, const Layout& layout) {
 
 int say_kept(const InitOptions& options, const Layout& layout, const NodeFile& node) {
     if (options.json) {
-        print_json({{"database", layout.db}, {"role", to_string(node.role)}, {"already", true}});
+        print_json(
+            {{"database", layout.named()}, {"role", to_string(node.role)}, {"already", true}});
     } else {
-        print_line(layout.db + " keeps its directory and its role, " + to_string(node.role) +
+        print_line(layout.named() + " keeps its directory and its role, " + to_string(node.role) +
                    "; start its tanistd");
     }
     return kExitDone;
@@ -56,8 +61,9 @@ int run_init(const InitOptions& options) {
         before = Error{Errc::not_found, "set aside"};
     }
     if (before && before->role == Role::replica) {
-        return print_error({Errc::refused, layout.db + " is a replica; run this on its primary"},
-                           options.json);
+        return print_error(
+            {Errc::refused, layout.named() + " is a replica; run this on its primary"},
+            options.json);
     }
     std::string unsafe = why_file_system_is_unsafe(layout.db);
     if (!unsafe.empty()) return print_error({Errc::invalid, unsafe}, options.json);
@@ -72,7 +78,7 @@ int run_init(const InitOptions& options) {
     Result<NodeFile> node = set_up_primary(layout);
     if (!node) return print_error(node.error(), options.json);
     if (options.json) {
-        print_json({{"database", layout.db},
+        print_json({{"database", layout.named()},
                     {"role", "primary"},
                     {"epoch", node->epoch.value},
                     {"cluster", to_string(node->cluster)},
@@ -83,14 +89,16 @@ int run_init(const InitOptions& options) {
                     {"already", before.ok()}});
         return kExitDone;
     }
-    print_line(layout.db + (before.ok() ? " was set up already" : " is set up as a primary"));
+    print_line(layout.named() + (before.ok() ? " was set up already" : " is set up as a primary"));
     if (*mended) print_line("  It was marked read-only, as a copy of a replica is; now it is not.");
     if (!set_aside.empty()) {
         print_line("  " + layout.directory + " was copied here and is " + set_aside + " now.");
     }
     print_line("  cluster    " + to_string(node->cluster));
+    if (layout.is_group()) print_patterns(layout);
     print_line("  settings   " + layout.settings());
-    print_line("Next: start `tanistd --db REPLICA.db --listen tcp://127.0.0.1:7401`, then run");
+    print_line(std::string("Next: start `tanistd --db REPLICA") +
+               (layout.is_group() ? "/" : ".db") + " --listen tcp://127.0.0.1:7401`, then run");
     print_line("  tanist members add " + options.db + " tcp://127.0.0.1:7401");
     return kExitDone;
 }

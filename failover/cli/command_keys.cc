@@ -88,7 +88,7 @@ void print_keys(const Json& keys) {
 // old one.
 Status replace_identity(const Layout& layout, const Identity& fresh, NodeFile node) {
     if (engine_lives(layout.ship_lock())) {
-        return Error{Errc::busy, "a tanistd or engine serves " + layout.db +
+        return Error{Errc::busy, "a tanistd or engine serves " + layout.named() +
                                      " under the old key; stop it first"};
     }
     if (node.role == Role::primary) node.epoch = node.epoch.next();
@@ -153,8 +153,8 @@ int run_keys_show(const KeysOptions& options) {
             return print_error(identity.error(), options.json);
         }
         return print_error(
-            {Errc::not_found, layout.db + " has no identity yet; `tanist init` makes one, "
-                                          "and so does tanistd"},
+            {Errc::not_found, layout.named() + " has no identity yet; `tanist init` makes one, "
+                                               "and so does tanistd"},
             options.json);
     }
     Result<MemberList> list = read_member_list(layout);
@@ -164,7 +164,7 @@ int run_keys_show(const KeysOptions& options) {
         Result<Identity> fresh = Identity::load(layout.next_identity());
         if (fresh) next = to_string(fresh->key());
     }
-    const Json keys{{"database", layout.db},
+    const Json keys{{"database", layout.named()},
                     {"key", to_string(identity->key())},
                     {"next_key", next},
                     {"addresses", addresses_of(layout, identity->key())},
@@ -205,7 +205,7 @@ int run_keys_rotate(const KeysOptions& options) {
     audit_outcome(layout, "keys rotate", layout.db,
                   done ? ok_status() : Status(Error(done.error())));
     if (!done) return print_error(done.error(), options.json);
-    return print_done({{"database", layout.db}, {"result", *done}}, *done, options.json);
+    return print_done({{"database", layout.named()}, {"result", *done}}, *done, options.json);
 }
 
 }  // namespace tanist

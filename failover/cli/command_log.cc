@@ -6,6 +6,7 @@
 #include "failover/cli/output.h"
 #include "replicator/log/log.h"
 #include "replicator/os/file.h"
+#include "replicator/os/layout.h"
 
 namespace tanist {
 namespace {
@@ -50,7 +51,7 @@ Json walk_json(const std::string& directory, const LogWalk& walk) {
 
 // A database may be named instead of its log directory.
 std::string log_directory(const std::string& named) {
-    const std::string inside = named + "-tanist/log";
+    const std::string inside = Layout(named).log();
     return path_exists(inside) ? inside : named;
 }
 

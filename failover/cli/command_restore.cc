@@ -2,6 +2,7 @@
 #include <ranges>
 
 #include "failover/cli/commands.h"
+#include "failover/cli/groups.h"
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
 #include "replicator/archive/restore.h"
@@ -136,10 +137,17 @@ Status check_integrity(const std::string& copy) {
                      *damage};
 }
 
-Result<RestorePlan> carry_out(const RestoreOptions& options, const HistoryFolder& history,
+Result<RestorePlan> carry_out(const RestoreOptions& options, const HistorySpan& span,
                               const RestoreTarget& target) {
+    const HistoryFolder& history = span.history;
+    const auto copy = [&](const std::string& out) {
+        return restore(history, {target, out, options.check ? check_integrity : nullptr});
+    };
     if (!options.dry_run) {
-        return restore(history, {target, options.out, options.check ? check_integrity : nullptr});
+        const bool is_group = span.origin.database.ends_with(Layout::kPack) ||
+                              !options.only.empty() || options.out.ends_with('/');
+        return is_group ? copy_group({options.out, options.only, options.check}, copy)
+                        : copy(options.out);
     }
     if (!options.out.empty()) TANIST_TRY(refuse_taken_name(options.out));
     const Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
@@ -185,7 +193,7 @@ int run_restore(const RestoreOptions& options) {
     if (options.list) return list_archive(*archive, options.json);
     const Result<const HistorySpan*> span = history_for(archive->histories, *target);
     if (!span) return print_error(span.error(), options.json);
-    const Result<RestorePlan> plan = carry_out(options, (*span)->history, *target);
+    const Result<RestorePlan> plan = carry_out(options, **span, *target);
     const std::string list = "tanist restore --list '" + options.source + "'";
     if (!plan && plan.error().code == Errc::not_found) {
         return print_error(

@@ -9,6 +9,7 @@
 #include "failover/cli/way_on.h"
 #include "replicator/base/json_text.h"
 #include "replicator/config/node_file.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/node_address.h"
 #include "replicator/os/file.h"
@@ -208,6 +209,22 @@ std::string render_late(const Json& status) {
            ", commits that wait: " + std::to_string(number(late, "waiting")) + "\n";
 }
 
+// "" unless the node is a group.
+std::string render_databases(const Json& all) {
+    if (!all.is_object()) return "";
+    std::string out = "  databases  " + std::to_string(number(all, "count")) + ", pending " +
+                      std::to_string(number(all, "pending")) + ", with a problem " +
+                      std::to_string(number(all, "with_problem")) + "\n";
+    for (const Json& one : child(all, "problems"))
+        out += "  problem    " + text(one, "problem") + "\n";
+    const Json asked = child(all, "asked");
+    if (!asked.is_object()) return out;
+    return out + "  database   " + text(asked, "name") + ": " +
+           (text(asked, "problem").empty() ? "replicated, " + say_bytes(number(asked, "bytes"))
+                                           : text(asked, "problem")) +
+           "\n";
+}
+
 std::string render(const Json& status) {
     const std::string role = text(status, "role");
     const Json log = child(status, "log");
@@ -238,7 +255,7 @@ std::string render(const Json& status) {
     if (const Json said = child(status, "application"); said.is_object()) {
         out += "  said       " + text(said, "said") + " (" + text(said, "time") + ")\n";
     }
-    out += render_failover(status);
+    out += render_databases(child(status, "databases")) + render_failover(status);
     if (role == "witness") return out + "  state      a voter without data";
     if (role == "replica") {
         std::string state = text(status, "state");
@@ -293,8 +310,9 @@ Result<Json> ask_node(const std::string& target, const std::string& as) {
     return parse_status(address->endpoint, answer->json);
 }
 
-Result<Json> status_of(const std::string& target, const std::string& as) {
-    if (is_node_address(target)) return ask_node(target, as);
+Result<Json> status_of(const StatusOptions& options) {
+    const std::string& target = options.target;
+    if (is_node_address(target)) return ask_node(target, options.as);
     if (target.find("://") != std::string::npos) {
         auto answer = ask_status({{}, target, {}}, nullptr, kStatusPatience);
         if (!answer) return std::move(answer).error();
@@ -305,19 +323,23 @@ Result<Json> status_of(const std::string& target, const std::string& as) {
     if (!node) {
         if (node.error().code != Errc::not_found) return std::move(node).error();
         if (!path_exists(layout.db)) {
-            return Error{Errc::not_found, layout.db + " does not exist"};
+            return Error{Errc::not_found, layout.named() + " does not exist"};
         }
         return Error{Errc::not_found,
-                     layout.db + " is not set up for replication; run: tanist init " + target};
+                     layout.named() + " is not set up for replication; run: tanist init " + target};
     }
-    Result<Json> status = parse_status(layout.db, status_json(layout));
+    std::string said = status_json(layout);
+    if (const std::string& name = options.only; !name.empty())
+        said =
+            status_with_database(said, layout, name, packed_bytes(linked_sqlite(), layout, name));
+    Result<Json> status = parse_status(layout.db, said);
     if (!status) return status;
     (*status)["way_on"] = find_way_on(layout, *status);
     return status;
 }
 
 int print_status(const StatusOptions& options) {
-    Result<Json> status = status_of(options.target, options.as);
+    Result<Json> status = status_of(options);
     if (!status) return print_error(status.error(), options.json);
     if (options.json) {
         print_json(*status);
@@ -330,7 +352,7 @@ int print_status(const StatusOptions& options) {
 }
 
 void redraw_status(const StatusOptions& options, StatusHistory& history) {
-    const Result<Json> status = status_of(options.target, options.as);
+    const Result<Json> status = status_of(options);
     history.add(status ? status->dump() : "", boot_now());
     draw_status_screen(
         status ? render(*status) : options.target + "\n  problem    " + status.error().message,

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "failover/cli/commands.h"
+#include "failover/cli/groups.h"
 #include "failover/cli/node_command.h"
 #include "replicator/os/layout.h"
 #include "replicator/sqlite/integrity.h"
@@ -87,6 +88,18 @@ int run(const VerifyOptions& options, const OperatorCommand& command) {
             {Errc::invalid, "--deep reads the database itself: run this on its machine"},
             options.json, kExitUsage);
     }
+    const Layout layout(options.target);
+    Json files;
+    if (is_here(options.target) && layout.is_group()) {
+        const Result<Json> compared = verify_files(layout, options);
+        if (!compared) return print_error(compared.error(), options.json);
+        files = *compared;
+        const Result<NodeFile> node = read_node_file(layout.node());
+        if (node && node->role == Role::replica && options.node.empty()) {
+            if (options.json) print_json({{"database", layout.named()}, {"files", files}});
+            return files["differing"].empty() ? kExitDone : kExitDiffers;
+        }
+    }
     Result<Json> report = command_node({.target = options.target,
                                         .command = command,
                                         .as = options.as,
@@ -104,7 +117,8 @@ int run(const VerifyOptions& options, const OperatorCommand& command) {
         damage = std::move(*found);
         (*report)["integrity_check"] = damage.empty() ? "ok" : damage;
     }
-    const int code = code_of(*report, damage);
+    if (!files.is_null()) (*report)["files"] = files;
+    const int code = files["differing"].empty() ? code_of(*report, damage) : kExitDiffers;
     if (options.json) {
         print_json(*report);
         return code;

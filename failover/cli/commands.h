@@ -10,6 +10,8 @@ namespace tanist {
 
 struct InitOptions {
     std::string db;
+    std::vector<std::string> patterns;  // of a group; none: as before
+    bool drop = false;                  // the patterns may leave out replicated databases
     bool create = false;
     bool keep = false;
     bool json = false;
@@ -44,6 +46,7 @@ int run_keys_make(const KeysOptions& options);
 int run_keys_rotate(const KeysOptions& options);
 
 struct StatusOptions {
+    std::string only;    // one database of a group; "": all
     std::string target;  // a database, an endpoint or a tanist:// address
     std::string as;  // with an address: the directory of an operator's key, or a member's database
     bool watch = false;
@@ -66,6 +69,7 @@ struct BackupOptions {
 int run_backup(const BackupOptions& options);
 
 struct RestoreOptions {
+    std::string only;    // one database of a group; "": all
     std::string source;  // an archive, or one folder in it
     std::string out;     // must not exist
     // An empty value is an error, as from a script's unset variable.
@@ -80,6 +84,7 @@ struct RestoreOptions {
 int run_restore(const RestoreOptions& options);
 
 struct VerifyOptions {
+    std::string only;    // one database of a group; "": all
     std::string target;  // the primary's database, or its tanist:// address
     std::string as;      // with an address: the directory of an operator's key
     std::string node;    // resync: a member's name or endpoint
@@ -88,6 +93,13 @@ struct VerifyOptions {
 };
 int run_verify(const VerifyOptions& options);
 int run_resync(const VerifyOptions& options);  // and then the same as verify
+
+struct MoveOptions {
+    std::string db;
+    std::string to;  // a directory of another group, or the new path there
+    bool json = false;
+};
+int run_move(const MoveOptions& options);
 
 struct HoldOptions {
     std::string target;  // the replica's database, or its tanist:// address
@@ -147,6 +159,7 @@ int run_token_show(const TokenOptions& options);
 int run_token_verify(const TokenOptions& options);
 
 struct DivergedOptions {
+    std::string only;  // one database of a group; "": all
     std::string db;
     std::string name;  // of one tail
     std::string out;   // export: the database to write

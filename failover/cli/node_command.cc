@@ -76,8 +76,9 @@ Result<AdminEndpoint> find_daemon(const CommandAsk& ask, const Layout& layout) {
     Result<NodeFile> node = read_node_file(layout.node());
     if (!node) {
         if (node.error().code != Errc::not_found) return std::move(node).error();
-        return Error{Errc::not_found,
-                     layout.db + " is not set up for replication; run: tanist init " + ask.target};
+        return Error{
+            Errc::not_found,
+            layout.named() + " is not set up for replication; run: tanist init " + ask.target};
     }
     if (!engine_lives(layout.ship_lock())) {
         if (!ask.starting || node->role == Role::replica) return nobody_serves(ask.target);

@@ -293,13 +293,13 @@ Status Applier::State::make_durable() {
     return ok_status();
 }
 
-Status Applier::maintain() {
+Status Applier::maintain(bool briefly) {
     State& state = *state_;
     if (boot_now() - state.synced_at >= kSyncEvery) {
         if (state.kept.size() > kKeptIdleBytesMax) Bytes().swap(state.kept);
         TANIST_TRY(state.make_durable());
     }
-    return state.writer.checkpoint_if_longer_than(kCheckpointFrames);
+    return state.writer.checkpoint_if_longer_than(kCheckpointFrames / (briefly ? 5 : 1));
 }
 
 // Syncs before the WAL is emptied: after a power failure the database must have what the intent

@@ -61,7 +61,8 @@ class Applier {
     SqliteHandle& handle();
     SqliteHandle& checkpoints();
     // Runs passive checkpoints, syncs the database and advances durable(). Call it after applying.
-    Status maintain();
+    // `briefly`: more and shorter checkpoints, for a database whose writes are scattered.
+    Status maintain(bool briefly = false);
     // For an idle replica and for an orderly stop. Moves everything into the database file, unless
     // a reader uses the WAL, and makes it durable.
     Status settle();

@@ -19,7 +19,7 @@ constexpr auto kLockRetryEvery = std::chrono::milliseconds(1);
 constexpr int kRecoveriesMax = 10;
 
 bool is_plain_page_1(ByteView page) {
-    return page.size() > kWriteVersionAt &&
+    return page.size() > kWriteVersionAt && page[kWriteVersionAt] != kWriteVersionMoved &&
            std::memcmp(page.data(), kDatabaseMagic.data(), kDatabaseMagic.size()) == 0;
 }
 

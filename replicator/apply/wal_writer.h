@@ -33,6 +33,24 @@ class PageSource {
     virtual Result<Pgno> page(uint32_t index, MutableBytes image) = 0;
 };
 
+// A commit that writes page 1 exactly as given.
+class FirstPage final : public PageSource {
+  public:
+    FirstPage(Bytes image, uint32_t db_pages) : image_(std::move(image)), db_pages_(db_pages) {}
+    uint32_t page_count() const override { return 1; }
+    uint32_t page_bytes() const override { return static_cast<uint32_t>(image_.size()); }
+    uint32_t db_pages() const override { return db_pages_; }
+    bool keeps_write_version() const override { return true; }
+    Result<Pgno> page(uint32_t, MutableBytes image) override {
+        std::copy(image_.begin(), image_.end(), image.begin());
+        return Pgno(1);
+    }
+
+  private:
+    Bytes image_;
+    uint32_t db_pages_;
+};
+
 class WalWriter {
   public:
     // `handle` takes the WAL locks; `checkpoints` runs passive checkpoints. Both have the replica's

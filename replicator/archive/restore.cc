@@ -246,7 +246,8 @@ Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask)
     return plan;
 }
 
-Result<Missing> restore_missing(const Layout& layout, const Settings& settings, RestoreFor whom) {
+Result<Missing> restore_missing(const Layout& layout, const Settings& settings, RestoreFor whom,
+                                const std::function<Status(const std::string& copy)>& accept) {
     if (has_content(layout.db)) return Missing::not_missing;
     if (!settings.archive.location) return invalid("restore_if_missing needs the setting archive");
     const Location location = settings.archive.location_for(layout.db);
@@ -267,14 +268,18 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     const auto chosen = history_for(own.empty() ? archive->histories : own, Latest{});
     if (!chosen) return chosen.error();
     const HistoryFolder& history = (*chosen)->history;
+    if ((*chosen)->origin.database.ends_with(Layout::kPack) && !layout.is_group())
+        return invalid(to_string(location) +
+                       " is the archive of a group; restore it to a directory");
     const Result<File> lock = wait_for_other_restores(layout);
     if (!lock) return lock.error();
     if (has_content(layout.db)) return Missing::not_missing;
     TANIST_TRY(refuse_newer_copies(layout, settings, keys, **chosen));
     TANIST_TRY(remove_path(layout.db));
-    const auto set_up = [&](const std::string&) -> Status {
+    const auto set_up = [&](const std::string& copy) -> Status {
         if (whom == RestoreFor::replica) return ok_status();
         TANIST_TRY(set_up_primary(layout));
+        if (accept) TANIST_TRY(accept(copy));
         return replace_file(layout.restored(), view_of(to_string(history.group())));
     };
     TANIST_TRY(restore(history, {Latest{}, layout.db, set_up}));

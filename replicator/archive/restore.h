@@ -38,6 +38,8 @@ enum class RestoreFor { replica, primary, some_file };
 enum class Missing { not_missing, restored, archive_is_empty, of_another_path };
 // Restores the newest state, unless the path has a database, and sets a restored primary up.
 // Several processes may call this at once. refused: a replica or the node's own log may have more.
-Result<Missing> restore_missing(const Layout& layout, const Settings& settings, RestoreFor whom);
+// `accept`: as in RestoreAsk, for a primary that is set up.
+Result<Missing> restore_missing(const Layout& layout, const Settings& settings, RestoreFor whom,
+                                const std::function<Status(const std::string& copy)>& accept = {});
 
 }  // namespace tanist

@@ -29,6 +29,10 @@ constexpr size_t kSyncAskPagesMax = 4096;
 constexpr size_t kMembersMax = 64;
 constexpr uint64_t kEpochMax = 1ull << 62;  // files store epochs as signed numbers
 
+// Groups.
+constexpr size_t kNameBytesMax = 200;           // leaves room for prefixes within a file name
+constexpr uint64_t kLargeFileBytes = 4u << 20;  // from here on, reading a file whole is long work
+
 // Periods.
 constexpr auto kHeartbeatEvery = 250ms;       // from the primary, if nothing else was sent
 constexpr auto kHeartbeatIdleEvery = 1000ms;  // after kIdleAfter without a commit

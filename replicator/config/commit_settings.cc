@@ -96,4 +96,11 @@ uint64_t archive_settings_hash(const Settings& settings) {
     return hash64(view_of(text));
 }
 
+Status check_commit_mode(const Layout& layout, const CommitPolicy& policy) {
+    if (!layout.is_group() || policy.mode == CommitMode::pipelined) return ok_status();
+    return invalid(
+        "a group has no commit_mode \"before_visible\"; use \"pipelined\", or replicate the "
+        "database by itself");
+}
+
 }  // namespace tanist

@@ -36,4 +36,7 @@ Status keep_archive_rule(const Layout& layout, const Settings& settings);
 // Equal if all of kArchiveSettings are.
 uint64_t archive_settings_hash(const Settings& settings);
 
+// invalid: a group cannot hold a commit back.
+Status check_commit_mode(const Layout& layout, const CommitPolicy& policy);
+
 }  // namespace tanist

@@ -9,6 +9,7 @@
 #include "replicator/config/reachable.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/os/file.h"
+#include "replicator/os/layout.h"
 #include "replicator/os/owner.h"
 
 namespace tanist {
@@ -387,6 +388,12 @@ const Row kRows[] = {
      "grow\n"
      "# beyond log_bytes_max. Such a node is not elected.",
      "\"0s\"", set_apply_delay},
+    {"keep_removed", Role::unknown, false,
+     "A replica of a group keeps a deleted database for this time, in its folder `removed`.",
+     "\"1h\"",
+     [](Settings& s, const std::string& text) {
+         return set_parsed(s.keep_removed, parse_duration, text);
+     }},
     {"failover", Role::unknown, false,
      "Who replaces a lost primary: \"manual\" (an operator), \"automatic\" (voters elect one, and "
      "the\n"
@@ -523,6 +530,9 @@ Result<Settings> read_settings(const std::string& toml_path, Role role) {
     Result<std::vector<TomlEntry>> entries = read_toml(toml_path);
     if (!entries) return std::move(entries).error();
     Settings settings;
+    // A group has no other mode.
+    if (database_of_directory(directory_of(toml_path)).ends_with(Layout::kPack))
+        settings.commit.mode = CommitMode::pipelined;
     for (const TomlEntry& entry : *entries) {
         TANIST_TRY(apply_entry(settings, toml_path, entry, role));
     }

@@ -84,6 +84,7 @@ struct Settings {
     ArchiveSettings archive;
     std::chrono::milliseconds verify_every{0};  // 0: only on order
     std::chrono::milliseconds apply_delay{0};   // of this node as a replica
+    std::chrono::milliseconds keep_removed = std::chrono::hours(1);
 };
 
 // An absent file gives the defaults. A setting without meaning in `role` is refused; Role::unknown

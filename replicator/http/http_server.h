@@ -17,10 +17,12 @@
 
 namespace tanist {
 
-// JSON texts, see answers.h. Both functions are called on the server's thread.
+// JSON texts, see answers.h. The functions are called on the server's thread.
 struct HttpSources {
     std::function<std::string()> status;
     std::function<std::string()> members;
+    // For a group: the status with the state of one database.
+    std::function<std::string(const std::string& name)> status_of = {};
 };
 
 class HttpServer {

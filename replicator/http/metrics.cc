@@ -67,6 +67,27 @@ void add_node(Exposition& out, const Json& status) {
     out.one("log_bytes", "gauge", "size of the log", at(log, "bytes"));
 }
 
+// Only a database that has a problem or is asked for gets a label, so the number of series stays
+// small.
+void add_databases(Exposition& out, const Json& all) {
+    out.one("databases", "gauge", "databases of the group", at(all, "count"));
+    out.one("databases_pending", "gauge", "databases that may differ from this node's pack",
+            at(all, "pending"));
+    out.one("databases_with_problem", "gauge", "databases that are not replicated now",
+            at(all, "with_problem"));
+    out.one("databases_found_total", "counter", "new databases", at(all, "found"));
+    out.one("databases_renamed_total", "counter", "renamed databases", at(all, "renamed"));
+    out.one("databases_removed_total", "counter", "deleted databases", at(all, "removed"));
+    out.family("database_problem", "gauge", "1 while this database is not replicated");
+    const Json& asked = at(all, "asked");
+    for (const Json& one : at(all, "problems")) {
+        if (at(one, "name") != at(asked, "name")) out.sample(true, "name", text(one, "name"));
+    }
+    if (asked.is_object()) out.sample(!text(asked, "problem").empty(), "name", text(asked, "name"));
+    out.family("database_bytes", "gauge", "size of the database that ?database= names");
+    out.sample(at(asked, "bytes"), "name", text(asked, "name"));
+}
+
 void add_primary(Exposition& out, const Json& status) {
     out.one("commits_total", "counter", "transactions captured since the engine started",
             at(status, "commits"));
@@ -177,6 +198,7 @@ std::string metrics_text(const std::string& status_text) {
     Exposition out;
     if (!status.is_object()) return "";
     add_node(out, status);
+    add_databases(out, at(status, "databases"));
     out.one("takes_writes", "gauge", "1 while /primary answers 200",
             Json(answer_http("/primary", std::nullopt, status_text).code == 200));
     if (at(status, "role") == "replica") {

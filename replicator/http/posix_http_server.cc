@@ -236,7 +236,9 @@ std::string HttpServer::State::answer(const std::string& received) const {
                               "let a proxy send Host: localhost\n"},
                              head_only);
     }
-    const std::string status = sources.status();
+    const std::string status = request->database && sources.status_of
+                                   ? sources.status_of(*request->database)
+                                   : sources.status();
     return response_text(request->path == "/overview"
                              ? answer_overview(status, sources.members(), history, boot_now())
                              : answer_http(request->path, request->lag, status),

@@ -83,6 +83,7 @@ std::optional<HttpRequest> parse_request(std::string_view received) {
     request.method = line.substr(0, first);
     request.path = decode_percent(target.substr(0, query));
     if (query < target.size()) request.lag = parameter(target.substr(query + 1), "lag");
+    if (query < target.size()) request.database = parameter(target.substr(query + 1), "database");
     request.host = host_of(received);
     return request;
 }

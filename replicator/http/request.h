@@ -16,8 +16,9 @@ constexpr size_t kRequestBytesMax = 8u << 10;
 struct HttpRequest {
     std::string method;
     std::string path;
-    std::optional<std::string> lag;   // query parameter
-    std::optional<std::string> host;  // header, in lower case and without the port
+    std::optional<std::string> lag;       // query parameter
+    std::optional<std::string> host;      // header, in lower case and without the port
+    std::optional<std::string> database;  // query parameter
 };
 
 // True if `received` has the end of the headers.

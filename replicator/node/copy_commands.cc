@@ -14,7 +14,7 @@ using Kind = OperatorCommand::Kind;
 
 Error not_the_primary(const Site& site) {
     const std::string primary = read_primary_endpoint(site.layout);
-    return {Errc::refused, site.layout.db + " is not the primary; run this on its machine" +
+    return {Errc::refused, site.layout.named() + " is not the primary; run this on its machine" +
                                (primary.empty() ? "" : ": " + primary)};
 }
 
@@ -31,7 +31,8 @@ std::function<void(Result<std::string>)> answer_to(const Site& site, node_order:
 
 Json hold(const Site& site, const RunningRole& role, bool held) {
     if (role.replica() == nullptr) {
-        return failure({Errc::refused, site.layout.db + " is no replica, so it applies nothing"});
+        return failure(
+            {Errc::refused, site.layout.named() + " is no replica, so it applies nothing"});
     }
     const bool already = is_held(site.layout) == held;
     const Result<Lsn> at = role.replica()->hold(held);

@@ -1,6 +1,7 @@
 #include "replicator/node/first_start.h"
 
 #include "replicator/archive/restore.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/peer/write_hold.h"
 
@@ -31,14 +32,23 @@ Result<NodeFile> follow_with_restored(const Layout& layout) {
 
 Result<NodeFile> become_new_replica(const Layout& layout, bool replace) {
     if (read_restored_mark(layout.db).unchanged) return follow_with_restored(layout);
+    if (layout.is_group() && !replace && !holds_replica(layout.db))
+        TANIST_TRY(refuse_databases(layout));
     return set_up_replica(layout, replace || holds_replica(layout.db));
 }
 
 Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
                                     const Settings& settings) {
+    if (layout.is_group() && !path_exists(layout.db) && node.role != Role::replica)
+        TANIST_TRY(refuse_databases(layout));
     if (node.role == Role::primary || (node.role == Role::unknown && settings.listen.empty())) {
-        TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary));
-        return set_up_primary(layout);
+        TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary, [&](const auto& copy) {
+            return layout.is_group() ? extract_restored(linked_sqlite(), copy, layout)
+                                     : ok_status();
+        }));
+        Result<NodeFile> primary = set_up_primary(layout);
+        if (primary && layout.is_group()) TANIST_TRY(make_pack(linked_sqlite(), layout));
+        return primary;
     }
     if (node.role != Role::unknown) return node;
     const Result<Missing> found = restore_missing(layout, settings, RestoreFor::replica);

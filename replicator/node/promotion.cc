@@ -186,7 +186,7 @@ std::string why_refused(const PromotionPlan& plan, const OperatorCommand& asked,
 std::vector<PolledStatus> survey(const Site& site, const RunningRole& role,
                                  const std::vector<Member>& members, Position end, Json& plan) {
     const uint64_t heard = site.control->primary_lsn.load();
-    plan = {{"node", site.layout.db},
+    plan = {{"node", site.layout.named()},
             {"end", to_string(end)},
             {"applied", site.control->applied_lsn.load()},
             {"primary_end_last_heard", heard},

@@ -4,6 +4,7 @@
 #include "replicator/apply/intent.h"
 #include "replicator/config/alarm.h"
 #include "replicator/config/audit.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -49,8 +50,7 @@ Status RoleChange::start() {
     }
     if (role_.file().role == Role::primary && role_.file().mark_pending) return finish_opening();
     TANIST_TRY(role_.start_engine(false, false, furthest));
-    if (role_.file().role == Role::fenced && !mark_read_only(site_.api, site_.layout.db, 0s))
-        mark_pending_ = true;
+    if (role_.file().role == Role::fenced && !mark_fenced(0s)) mark_pending_ = true;
     return ok_status();
 }
 
@@ -58,7 +58,7 @@ void RoleChange::maintain() {
     if (!site_.host.epoch_guard().votes() && role_.engine())
         supersede({site_.host.epoch_guard().promised(), "a vote of this node"});
     if (role_.shipper()) role_.shipper()->beat();
-    if (mark_pending_ && mark_read_only(site_.api, site_.layout.db, 0s)) mark_pending_ = false;
+    if (mark_pending_ && mark_fenced(0s)) mark_pending_ = false;
     if (demotion_due_ && role_.engine()) give_way("it is no longer the holder of its epoch");
 }
 
@@ -95,6 +95,20 @@ Result<bool> RoleChange::is_untouched(WriteHold& hold) const {
 
 // -- fence
 
+Status RoleChange::mark_fenced(Nanos patience) {
+    if (Engine* engine = role_.engine()) {
+        // What this misses stays in the files, until the fence ends or they are saved as diverged.
+        if (patience > 0s) static_cast<void>(engine->drain_files(kCapturePatience));
+        const Instant give_up = boot_now() + patience;
+        Status marked = engine->set_files_writable(false);
+        engine->resume_files();
+        for (; !marked && boot_now() < give_up; pause_for(kRoleChangeLook))
+            marked = engine->set_files_writable(false);
+        TANIST_TRY(marked);
+    }
+    return mark_read_only(site_.api, site_.layout.db, patience);
+}
+
 Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
     Fenced done{.already = role_.file().role == Role::fenced, .still_write = {}};
@@ -106,7 +120,7 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     NodeFile next = role_.file();
     next.role = Role::fenced;
     TANIST_TRY(role_.write(next));
-    if (auto marked = mark_read_only(site_.api, site_.layout.db, kRoleChangePatience); !marked) {
+    if (auto marked = mark_fenced(kRoleChangePatience); !marked) {
         mark_pending_ = true;
         done.still_write = "not fenced yet: " + marked.error().message;
     }
@@ -139,6 +153,8 @@ Result<bool> RoleChange::unfence(const std::string& who) {
         mark_pending_ = true;  // the node stays fenced, so the mark must be written again
         return std::move(written).error();
     }
+    // The status reports a file that keeps its mark.
+    if (role_.engine()) static_cast<void>(role_.engine()->set_files_writable(true));
     mark_pending_ = false;
     role_.show(Role::primary);
     note(NoteLevel::info, "unfenced", {{"database", site_.layout.db}, {"by", who}});
@@ -211,7 +227,8 @@ void RoleChange::cannot_follow(const std::string& why, const Error& error) {
 
 bool RoleChange::drain(Nanos patience) {
     if (!role_.engine()) return false;
-    auto held = site_.hold_writers(patience);
+    const Status files = role_.engine()->drain_files(patience);
+    auto held = files ? site_.hold_writers(patience) : files.error();
     if (!held) {
         note(NoteLevel::warning, "writers did not rest", {{"reason", held.error().message}});
         return false;
@@ -223,6 +240,7 @@ bool RoleChange::drain(Nanos patience) {
 void RoleChange::resume() {
     drained_.reset();
     if (role_.engine()) role_.engine()->keep_open(false);
+    if (role_.engine()) role_.engine()->resume_files();
 }
 
 // Waits until the log has all visible commits and no others. A visible commit that is missing in
@@ -272,6 +290,8 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
         TANIST_TRY(role_.start_engine(untouched, false));
     }
     if (!hold) {
+        // The replica saves every file of a group that has more than the pack.
+        static_cast<void>(role_.engine()->drain_files(kCapturePatience));
         auto taken = site_.hold_writers(kRoleChangePatience);
         if (!taken) return std::move(taken).error();
         hold = std::move(taken).value();
@@ -430,6 +450,10 @@ Status RoleChange::save_tail(const Divergence& found) {
     auto saved =
         save_diverged_tail(site_.api, site_.layout, site_.settings, **log, std::move(tail));
     if (!saved) return std::move(saved).error();
+    if (site_.layout.is_group() && check_pack(site_.api, site_.layout.db)) {
+        TANIST_TRY(save_changed_files(site_.api, site_.layout,
+                                      saved->has_all_commits ? saved->commits : INT64_MAX));
+    }
     note(NoteLevel::warning, "diverged commits were saved; see `tanist diverged list`",
          {{"name", saved->name},
           {"commits", std::to_string(saved->commits)},

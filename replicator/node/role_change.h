@@ -59,6 +59,7 @@ class RoleChange {
 
   private:
     void cannot_follow(const std::string& why, const Error& error);
+    Status mark_fenced(Nanos patience);
     Status demote(const Superseded& news);
     Status finish_opening();
     Status open_gate();

@@ -47,7 +47,7 @@ Json Handover::describe_switchover(const Member& target) const {
     const std::optional<PeerReport> report = site_.control.peer_at(target.endpoint);
     const Lsn applied = report ? report->applied : Lsn(0);
     Json result = success();
-    result["from"] = site_.layout.db;
+    result["from"] = site_.layout.named();
     result["to"] = target.name;
     result["position"] = to_string(position);
     result["behind"] = position.lsn.value - std::min(position.lsn, applied).value;

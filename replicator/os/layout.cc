@@ -4,7 +4,10 @@
 
 namespace tanist {
 
-Layout::Layout(const std::string& db_path) : db(real_path(db_path)), directory(db + "-tanist") {}
+Layout::Layout(const std::string& db_path) : db(real_path(db_path)) {
+    if (!db.empty() && stat_path(db + "/")) db += kPack;
+    directory = db + "-tanist";
+}
 
 std::string database_of_directory(const std::string& directory) {
     const std::string end = "-tanist";

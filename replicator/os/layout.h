@@ -35,6 +35,18 @@
 //   primary       last known endpoint of the primary        config/primary_endpoint.h
 //   synced        replica: how far the primary had synced   config/primary_synced.h
 //   engine.log    messages of an engine that the extension started
+//
+// A directory of databases is a group. Its node's database is the pack, `<directory>/.group`.
+//
+//   patterns      which files belong to the group           config/patterns.h
+//   requests      FIFO: waiting commits name their file     shm/pack_request.h
+//   ledger        which state of the pack each file had     group/ledger.h
+//   problems      the files that are not up to date         group/ledger.h
+//   follows       the pack is the truth, not the files      group/unpacker.h
+//   doubted       replica: files that must be saved first   group/unpacker.h
+//   behind        primary: files that still follow the pack group/unpacker.h
+//   directories   primary: the identity of each directory   group/packer.h
+//   removed/      replica: deleted and replaced databases   group/file_copy.h
 #pragma once
 
 #include <string>
@@ -49,6 +61,12 @@ struct Layout {
     std::string db;                               // absolute path of the database
     std::string directory;                        // <db>-tanist
     explicit Layout(const std::string& db_path);  // resolves symbolic links
+
+    static constexpr const char* kPack = "/.group";
+    bool is_group() const { return db.ends_with(kPack); }
+    std::string root() const { return db.substr(0, db.rfind('/')); }
+    std::string named() const { return is_group() ? root() : db; }  // as the operator calls it
+    std::string path_of(const std::string& name) const { return root() + "/" + name; }
     std::string settings() const { return directory + "/tanist.toml"; }
     std::string rule() const { return directory + "/rule"; }
     std::string archive_rule() const { return directory + "/archive-rule"; }
@@ -81,6 +99,16 @@ struct Layout {
     std::string primary() const { return directory + "/primary"; }
     std::string primary_synced() const { return directory + "/synced"; }
     std::string engine_log() const { return directory + "/engine.log"; }
+    std::string patterns() const { return directory + "/patterns"; }
+    std::string requests() const { return directory + "/requests"; }
+    std::string ledger() const { return directory + "/ledger"; }
+    std::string problems() const { return directory + "/problems"; }
+    std::string follows() const { return directory + "/follows"; }
+    std::string doubted() const { return directory + "/doubted"; }
+    std::string behind() const { return directory + "/behind"; }
+    std::string directories() const { return directory + "/directories"; }
+    std::string removed() const { return directory + "/removed"; }
+    std::string diverged_files() const { return diverged() + "/files"; }
 };
 
 }  // namespace tanist

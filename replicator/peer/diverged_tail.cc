@@ -178,6 +178,7 @@ std::string facts_text(const DivergedTail& tail) {
 Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layout,
                                         const Settings& settings, Log& log, DivergedTail tail) {
     tail.end = log.end();
+    tail.has_all_commits = tail.proved;
     tail.name = name_for(layout, tail);
     tail.saved_unix_ns = unix_now_ns();
     const std::string directory = layout.diverged() + "/" + tail.name;
@@ -196,6 +197,7 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
         auto record = reader->header_of(lsn);
         if (!record) return std::move(record).error();
         tail.commits += record->kind == RecordKind::commit;
+        tail.has_all_commits &= record->kind != RecordKind::gap;
         tail.bytes += record->record_bytes();
     }
     if (saved_before) return tail;

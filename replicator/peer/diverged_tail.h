@@ -23,6 +23,7 @@ struct DivergedTail {
     bool proved = true;
     LogPoint end;
     uint64_t commits = 0;
+    bool has_all_commits = true;  // `common` is proved, and no GAP follows it
     uint64_t bytes = 0;
     int64_t saved_unix_ns = 0;
     Epoch primary_epoch;

@@ -240,6 +240,16 @@ void CaptureLoop::keep_open(bool keeps) {
     if (keeps && !capturer_ && !attach({.busy_timeout_ms = 5000})) detach();
 }
 
+std::optional<Lsn> CaptureLoop::capture_now() {
+    const std::lock_guard lock(looking_);
+    // A restart of the WAL during the first look needs a second one.
+    for (int looks = 0; looks < 2 && capturer_ && !view_.lost_sync.load(); ++looks) {
+        look_and_tell();
+        if (capturer_->took_all()) return capturer_->committed();
+    }
+    return {};
+}
+
 Status CaptureLoop::settle_under_write_lock() {
     const std::lock_guard lock(looking_);
     if (Status attached = capturer_ ? ok_status() : attach({.busy_timeout_ms = 5000}); !attached) {
@@ -371,7 +381,7 @@ void CaptureLoop::rest(bool captured) {
         needs_polling = capturer_->needs_polling();
         nap = needs_polling ? kNapShortest : poll_interval_;
         is_rare = commits_are_rare_;
-        is_stock = control_.nobody_present();
+        is_stock = !options_.layout.is_group() && control_.nobody_present();
     }
     const int enough = is_rare ? 0 : is_notified_for() ? 1 : kQuietLooks;
     if (quiet_looks_ >= enough && !needs_polling) {

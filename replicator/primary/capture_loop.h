@@ -89,6 +89,9 @@ class CaptureLoop {
     // For a change of role, whose write lock makes each attempt to close the database fail slowly.
     // Waits for an attempt that is under way.
     void keep_open(bool keeps);
+    // Captures on the calling thread. Returns the LSN that covers every visible commit, if there is
+    // one.
+    std::optional<Lsn> capture_now();
     // See Capturer::settle_under_write_lock().
     Status settle_under_write_lock();
     FileWatch& watch() { return watch_; }

@@ -124,7 +124,10 @@ CaptureLoop::Company CaptureLoop::come_to_rest(bool somebody_waits) {
     return found;
 }
 
-bool CaptureLoop::has_company() { return file_lock_.others() || !control_.nobody_present(); }
+// A group's pack is open in this process, where no lock shows it.
+bool CaptureLoop::has_company() {
+    return options_.layout.is_group() || file_lock_.others() || !control_.nobody_present();
+}
 
 // Unlike has_company(), this leaves out a program that waits for the engine in its open or close.
 bool CaptureLoop::has_connections() {
@@ -380,6 +383,7 @@ void CaptureLoop::leave_moved_file() {
     }
     note(NoteLevel::warning, "the database file was moved, replaced or deleted",
          {{"database", options_.layout.db}});
+    if (options_.layout.is_group()) view_.lost_sync.store(true);  // the packer has the former file
     file_use_.replaced.fetch_add(1);
     leaves_readers_ = true;
     control_->at_rest.store(1, std::memory_order_seq_cst);

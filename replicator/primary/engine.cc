@@ -4,6 +4,8 @@
 #include <atomic>
 
 #include "replicator/config/commit_settings.h"
+#include "replicator/group/packer.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
@@ -66,6 +68,7 @@ struct Engine::State {
     std::unique_ptr<ShipLoop> ship;
     std::unique_ptr<Verifier> verifier;
     std::unique_ptr<Archiver> archiver;  // null: no archive
+    std::unique_ptr<Packer> packer;      // null: no group
     bool stopped = false;
     bool rests = false;  // the engine leaves because nobody uses the database
     std::atomic<bool> superseded{false};
@@ -77,6 +80,7 @@ struct Engine::State {
     Status open();
     Status enter();
     Status run(const SqliteApi& api);
+    Status start_packer(const SqliteApi& api);
     void begin_acks();
     void publish_rule();
     void open_archive_command();
@@ -124,6 +128,10 @@ Status Engine::State::enter() {
 }
 
 Status Engine::State::open() {
+    // The packer closes descriptors of the files, which would drop the application's locks.
+    if (options.host == nullptr && layout.is_group())
+        return invalid("the engine of a group cannot run in a thread; start: tanistd --db " +
+                       layout.root());
     auto made = set_up_primary(layout);
     if (!made) return std::move(made).error();
     if (options.host == nullptr && has_voters(layout)) {
@@ -255,7 +263,16 @@ void Engine::State::publish_rule() {
          {{"reason", kept.error().message}});
 }
 
+Status Engine::State::start_packer(const SqliteApi& api) {
+    Result<Patterns> patterns = patterns_of_primary(api, layout);
+    if (!patterns) return patterns.error();
+    packer = std::make_unique<Packer>(api, layout, std::move(*patterns), control,
+                                      [this] { return capture->capture_now(); });
+    return packer->start(node.role == Role::primary);
+}
+
 Status Engine::State::run(const SqliteApi& api) {
+    if (layout.is_group()) TANIST_TRY(check_pack(api, layout.db));
     publish_rule();
     // A promoted database was read-only until now, and writers would wait for this search.
     if (!options.database_is_at_log_end) TANIST_TRY(refuse_foreign_writers(layout.db));
@@ -294,6 +311,7 @@ Status Engine::State::run(const SqliteApi& api) {
         *log, control, *capture);
     TANIST_TRY(open_archiver(api));
     TANIST_TRY(capture->start());
+    if (layout.is_group()) TANIST_TRY(start_packer(api));
     TANIST_TRY(ship->start());
     if (archive) archive->start();
     if (archiver) archiver->start();
@@ -312,7 +330,9 @@ bool Engine::State::idle_long_enough() {
     Nanos quiet = now - Instant{capture->view().last_commit_ns.load()};
     bool idle = quiet > options.settings.engine_idle_exit && ship->all_shipped() &&
                 (!archive || archive->at_rest()) && (!archiver || archiver->at_rest()) &&
-                !verifier->at_work() && control.nobody_present();
+                !verifier->at_work() &&
+                (!packer || control->group.pending <= control->group.problems) &&
+                control.nobody_present();
     if (!idle) idle_since = now;
     return now - idle_since >= options.settings.engine_idle_exit;
 }
@@ -377,6 +397,7 @@ void Engine::stop(Nanos patience) {
     state_->stopped = true;
     if (state_->control)
         state_->control->engine_state.store(static_cast<uint32_t>(EngineState::draining));
+    state_->packer.reset();
     if (state_->verifier) state_->verifier->stop();
     if (state_->archive) state_->archive->stop();
     if (state_->archiver && patience > Nanos(0)) {
@@ -468,6 +489,18 @@ Status Engine::sync_log() {
 Status Engine::settle_under_write_lock() { return state_->capture->settle_under_write_lock(); }
 
 void Engine::keep_open(bool keeps) { state_->capture->keep_open(keeps); }
+
+Status Engine::drain_files(Nanos patience) {
+    return state_->packer ? state_->packer->drain(patience) : ok_status();
+}
+
+void Engine::resume_files() {
+    if (state_->packer) state_->packer->resume();
+}
+
+Status Engine::set_files_writable(bool writable) {
+    return state_->packer ? state_->packer->set_writable(writable) : ok_status();
+}
 
 void Engine::append_barrier() { state_->capture->request_epoch_record(); }
 

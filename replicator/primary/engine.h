@@ -65,6 +65,10 @@ class Engine {
     void keep_open(bool keeps);        // see CaptureLoop
     Status settle_under_write_lock();  // see Capturer
     void append_barrier();             // appends an EPOCH record of this epoch soon
+    // For the databases of a group, which the pack's lock and mark do not cover; see Packer.
+    Status drain_files(Nanos patience);
+    void resume_files();
+    Status set_files_writable(bool writable);
     // Compares the replicas' databases with this one. `answer` gets the report as a JSON object, on
     // another thread, unless the engine stops before. See verifier.h. Any thread.
     void verify(std::function<void(Result<std::string> report)> answer);

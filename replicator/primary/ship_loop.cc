@@ -45,6 +45,7 @@ Status ShipLoop::start() {
         TANIST_TRY(peer_auth_->open(*link_));
     }
     const Member* listed = peer_auth_->list().node_of(options_.self.node);
+    options_.self.is_group = options_.layout.is_group();
     options_.self.name =
         listed != nullptr ? listed->name : own_name(options_.layout, options_.self.node);
     member_list_sender_ = std::make_unique<MemberListSender>(*peer_auth_, options_.host);

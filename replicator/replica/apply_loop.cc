@@ -36,6 +36,7 @@ bool means_damaged_file(const Error& error, const std::string& db) {
 }  // namespace
 
 Status ApplyLoop::open(std::string* sync_reason) {
+    shared_.control->group.shown_lsn.store(0);  // until the files are checked
     if (shared_.staged_form.sealed()) {
         // Pages of a sync that was interrupted before encryption was switched on.
         Staging left(shared_.layout.base(), shared_.layout.db, shared_.staged_form);
@@ -68,7 +69,14 @@ Status ApplyLoop::open(std::string* sync_reason) {
                                       : why_log_does_not_fit(applier_->applied());
     log_was_short_ =
         shared_.log_was_cut || applier_->applied().position.lsn > shared_.log->end().position.lsn;
+    if (sync_reason->empty()) open_files();
     return ok_status();
+}
+
+void ApplyLoop::open_files() {
+    if (!shared_.layout.is_group()) return;
+    unpacker_ = std::make_unique<Unpacker>(shared_.api, shared_.layout, shared_.control,
+                                           shared_.settings.keep_removed);
 }
 
 int64_t ApplyLoop::intent_written_ns() const {
@@ -126,6 +134,7 @@ void ApplyLoop::look_after_database(bool idle) {
     if (happened.ok() && happened->empty() && found) database_ = *found;
     if (!happened.ok() || happened->empty()) return;
     // The applier's connections may have the former file open.
+    unpacker_.reset();
     applier_.reset();
     if (Status anew = begin_anew(*happened); !anew) {
         shared_.control.set_problem(anew.error().message);
@@ -173,8 +182,12 @@ void ApplyLoop::stop() {
 
 void ApplyLoop::run() {
     give_way(shared_.gives_way);
+    if (unpacker_) tell_applied();
     for (int quick_turns = 0;;) {
-        const Nanos next = std::clamp(delay_.next() - boot_now(), Nanos(1ms), kIdle);
+        const Nanos for_files = unpacker_ && !syncing_ ? unpacker_->until_due() : kIdle;
+        const Nanos next =
+            std::clamp(std::min(delay_.next() - boot_now(), for_files), Nanos(1ms), kIdle);
+        const uint64_t told = tellings_;
         const Instant ready = boot_now();
         std::deque<ApplyCommand> commands = shared_.to_apply.wait(retry_ ? kRetry : next);
         quick_turns = boot_now() - ready < kQuickTurn ? std::min(quick_turns + 1, kQuickTurns) : 0;
@@ -184,7 +197,8 @@ void ApplyLoop::run() {
             try_install();
         else
             apply_what_is_due();
-        const bool idle = commands.empty();
+        if (unpacker_ && applier_ && !syncing_ && told == tellings_) tell_applied();
+        const bool idle = commands.empty() && for_files >= kIdle / 2;
         if (applier_ && !syncing_) look_after_database(idle);
         if (applier_ && !syncing_) maintain(idle);
         const bool nobody_waits = !syncing_ && boot_now() < shared_.net_looks_at.load();
@@ -196,6 +210,7 @@ void ApplyLoop::run() {
     }
     end_sync();
     apply_what_is_due();
+    unpacker_.reset();
     if (applier_)
         if (auto settled = applier_->settle(); !settled)
             note(NoteLevel::warning, "the replica's stop is not durable",
@@ -203,7 +218,8 @@ void ApplyLoop::run() {
 }
 
 void ApplyLoop::maintain(bool idle) {
-    if (auto tended = idle ? applier_->settle() : applier_->maintain(); !tended) {
+    if (auto tended = idle ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
+        !tended) {
         if (tended.error().code == Errc::busy) return;
         shared_.control.set_problem(tended.error().message);
         untended_ = true;
@@ -220,6 +236,19 @@ void ApplyLoop::applied_to(const LogPoint& point) {
     shared_.keep_from_lsn.store(applier_ ? applier_->durable().position.lsn.value : 0);
     shared_.may_show_all.store(applier_ && applier_->waits_for());
     futex_wake_all(&shared_.control->captured_tick);
+}
+
+// In a group a record is applied when the databases show it.
+void ApplyLoop::tell_applied() {
+    ++tellings_;
+    Lsn shown = applier_->applied().position.lsn;
+    if (shared_.layout.is_group()) {
+        shown = unpacker_ ? unpacker_->catch_up(shown) : Lsn(0);
+        shared_.control->group.shown_lsn.store(shown.value);
+    }
+    applied_to(applier_->applied());
+    shared_.to_net.put_quietly(receiver_event::Applied{shown});
+    if (boot_now() >= shared_.net_looks_at.load()) shared_.to_net.wake();
 }
 
 // The last record that may be applied now.
@@ -246,15 +275,10 @@ void ApplyLoop::apply_what_is_due() {
         retry_ = false;
         return;
     }
-    const auto tell = [&] {
-        applied_to(applier_->applied());
-        shared_.to_net.put_quietly(receiver_event::Applied{applier_->applied().position.lsn});
-        if (boot_now() >= shared_.net_looks_at.load()) shared_.to_net.wake();
-    };
     // Catching up may take minutes. Commits that wait, and an operator's hold, cannot wait for its
     // end.
     auto outcome = applier_->apply(*reader_, target, [&] {
-        tell();
+        tell_applied();
         return shared_.held.load() == held;
     });
     if (!outcome) {
@@ -266,7 +290,7 @@ void ApplyLoop::apply_what_is_due() {
     }
     if (retry_) shared_.control.set_problem("");
     retry_ = false;
-    tell();
+    tell_applied();
     if (outcome->needs_sync) {
         stuck_ = true;
         shared_.to_net.put(receiver_event::NeedsSync{outcome->sync_reason});
@@ -354,6 +378,8 @@ void ApplyLoop::try_install() {
     if (!end_) return;
     Lsn durable{shared_.sync_durable_lsn.load()};
     if (durable < end_->end.lsn) return;
+    unpacker_.reset();
+    shared_.control->group.shown_lsn.store(0);
     shared_.installing.store(true);
     shared_.leave_database_version();
     auto installed = sink_->install(*sync_reader_, end_->end.lsn, intent_, applier_.get());
@@ -365,12 +391,16 @@ void ApplyLoop::try_install() {
     end_.reset();
     retry_ = false;
     installed_ = *installed;
+    open_files();
+    // The status reports a file that stays behind, and the unpacker goes on trying.
+    if (unpacker_) static_cast<void>(unpacker_->finish(installed->position.lsn));
     shared_.to_net.put(receiver_event::SyncInstalled{*installed});
 }
 
 void ApplyLoop::install_failed(const Error& error) {
     const std::optional<Intent> intent = intent_.read();
     shared_.installing.store(intent && intent->syncing);
+    if (applier_ && !shared_.installing.load()) open_files();
     if (error.code != Errc::busy && error.code != Errc::no_space) return sync_failed(error);
     shared_.control.set_problem(error.message);
     retry_ = true;

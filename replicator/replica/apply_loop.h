@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "replicator/apply/applier.h"
+#include "replicator/group/unpacker.h"
 #include "replicator/process/progress.h"
 #include "replicator/replica/apply_delay.h"
 #include "replicator/replica/replica_state.h"
@@ -57,12 +58,15 @@ class ApplyLoop {
     Status begin_anew(const std::string& happened);
     std::string why_log_does_not_fit(const LogPoint& at);
     void applied_to(const LogPoint& point);
+    void open_files();
+    void tell_applied();
 
     ReplicaShared& shared_;
     ApplyDelay delay_;
     std::unique_ptr<LogReader> reader_;
     IntentFile intent_;
     std::unique_ptr<Applier> applier_;
+    std::unique_ptr<Unpacker> unpacker_;     // of a group, while its pack is at a known point
     std::atomic<bool> has_database_{false};  // an applier was opened
     std::unique_ptr<SyncSink> sink_;
     bool log_was_short_ = false;
@@ -73,6 +77,7 @@ class ApplyLoop {
     bool stuck_ = false;     // the net thread was told that a sync is needed
     bool retry_ = false;     // the last apply failed, but may succeed later
     bool untended_ = false;  // the last maintain() or settle() failed
+    uint64_t tellings_ = 0;  // calls of tell_applied()
     int asks_in_flight_ = 0;
     std::optional<SyncEnd> end_;
     std::unique_ptr<LogReader> sync_reader_;  // of the sync's log, until it is installed

@@ -99,8 +99,9 @@ Status Replica::State::run() {
                         .sync_reason = sync_reason,
                         .log_end = end,
                         .durable = end.position.lsn,
-                        .applied = apply.applied().position.lsn,
-                        .late = shared.applies_late()};
+                        .applied = shared.layout.is_group() ? Lsn(0) : apply.applied().position.lsn,
+                        .late = shared.applies_late(),
+                        .is_group = shared.layout.is_group()};
     if (!sync_reason.empty()) start.state = ReplicaState::needs_sync;
     if (!apply.has_database()) start.state = ReplicaState::empty;
     shared.committed_lsn.store(settled_in_log(end.position.lsn).value);
@@ -169,6 +170,10 @@ Result<std::unique_ptr<Log>> Replica::finish() {
     const LogPoint end = shared.log->end();
     const LogPoint at = state_->apply.applied();
     stop(Nanos(0));
+    if (shared.layout.is_group() && !path_exists(shared.layout.follows())) {
+        return Error{Errc::refused, "the databases of " + shared.layout.root() +
+                                        " were never made from its pack; see: tanist status"};
+    }
     if (at == end) return std::move(shared.log);
     return Error{Errc::refused, shared.layout.db + " is at " + to_string(at.position) +
                                     " and its log at " + to_string(end.position) +

@@ -165,6 +165,20 @@ struct ControlArchive {
     std::atomic<uint8_t> failing[kArchiveTextBytes];
 };
 
+// Only for a group. See pack_request.h and group/packer.h.
+struct ControlGroup {
+    static constexpr uint32_t kAnswers = 256;
+    alignas(64) std::atomic<uint32_t> writers_wait;  // 1 while the engine drains the databases
+    std::atomic<uint32_t> files_lead;                // 1: Layout::follows() and behind() are absent
+    std::atomic<uint32_t> name_changes;        // the packer adds 1 if a name may mean another file
+    alignas(64) std::atomic<int64_t> beat_ns;  // boot clock; the packer sets it each second
+    std::atomic<int64_t> pending_since_ns;     // of the oldest change that the pack lacks; 0: none
+    std::atomic<uint64_t> shown_lsn;           // replica: the files' LSN; applied_lsn is the pack's
+    std::atomic<uint32_t> tickets;             // VFS: of the next request
+    std::atomic<uint64_t> answers[kAnswers];   // the rest of the ticket, and the LSN
+    std::atomic<uint64_t> databases, pending, problems, found, renamed, removed;  // for status
+};
+
 struct ControlBlock {
     std::atomic<uint32_t> magic;
     std::atomic<uint32_t> version;
@@ -316,6 +330,7 @@ struct ControlBlock {
     static_assert(limits::kMembersMax <= 64);
 
     ControlArchive archive[2];  // by ArchiveKind
+    ControlGroup group;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

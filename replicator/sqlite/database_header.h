@@ -11,6 +11,8 @@ namespace tanist {
 inline constexpr std::string_view kDatabaseMagic{"SQLite format 3\0", 16};
 inline constexpr size_t kWriteVersionAt = 18;  // 1 rollback journal, 2 WAL, 3 read-only for SQLite
 inline constexpr size_t kReadVersionAt = 19;   // 1 rollback journal, 2 WAL
+// The write version of what `tanist move` leaves behind. It is read-only in every role.
+inline constexpr unsigned char kWriteVersionMoved = 4;
 
 inline std::string not_a_database(const std::string& path) {
     return path +

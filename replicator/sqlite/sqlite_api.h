@@ -24,6 +24,11 @@ struct SqliteApi {
     decltype(&sqlite3_file_control) file_control;
     decltype(&sqlite3_wal_checkpoint_v2) wal_checkpoint_v2;
     decltype(&sqlite3_libversion_number) libversion_number;
+    decltype(&sqlite3_reset) reset;
+    decltype(&sqlite3_bind_int64) bind_int64;
+    decltype(&sqlite3_bind_blob) bind_blob;
+    decltype(&sqlite3_column_blob) column_blob;
+    decltype(&sqlite3_column_bytes) column_bytes;
 };
 
 const SqliteApi& linked_sqlite();  // libsqlite3; only for programs that link it

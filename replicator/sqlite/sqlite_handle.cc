@@ -226,6 +226,10 @@ Status SqliteHandle::run(const std::string& sql) {
     return ok_status();
 }
 
+Error SqliteHandle::last_error() const {
+    return error_of(api_->extended_errcode(db_), path_ + ": " + api_->errmsg(db_));
+}
+
 Status SqliteHandle::touch() { return run("SELECT count(*) FROM sqlite_schema"); }
 
 Result<SqliteHandle::Checkpointed> SqliteHandle::checkpoint_passive() {

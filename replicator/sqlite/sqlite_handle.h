@@ -43,6 +43,7 @@ class SqliteHandle {
 
     // Runs one statement. Requires: this handle holds no lock slot.
     Status run(const std::string& sql);
+    Error last_error() const;  // of a call on connection()
     // Clears PERSIST_WAL: the last connection to close deletes the WAL, as usual in SQLite.
     void leave_no_wal();
     // Opens and closes a read transaction. This recovers the WAL if needed.

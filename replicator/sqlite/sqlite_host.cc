@@ -22,7 +22,12 @@ SqliteApi host_sqlite(const sqlite3_api_routines* routines) {
             .busy_timeout = routines->busy_timeout,
             .file_control = routines->file_control,
             .wal_checkpoint_v2 = routines->wal_checkpoint_v2,
-            .libversion_number = routines->libversion_number};
+            .libversion_number = routines->libversion_number,
+            .reset = routines->reset,
+            .bind_int64 = routines->bind_int64,
+            .bind_blob = routines->bind_blob,
+            .column_blob = routines->column_blob,
+            .column_bytes = routines->column_bytes};
 }
 
 }  // namespace tanist

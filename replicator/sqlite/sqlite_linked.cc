@@ -19,6 +19,11 @@ const SqliteApi& linked_sqlite() {
         .file_control = sqlite3_file_control,
         .wal_checkpoint_v2 = sqlite3_wal_checkpoint_v2,
         .libversion_number = sqlite3_libversion_number,
+        .reset = sqlite3_reset,
+        .bind_int64 = sqlite3_bind_int64,
+        .bind_blob = sqlite3_bind_blob,
+        .column_blob = sqlite3_column_blob,
+        .column_bytes = sqlite3_column_bytes,
     };
     return api;
 }

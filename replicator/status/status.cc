@@ -202,8 +202,7 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
     json["held_up"] = control->held_up_commits.load();
 }
 
-void add_replica(Json& json, const Control& control, Instant now, bool live) {
-    const uint64_t applied = control->applied_lsn.load();
+void add_replica(Json& json, const Control& control, uint64_t applied, Instant now, bool live) {
     const uint64_t durable = control->durable_lsn.load();
     const uint64_t delay_ns = control->apply_delay_ns.load();
     const bool held = control->held.load() != 0;
@@ -248,11 +247,11 @@ std::string no_engine(const Layout& layout, Role role) {
     if (role == Role::replica || has_voters(layout)) {
         return std::string("no tanistd runs for this ") +
                (role == Role::replica ? "replica" : "voter") + "; start `tanistd --db " +
-               layout.db + " --listen ENDPOINT`";
+               layout.named() + " --listen ENDPOINT`";
     }
     return "the engine does not run, so nothing is shipped; the next commit through the extension "
            "starts it, and so does `tanistd --engine --db " +
-           layout.db + "`";
+           layout.named() + "`";
 }
 
 // Converts an end time on the boot clock to remaining seconds; null if it is over or unset.
@@ -339,12 +338,48 @@ Status add_members(Json& json, const Layout& layout, Role role, const Control* c
     return ok_status();
 }
 
+void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
+    constexpr size_t kProblemsShown = 20;
+    constexpr double kFileLagSeconds = 2;
+    Json problems = Json::array();
+    for (const auto& [name, sentence] : read_group_problems(layout)) {
+        if (problems.size() < kProblemsShown)
+            problems.push_back({{"name", name}, {"problem", sentence}});
+        if (json["problem"] == "" && name.starts_with('.')) json["problem"] = sentence;
+    }
+    for (const Json& peer : json.value("replicas", Json::array())) {
+        if (!peer.value("lag", Json()).is_object() || peer["lag"]["seconds"] < kFileLagSeconds ||
+            peer["state"] != "streaming" || peer["applied"] >= peer["durable"] ||
+            peer["late"] == true)
+            continue;
+        json["notice"] = "a database is behind on " + peer["endpoint"].get<std::string>() +
+                         ", and `applied` waits for it; see the status there";
+    }
+    // A pending database counts as one commit.
+    const int64_t since_ns = group.pending_since_ns.load();
+    if (since_ns != 0 && json.value("data_at_risk", Json()).is_object()) {
+        Json& risk = json["data_at_risk"];
+        risk["transactions"] = risk["transactions"].get<uint64_t>() + group.pending.load();
+        risk["seconds"] =
+            std::max(risk["seconds"].get<double>(), seconds_since(since_ns, boot_now()));
+    }
+    json["databases"] = {{"count", group.databases.load()},
+                         {"pending", group.pending.load()},
+                         {"with_problem", group.problems.load()},
+                         {"found", group.found.load()},
+                         {"renamed", group.renamed.load()},
+                         {"removed", group.removed.load()},
+                         {"problems", problems}};
+}
+
 void add_live(Json& json, const Control& control, const Layout& layout, Role role) {
     Instant now = boot_now();
     CapturedPoint captured = control.captured();
     uint64_t end = captured.position.lsn.value;
     Position shown = captured.position;
-    if (role == Role::replica) shown.lsn = Lsn{control->applied_lsn.load()};
+    if (role == Role::replica)
+        shown.lsn =
+            Lsn{(layout.is_group() ? control->group.shown_lsn : control->applied_lsn).load()};
     const bool live = engine_lives(layout.ship_lock());
     json["position"] = to_string(shown);
     // A starting engine has not written the control block yet.
@@ -363,7 +398,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
                    {"durable", control->durable_lsn.load()},
                    {"bytes", control->log_bytes.load()}};
     if (role == Role::replica)
-        add_replica(json, control, now, live && !begins);
+        add_replica(json, control, shown.lsn.value, now, live && !begins);
     else if (role != Role::witness)
         add_primary(json, control, layout, end, now, live && !begins);
     if (role == Role::replica) json["primary_synced"] = to_string(read_primary_synced(layout));
@@ -373,12 +408,14 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
                                         : silence;
     if (json["problem"] == "" && role == Role::primary) json["problem"] = why_unequal(json);
     json["notice"] = live ? control.notice() : "";
+    if (live && layout.is_group()) add_group(json, control->group, layout);
+    if (live && layout.is_group() && !silence.empty()) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);
     const Json elections = live ? Json::parse(control.failover(), nullptr, false) : Json();
     json["failover"] = failover_json(elections, now);
     if (json["failover"].is_object()) json["lease"] = json["failover"]["lease_seconds"];
     if (live && role == Role::fenced && json["problem"] == "") {
-        json["problem"] = "fenced: every write is refused; `tanist unfence " + layout.db +
+        json["problem"] = "fenced: every write is refused; `tanist unfence " + layout.named() +
                           "` restores it, when this node is still the rightful primary";
     }
     if (json["problem"] == "") json["problem"] = why_unarchived(control, layout, role);
@@ -395,7 +432,13 @@ std::string why_silent(const Control& control, Role role) {
         return why_starting(process);
     }
     const int64_t silent_ns = boot_now().ns - control->engine_beat_ns.load();
-    if (silent_ns < kSilentAfterNs) return "";
+    if (silent_ns < kSilentAfterNs) {
+        const int64_t packed_ns = role == Role::primary ? control->group.beat_ns.load() : 0;
+        if (packed_ns == 0 || boot_now().ns - packed_ns < kSilentAfterNs) return "";
+        return "process " + pid + " has packed nothing for " +
+               std::to_string((boot_now().ns - packed_ns) / 1'000'000'000) +
+               " s, so no commit is shipped; look at the disks of the databases, or restart it";
+    }
     const std::string stands = "process " + pid + " has done nothing for " +
                                std::to_string(silent_ns / 1'000'000'000) +
                                " s: it is stopped, or it hangs; ";
@@ -408,10 +451,33 @@ std::string why_silent(const Control& control, Role role) {
            ", and when it ends, the next commit through the extension starts another";
 }
 
+std::vector<GroupProblem> read_group_problems(const Layout& layout) {
+    std::vector<GroupProblem> problems;
+    const Result<Bytes> bytes = read_file(layout.problems(), 64u << 20);
+    for (ByteReader in(bytes ? ByteView(*bytes) : ByteView()); in.ok() && in.left() > 0;)
+        problems.push_back({in.text(UINT16_MAX), in.text(UINT16_MAX)});
+    return problems;
+}
+
+std::string status_with_database(const std::string& status, const Layout& layout,
+                                 const std::string& name, const Result<uint64_t>& bytes) {
+    Json json = Json::parse(status);
+    if (!json.contains("databases")) return status;
+    Json& asked = json["databases"]["asked"];
+    asked = {{"name", name},
+             {"bytes", bytes ? Json(*bytes) : Json()},
+             {"problem", bytes ? "" : bytes.error().message}};
+    for (const GroupProblem& problem : read_group_problems(layout)) {
+        if (problem.name == name) asked["problem"] = problem.sentence;
+    }
+    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+}
+
 std::string status_json(const Layout& layout) {
-    Json json{{"database", layout.db}, {"role", "unknown"}, {"epoch", 0},
-              {"position", "0:0"},     {"lease", nullptr},  {"engine", nullptr},
-              {"problem", ""},         {"notice", ""},      {"failover", nullptr}};
+    Json json{
+        {"database", layout.named()}, {"role", "unknown"}, {"epoch", 0},    {"position", "0:0"},
+        {"lease", nullptr},           {"engine", nullptr}, {"problem", ""}, {"notice", ""},
+        {"failover", nullptr}};
     auto node = read_node_file(layout.node());
     if (!node) {
         json["problem"] = node.error().message;
@@ -449,7 +515,7 @@ Result<std::string> membership_json(const Layout& layout) {
     const Result<NodeFile> node = read_set_up_node(layout);
     if (!node) return node.error();
     const Result<Control> control = Control::open(layout.control(), false, false);
-    Json json{{"database", layout.db}};
+    Json json{{"database", layout.named()}};
     TANIST_TRY(add_members(json, layout, node->role, control ? &*control : nullptr));
     return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }

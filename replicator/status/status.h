@@ -19,4 +19,16 @@ std::string why_silent(const Control& control, Role role);
 // each member has the state that the engine last saw.
 Result<std::string> membership_json(const Layout& layout);
 
+// The files of a group that are not up to date, as its daemon last said. A name that begins with a
+// dot stands for more than one database.
+struct GroupProblem {
+    std::string name;
+    std::string sentence;
+};
+std::vector<GroupProblem> read_group_problems(const Layout& layout);
+
+// Adds the state of one database to the status of its group. `bytes`: its size in the pack.
+std::string status_with_database(const std::string& status, const Layout& layout,
+                                 const std::string& name, const Result<uint64_t>& bytes);
+
 }  // namespace tanist

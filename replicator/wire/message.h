@@ -24,7 +24,10 @@
 namespace tanist {
 
 constexpr uint32_t kWireMagic = 0x5057'4E54;  // "TNWP"
-constexpr uint16_t kWireVersion = 1;          // the version we speak; HELLO carries the range
+// What the HELLO of a group's primary names as its range, so that only a group's replica accepts
+// it.
+constexpr uint16_t kGroupWireVersion = 257;
+constexpr uint16_t kWireVersion = 1;  // the version we speak; HELLO carries the range
 constexpr size_t kEnvelopeBytes = 64;
 
 // Part of the wire protocol: never change a number. Zero is never valid.

@@ -236,7 +236,7 @@ TEST_CASE("tanistd: says what is missing or wrong before it does anything") {
                "[[database]]\npath = \"a.db\"\n[[database]]\npath = \"b.db\"\n");
     Outcome two = cli.tanistd("--config two.toml");
     CHECK(two.code == 2);
-    CHECK(two.says("two.toml:4: this version serves one database"));
+    CHECK(two.says("two.toml:4: a second [[database]] needs a [group]"));
     CHECK(cli.tanistd("--config missing.toml").code == 2);
     CHECK(cli.content("new.db").empty());
 }

@@ -2,6 +2,7 @@
 
 #include "failover/cli/commands.h"
 #include "failover/cli/diverged/diverged_read.h"
+#include "failover/cli/groups.h"
 #include "failover/cli/log_cipher_of.h"
 #include "failover/cli/output.h"
 #include "replicator/log/log.h"
@@ -28,6 +29,11 @@ std::string say_age(int64_t unix_ns) {
 }
 
 Result<DivergedFacts> find(const DivergedOptions& options) {
+    if (Layout(options.db).is_group())
+        return invalid(
+            "a group saves whole databases, which SQLite and sqldiff read; see: tanist diverged "
+            "list " +
+            options.db);
     Result<std::vector<DivergedFacts>> all = read_diverged(Layout(options.db));
     if (!all) return std::move(all).error();
     auto found = std::find_if(all->begin(), all->end(), [&](const DivergedFacts& facts) {
@@ -41,6 +47,7 @@ Result<DivergedFacts> find(const DivergedOptions& options) {
 }  // namespace
 
 int run_diverged_list(const DivergedOptions& options) {
+    if (Layout(options.db).is_group()) return list_saved_databases(options);
     Result<std::vector<DivergedFacts>> all = read_diverged(Layout(options.db));
     if (!all) return print_error(all.error(), options.json);
     Json list = Json::array();

@@ -5,6 +5,7 @@
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
 #include "replicator/os/file.h"
+#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -41,7 +42,7 @@ void print_findings(const Findings& findings) {
 int run_doctor(const DoctorOptions& options) {
     const Layout layout(options.db);
     if (!path_exists(layout.db)) {
-        return print_error({Errc::not_found, layout.db + " does not exist"}, options.json);
+        return print_error({Errc::not_found, layout.named() + " does not exist"}, options.json);
     }
     // Before this process opens the database itself, and while root can see every process.
     Findings processes;
@@ -52,9 +53,19 @@ int run_doctor(const DoctorOptions& options) {
     Findings findings;
     find_sqlite_version(findings);
     find_place(layout, findings);
+    const auto of_place = std::ssize(findings);
     findings.insert(findings.end(), processes.begin(), processes.end());
     find_database(layout, findings);
+    // What is right with the pack says nothing about the databases.
+    const auto misleads = [&](const Finding& one) {
+        return layout.is_group() && one.level == FindingLevel::ok;
+    };
+    findings.erase(std::remove_if(findings.begin() + of_place, findings.end(), misleads),
+                   findings.end());
     find_replication(layout, findings);
+    for (const GroupProblem& problem : read_group_problems(layout))
+        findings.push_back(
+            {"group", FindingLevel::fail, problem.sentence, "the daemon tries again each second"});
     const size_t failures = count(findings, FindingLevel::fail);
     const size_t warnings = count(findings, FindingLevel::warn);
     if (options.json) {
@@ -65,8 +76,10 @@ int run_doctor(const DoctorOptions& options) {
                             {"sentence", finding.sentence},
                             {"remedy", finding.remedy}});
         }
-        print_json(
-            {{"database", layout.db}, {"fail", failures}, {"warn", warnings}, {"findings", list}});
+        print_json({{"database", layout.named()},
+                    {"fail", failures},
+                    {"warn", warnings},
+                    {"findings", list}});
     } else {
         print_findings(findings);
         print_line(std::to_string(failures) + " to repair, " + std::to_string(warnings) +

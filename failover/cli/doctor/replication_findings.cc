@@ -32,7 +32,7 @@ void find_engine(const Layout& layout, Role role, Findings& findings) {
         findings.push_back({check, FindingLevel::ok, "running", ""});
     } else if (role == Role::replica) {
         findings.push_back({check, FindingLevel::fail, "not running: nothing reaches this replica",
-                            "tanistd --db " + layout.db + " --listen ENDPOINT"});
+                            "tanistd --db " + layout.named() + " --listen ENDPOINT"});
     } else {
         findings.push_back({check, FindingLevel::warn,
                             "not running: commits stay on this machine until it does",
@@ -177,8 +177,9 @@ Result<StatusText> ask_member(const Layout& layout, const std::string& endpoint)
 void find_alarm(const Layout& layout, Findings& findings) {
     const std::string alarm = read_alarm(layout);
     if (alarm.empty()) return;
-    findings.push_back({"security", FindingLevel::fail, alarm,
-                        "see docs/security.md, then: tanist keys show --clear-alarm " + layout.db});
+    findings.push_back(
+        {"security", FindingLevel::fail, alarm,
+         "see docs/security.md, then: tanist keys show --clear-alarm " + layout.named()});
 }
 
 void find_replicas(const Layout& layout, Findings& findings) {
@@ -187,7 +188,7 @@ void find_replicas(const Layout& layout, Findings& findings) {
         findings.push_back(
             {"replicas", FindingLevel::warn, "there is none: nothing is replicated",
              "tanistd --db replica.db --listen tcp://127.0.0.1:7401, then: tanist members add " +
-                 layout.db + " tcp://127.0.0.1:7401"});
+                 layout.named() + " tcp://127.0.0.1:7401"});
     }
     for (const std::string& endpoint : endpoints) {
         Result<StatusText> answer = ask_member(layout, endpoint);
@@ -196,7 +197,7 @@ void find_replicas(const Layout& layout, Findings& findings) {
         } else {
             findings.push_back(
                 {"replicas", FindingLevel::fail, answer.error().message,
-                 "start it, or: tanist members remove " + layout.db + " " + endpoint});
+                 "start it, or: tanist members remove " + layout.named() + " " + endpoint});
         }
     }
 }
@@ -235,7 +236,7 @@ void find_replication(const Layout& layout, Findings& findings) {
         const bool absent = node.error().code == Errc::not_found;
         findings.push_back({"replication", absent ? FindingLevel::warn : FindingLevel::fail,
                             absent ? "not set up" : node.error().message,
-                            absent ? "tanist init " + layout.db : "restore the file"});
+                            absent ? "tanist init " + layout.named() : "restore the file"});
         return;
     }
     if (const std::string copy = describe_copy(layout, *node); !copy.empty()) {

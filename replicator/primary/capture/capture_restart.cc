@@ -115,7 +115,7 @@ bool Capturer::State::shim_restarts(Instant now) {
     if (shim_restarted_at.ns != 0 && now - shim_restarted_at < kShimIsActiveFor) return true;
     if (now - presence_looked_at > kPresenceEvery) {
         presence_looked_at = now;
-        shim_is_present = !control.nobody_present();
+        shim_is_present = !handle.path().ends_with(Layout::kPack) && !control.nobody_present();
     }
     return shim_is_present && known.wal.frame < kLongFrames;
 }

@@ -143,6 +143,7 @@ void ReplicaProgress::State::connect() {
     sending = false;
     emit(output::Connect{});
     Hello hello;
+    if (self.is_group) hello.version_min = hello.version_max = kGroupWireVersion;
     hello.cluster = self.cluster;
     hello.group = self.group;
     hello.node = self.node;
@@ -328,7 +329,9 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
     if (phase == Phase::streaming && std::max(received, applied) > log.end.position.lsn) {
         return fail("it acknowledged what was never sent", false);
     }
-    if (sync == SyncStep::ending && applied >= sync_end) {
+    // One file of a group that stays behind must not keep the replica from streaming.
+    const Lsn installed = self.is_group && applied.value != 0 ? durable : applied;
+    if (sync == SyncStep::ending && installed >= sync_end) {
         stop_sync();
         phase = Phase::streaming;
         following = true;

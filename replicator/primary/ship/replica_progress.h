@@ -146,6 +146,7 @@ struct PrimaryIdentity {  // of the primary, for HELLO
     // Random. It is the upper half of every session number, so that replicas can tell two processes
     // with one identity apart.
     uint32_t process = 0;
+    bool is_group = false;
 };
 
 struct ReplicaProgressView {  // for status, ack rules and retention

@@ -68,7 +68,14 @@ bool Receiver::State::acceptable(const ev::Received& event, const Hello& hello) 
         return false;
     };
     if (stopping) return no(RefuseCode::shutting_down, "this replica is shutting down");
-    if (hello.version_min > kWireVersion || hello.version_max < kWireVersion) {
+    if (self.is_group != (hello.version_min == kGroupWireVersion)) {
+        return no(RefuseCode::other_group, self.is_group
+                                               ? "this replica is a directory and the primary one "
+                                                 "database; give its tanistd a file"
+                                               : "this replica is one database and the primary a "
+                                                 "group; give its tanistd a directory");
+    }
+    if (!self.is_group && (hello.version_min > kWireVersion || hello.version_max < kWireVersion)) {
         return no(RefuseCode::version, "this replica speaks protocol version " +
                                            std::to_string(kWireVersion) + ", the primary " +
                                            std::to_string(hello.version_min) + " to " +

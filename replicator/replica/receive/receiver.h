@@ -32,6 +32,7 @@ struct ReceiverStart {
     Lsn durable;
     Lsn applied;
     bool late = false;  // applies late on purpose
+    bool is_group = false;
 };
 
 namespace receiver_event {

@@ -159,7 +159,8 @@ void Receiver::State::on(const ev::SyncLogKept&) {
     state = ReplicaState::following;
     whole = true;
     reason.clear();
-    applied = installed.position.lsn;
+    // A file of a group may be behind its pack. LSN 1 ends the sync, and confirms no commit.
+    applied = self.is_group ? Lsn(1) : installed.position.lsn;
     durable = sync_durable;
     publish_settled(committed_here = Lsn(0));  // the earlier LSNs were of the earlier log
     emit(act::Report{"the sync is installed, at " + to_string(installed.position)});

@@ -1,0 +1,169 @@
+#include "failover/cli/groups.h"
+
+#include <csignal>
+#include <cstdio>
+#include <filesystem>
+
+#include "replicator/base/printable.h"
+#include "replicator/base/utc_time.h"
+#include "replicator/group/whole_group.h"
+#include "replicator/members/setup.h"
+#include "replicator/os/owner.h"
+#include "replicator/os/random.h"
+#include "replicator/peer/ship_lock.h"
+#include "replicator/process/unfinished_file.h"
+#include "replicator/sqlite/integrity.h"
+
+namespace tanist {
+namespace {
+
+Status extract_copy(const GroupCopy& copy, const std::string& directory) {
+    const std::string pack = directory + Layout::kPack;
+    const auto names = extract_all(linked_sqlite(), pack, directory, copy.only);
+    if (!names) return names.error();
+    std::string damaged;
+    for (const std::string& name : copy.check ? *names : std::vector<std::string>()) {
+        const auto damage = find_damage_in_copy(linked_sqlite(), directory + "/" + name);
+        if (!damage || !damage->empty()) damaged += " " + name;
+    }
+    TANIST_TRY(remove_path(pack));
+    TANIST_TRY(copy.only.empty() ? rename_path(directory, copy.out)
+                                 : rename_to_new(directory + "/" + copy.only, copy.out));
+    TANIST_TRY(sync_directory(directory_of(copy.out)));
+    if (damaged.empty()) return ok_status();
+    return Error{Errc::corrupt,
+                 copy.out + " was written, but integrity_check fails for:" + damaged};
+}
+
+}  // namespace
+
+std::string name_its_group(std::string& target) {
+    if (target.empty() || target.find("://") != std::string::npos) return "";
+    const ActingAsOwner owner(target);
+    const std::optional<GroupFile> found = find_group(Layout(target));
+    if (found) target = found->group.root();
+    return found ? found->name : "";
+}
+
+void print_whole_group(const std::string& directory) {
+    std::fprintf(stderr, "This concerns all databases of %s.\n", printable(directory).c_str());
+}
+
+Status refuse_other_than_group(const std::string& place) {
+    return refuse_file_of_group(Layout(place));
+}
+
+Status set_up_group(const Layout& layout, const InitOptions& options) {
+    const std::vector<std::string>& patterns = options.patterns;
+    const Result<Patterns> wanted = Patterns::of(patterns);
+    if (!wanted) return wanted.error();
+    TANIST_TRY(set_up_primary(layout));
+    const Result<Patterns> present = Patterns::read(layout);
+    if (path_exists(layout.db) && (patterns.empty() || (present && *present == *wanted)))
+        return check_pack(linked_sqlite(), layout.db);
+    const Result<ShipLock> lock = ShipLock::take(layout.ship_lock());
+    if (!lock) return lock.error();
+    if (!patterns.empty())
+        TANIST_TRY(options.drop ? wanted->write(layout)
+                                : change_patterns(linked_sqlite(), layout, *wanted));
+    return make_pack(linked_sqlite(), layout);
+}
+
+void print_patterns(const Layout& layout) {
+    const Result<Patterns> patterns = Patterns::read(layout);
+    std::string text = patterns ? patterns->lines() : patterns.error().message;
+    std::ranges::replace(text, '\n', ' ');
+    print_line("  files      " + text);
+}
+
+Result<Json> verify_files(const Layout& layout, const VerifyOptions& options) {
+    Result<FilesCompared> files = compare_files(linked_sqlite(), layout, options.only);
+    if (!files) return files.error();
+    for (const std::string& name : options.deep ? files->names : std::vector<std::string>()) {
+        const Result<std::string> damage = find_damage(linked_sqlite(), layout.path_of(name));
+        const std::string found = damage ? *damage : damage.error().message;
+        if (!found.empty()) files->differing.try_emplace(name, "integrity_check: " + found);
+    }
+    const Json json{{"compared", files->names.size()}, {"differing", files->differing}};
+    if (options.json) return json;
+    print_line(std::to_string(files->names.size() - files->differing.size()) + " of " +
+               std::to_string(files->names.size()) +
+               " databases here equal the pack; run this on each node to check its files");
+    for (const auto& [name, why] : files->differing) print_line("  " + name + "  DIFFERS: " + why);
+    return json;
+}
+
+int list_saved_databases(const DivergedOptions& options) {
+    const Layout layout(options.db);
+    auto files = list_directory(layout.diverged_files());
+    if (!files && files.error().code == Errc::not_found) files = std::vector<std::string>();
+    if (!files) return print_error(files.error(), options.json);
+    Json list = Json::array();
+    std::vector<std::vector<std::string>> rows = {{"DATABASE", "SAVED", "AS"}};
+    for (const std::string& file : *files) {
+        std::string name = file.substr(file.find('-') + 1);
+        std::ranges::replace(name, '%', '/');
+        if (!check_name(name) || file[0] == '.' || !(options.only.empty() || options.only == name))
+            continue;
+        const int64_t saved_ns = std::atoll(file.c_str());
+        const std::string path = layout.diverged_files() + "/" + file;
+        list.push_back({{"name", name}, {"saved_unix_ns", saved_ns}, {"path", path}});
+        rows.push_back({name, to_string(utc_time_of(saved_ns)), path});
+    }
+    if (options.json) {
+        print_json({{"database", layout.named()}, {"diverged", list}});
+    } else {
+        print_line(list.empty() ? "No database of this node was saved." : table(rows));
+    }
+    return kExitDone;
+}
+
+Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&)>& write_pack) {
+    while (copy.out.size() > 1 && copy.out.ends_with('/')) copy.out.pop_back();
+    TANIST_TRY(refuse_taken_name(copy.out));
+    const std::string directory =
+        real_path(copy.out) + ".unfinished-" + std::to_string(random_u64());
+    std::optional<ActingAsOwner> owner(directory_of(directory));
+    TANIST_TRY(make_directory(directory));
+    owner.reset();
+    Status done = write_pack(directory + Layout::kPack);
+    owner.emplace(directory_of(directory));
+    if (done) done = extract_copy(copy, directory);
+    std::error_code left;  // its name says what it is
+    std::filesystem::remove_all(directory, left);
+    return done;
+}
+
+int run_move(const MoveOptions& options) {
+    const Layout old(options.db);
+    Layout next(options.to);
+    if (next.is_group()) next = Layout(next.root() + old.db.substr(old.db.rfind('/')));
+    const std::optional<GroupFile> from = find_group(old);
+    const std::optional<GroupFile> to = find_group(next);
+    if (!from || !to) {
+        return print_error(invalid((from ? next.db : old.db) +
+                                   " matches the patterns of no group; see: tanist init --help"),
+                           options.json);
+    }
+    static std::atomic<bool> cancelled{false};
+    for (const int number : {SIGINT, SIGTERM, SIGHUP})
+        std::signal(number, [](int) { cancelled = true; });
+    const Result<Moved> moved = move_database(linked_sqlite(), *from, *to, cancelled);
+    if (!moved) return print_error(moved.error(), options.json);
+    const double seconds = std::chrono::duration<double>(moved->pause).count();
+    if (options.json) {
+        print_json({{"database", next.db},
+                    {"from", old.db},
+                    {"pause_seconds", seconds},
+                    {"ack_before", moved->ack_before},
+                    {"ack", moved->ack}});
+    } else {
+        print_line(old.db + " is " + next.db + " now; writes paused for " + say_seconds(seconds));
+        if (moved->ack != moved->ack_before)
+            print_line("  Its commits follow ack=" + moved->ack + " now, not " + moved->ack_before +
+                       ".");
+    }
+    return kExitDone;
+}
+
+}  // namespace tanist

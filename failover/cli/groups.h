@@ -1,0 +1,43 @@
+// What the commands do in addition if their target is a group.
+#pragma once
+
+#include <functional>
+
+#include "failover/cli/commands.h"
+#include "failover/cli/output.h"
+#include "replicator/os/layout.h"
+
+namespace tanist {
+
+// If `target` is a database of a group, replaces it by the group's directory and returns its name.
+std::string name_its_group(std::string& target);
+void print_whole_group(const std::string& directory);
+// refused: it is one database of a group.
+Status refuse_other_than_group(const std::string& place);
+
+Status set_up_group(const Layout& layout, const InitOptions& options);
+void print_patterns(const Layout& layout);
+// Compares this machine's files with its pack. Without --json, also prints the result.
+Result<Json> verify_files(const Layout& layout, const VerifyOptions& options);
+int list_saved_databases(const DivergedOptions& options);
+
+struct GroupCopy {
+    std::string out;   // a new directory; with `only`, a new file
+    std::string only;  // "": all databases
+    bool check = false;
+};
+// `write_pack` makes a pack at the given path. `out` gets all its databases, also damaged ones,
+// or does not appear.
+Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&)>& write_pack);
+// The same, with the result of `write_pack`.
+template <class Write>
+auto copy_group(const GroupCopy& copy, Write write_pack) -> decltype(write_pack("")) {
+    decltype(write_pack("")) written = Error{};
+    TANIST_TRY(unpack_copy(copy, [&](const std::string& pack) {
+        written = write_pack(pack);
+        return written ? ok_status() : written.error();
+    }));
+    return written;
+}
+
+}  // namespace tanist

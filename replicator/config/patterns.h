@@ -1,0 +1,65 @@
+// Which files belong to a group. A file's name is its path below the group's directory. A pattern
+// is such a name with the shell's wildcards in its last part: "*.db", "tenants/*.sqlite".
+//
+// Names and patterns also come from other nodes and from archives. Use one in a path only after
+// check_name() has accepted it.
+#pragma once
+
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "replicator/base/result.h"
+#include "replicator/config/toml_text.h"
+#include "replicator/os/layout.h"
+
+namespace tanist {
+
+// invalid: the name leaves the directory, is hidden or too long, or is that of a file which SQLite
+// or Tanist keeps beside a database.
+Status check_name(const std::string& name);
+inline std::string directory_part(const std::string& name) {  // "" or "tenants/"
+    return name.substr(0, name.rfind('/') + 1);
+}
+
+// A durable set of names, one a line. An empty set has no file.
+using NameSet = std::set<std::string>;
+Result<NameSet> read_names(const std::string& path);
+Status write_names(const std::string& path, const NameSet& names);
+
+class Patterns {
+  public:
+    static Result<Patterns> of(std::vector<std::string> patterns);
+    static Result<Patterns> parse(const std::string& lines);
+    static Result<Patterns> read(const Layout& group);  // the usual ones if none were written
+    Status write(const Layout& group) const;
+
+    // The patterns of a backup or a restore, in its directory. They count until others are written.
+    static constexpr const char* kOfCopy = "/.group-patterns";
+
+    std::string lines() const;
+    bool match(const std::string& name) const;
+    std::set<std::string> directories() const;  // "" or "tenants/"
+    bool operator==(const Patterns&) const = default;
+
+  private:
+    std::vector<std::string> patterns_;
+};
+
+struct GroupFile {
+    Layout group;
+    std::string name;
+};
+// The group whose patterns match the file, which need not exist. A file that is a node
+// itself belongs to no group.
+std::optional<GroupFile> find_group(const Layout& file);
+
+Status refuse_file_of_group(const Layout& file);
+
+// If the entries of `tanistd --config` describe a group, turns them into one [[database]] table
+// with the group's directory and settings. Returns the patterns, if the file names any.
+Result<std::optional<Patterns>> take_group(const std::string& path,
+                                           std::vector<TomlEntry>& entries);
+
+}  // namespace tanist

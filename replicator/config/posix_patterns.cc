@@ -1,0 +1,205 @@
+#include <fnmatch.h>
+
+#include <algorithm>
+#include <map>
+#include <ranges>
+#include <utility>
+
+#include "replicator/base/limits.h"
+#include "replicator/config/patterns.h"
+#include "replicator/config/trust.h"
+#include "replicator/os/file.h"
+
+namespace tanist {
+namespace {
+
+constexpr size_t kPatternsBytesMax = 64u << 10;
+constexpr size_t kNamesBytesMax = 1u << 30;
+
+bool is_beside_database(const std::string& name) {
+    return name.ends_with("-wal") || name.ends_with("-shm") || name.ends_with("-journal") ||
+           name.ends_with("-tanist") || name.find("-tanist/") != std::string::npos;
+}
+
+// The real path with a final slash. The directory and its parents may be absent.
+std::string as_directory(std::string path) {
+    std::string absent = "/";
+    for (; path.size() > 1 && !path_exists(path); path = directory_of(path)) {
+        if (!path.ends_with('/')) absent = "/" + path.substr(path.rfind('/') + 1) + absent;
+    }
+    path = real_path(path);
+    return (path == "/" ? "" : path) + absent;
+}
+
+// The pattern that matches only this name.
+std::string literal(std::string name) {
+    for (size_t at = 0; (at = name.find_first_of("*?[\\", at)) != std::string::npos; at += 2)
+        name.insert(at, 1, '\\');
+    return name;
+}
+
+std::vector<std::string> split_lines(const std::string& text) {
+    std::vector<std::string> lines;
+    for (size_t at = 0; at < text.size(); at += lines.back().size() + 1)
+        lines.push_back(text.substr(at, text.find('\n', at) - at));
+    return lines;
+}
+
+}  // namespace
+
+Result<NameSet> read_names(const std::string& path) {
+    const Result<Bytes> text = read_file(path, kNamesBytesMax);
+    if (!text)
+        return text.error().code == Errc::not_found ? Result<NameSet>(NameSet()) : text.error();
+    const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
+    return NameSet(lines.begin(), lines.end());
+}
+
+Status write_names(const std::string& path, const NameSet& names) {
+    std::string text;
+    for (const std::string& name : names) text += name + "\n";
+    if (!names.empty()) return replace_file(path, view_of(text));
+    if (!path_exists(path)) return ok_status();
+    TANIST_TRY(remove_path(path));
+    return sync_directory(directory_of(path));
+}
+
+Status check_name(const std::string& name) {
+    const std::string path = "/" + name + "/";
+    const bool is_plain = path.find("/.") == std::string::npos &&
+                          path.find("//") == std::string::npos &&
+                          std::ranges::none_of(name, [](uint8_t c) { return c < ' '; });
+    if (is_plain && name.size() <= limits::kNameBytesMax && !is_beside_database(name))
+        return ok_status();
+    return invalid("\"" + name.substr(0, limits::kNameBytesMax) +
+                   "\" cannot name a database of a group; use a path below its directory, of at "
+                   "most 200 bytes, without hidden parts and control characters");
+}
+
+Result<Patterns> Patterns::of(std::vector<std::string> patterns) {
+    for (const std::string& pattern : patterns) {
+        TANIST_TRY(check_name(pattern));
+        if (directory_part(pattern).find_first_of("*?[\\") == std::string::npos) continue;
+        return invalid("the pattern " + pattern +
+                       " has a wildcard in a directory; give each directory its own pattern");
+    }
+    Patterns made;
+    made.patterns_ = std::move(patterns);
+    if (made.lines().size() <= kPatternsBytesMax) return made;
+    return invalid("the patterns of a group exceed 64 KiB; use wildcards");
+}
+
+Result<Patterns> Patterns::parse(const std::string& lines) { return of(split_lines(lines)); }
+
+Result<Patterns> Patterns::read(const Layout& group) {
+    const std::string of_copy = group.root() + kOfCopy;
+    const bool is_copy = !path_exists(group.patterns()) && path_exists(of_copy);
+    const Result<Bytes> lines = read_file(is_copy ? of_copy : group.patterns(), kPatternsBytesMax);
+    if (lines) return parse({lines->begin(), lines->end()});
+    if (lines.error().code != Errc::not_found) return lines.error();
+    return of({"*.db", "*.sqlite", "*.sqlite3"});
+}
+
+Status Patterns::write(const Layout& group) const {
+    const Result<Patterns> before = read(group);
+    if (before && *before == *this && path_exists(group.patterns())) return ok_status();
+    return replace_file(group.patterns(), view_of(lines()));
+}
+
+std::string Patterns::lines() const {
+    std::string lines;
+    for (const std::string& pattern : patterns_) lines += pattern + "\n";
+    return lines;
+}
+
+bool Patterns::match(const std::string& name) const {
+    return !is_beside_database(name) && std::ranges::any_of(patterns_, [&](const auto& pattern) {
+        return ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME | FNM_PERIOD) == 0;
+    });
+}
+
+std::set<std::string> Patterns::directories() const {
+    std::set<std::string> directories;
+    for (const std::string& pattern : patterns_) directories.insert(directory_part(pattern));
+    return directories;
+}
+
+std::optional<GroupFile> find_group(const Layout& file) {
+    if (file.is_group() || path_exists(file.node())) return {};
+    const std::string& path = file.db;
+    for (size_t end = path.rfind('/'); end != 0 && end != std::string::npos;
+         end = path.rfind('/', end - 1)) {
+        const std::string pack = path.substr(0, end) + Layout::kPack;
+        if (!path_exists(pack + "-tanist")) continue;
+        GroupFile found{Layout(pack), path.substr(end + 1)};
+        if (!found.group.is_group() ||
+            judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign)
+            continue;
+        // A process that cannot read the patterns must not write past the group's gate.
+        const Result<Patterns> patterns = Patterns::read(found.group);
+        if (patterns ? patterns->match(found.name) : end == path.rfind('/')) return found;
+    }
+    return {};
+}
+
+Status refuse_file_of_group(const Layout& file) {
+    const std::optional<GroupFile> found = find_group(file);
+    if (!found) return ok_status();
+    return Error{Errc::refused,
+                 file.db + " belongs to a group; name its directory: " + found->group.root()};
+}
+
+Result<std::optional<Patterns>> take_group(const std::string& path,
+                                           std::vector<TomlEntry>& entries) {
+    std::optional<Patterns> patterns;
+    const auto is_of_group = [](const TomlEntry& e) {
+        return e.table == "group" || e.table == "directory";
+    };
+    if (std::ranges::none_of(entries, is_of_group)) return patterns;
+    struct Source {
+        std::string directory;
+        std::string pattern = "*.db";
+    };
+    std::map<std::pair<std::string, size_t>, Source> sources;
+    std::string root;
+    for (TomlEntry& entry : std::exchange(entries, {})) {
+        const auto* text = std::get_if<std::string>(&entry.value);
+        const std::string key = text == nullptr ? "" : entry.table + "." + entry.key;
+        if (key == "group.path") {
+            root = as_directory(*text);
+        } else if (key == "directory.path") {
+            sources[{entry.table, entry.table_index}].directory = as_directory(*text);
+        } else if (key == "directory.pattern") {
+            sources[{entry.table, entry.table_index}].pattern = *text;
+        } else if (key == "database.path") {
+            sources[{entry.table, entry.table_index}] = {
+                as_directory(directory_of(*text)), literal(text->substr(text->rfind('/') + 1))};
+        } else if (entry.table == "group") {
+            entry.table = "database";
+            entries.push_back(std::move(entry));
+        } else {
+            return toml_error(path, entry.line,
+                              "in a group, [[database]] has only a path, and [[directory]] a path "
+                              "and a pattern; settings belong in [group]");
+        }
+    }
+    if (root.empty() && sources.empty()) return invalid(path + " names no database");
+    if (root.empty())
+        root = std::ranges::min(sources | std::views::values, {}, &Source::directory).directory;
+    std::vector<std::string> all;
+    for (const auto& [table, source] : sources) {
+        if (root.empty() || !source.directory.starts_with(root)) {
+            return invalid(path +
+                           ": the databases of a group lie in one directory or below it; give each "
+                           "table a path, and name that directory as `path` in [group]");
+        }
+        all.push_back(source.directory.substr(root.size()) + source.pattern);
+    }
+    entries.push_back({"database", 0, "path", root, 0});
+    Result<Patterns> made = Patterns::of(std::move(all));
+    if (!made) return std::move(made).error().in(path);
+    if (!sources.empty()) patterns = std::move(*made);
+    return patterns;
+}
+
+}  // namespace tanist

@@ -1,0 +1,92 @@
+// What a group needs of the operating system: the stamps and locks of files, and the changes in
+// its directories.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "replicator/config/patterns.h"
+#include "replicator/os/file.h"
+
+namespace tanist {
+
+struct FileStamp {
+    uint64_t inode = 0;
+    uint64_t bytes = 0;
+    int64_t modified_ns = 0;
+    int64_t changed_ns = 0;
+    int64_t born_ns = 0;  // 0: the file system does not say
+    // Survives a rename and a boot. With `born_ns`, no later file has the same.
+    int64_t identity() const {
+        return born_ns ^ static_cast<int64_t>(inode * 0x9E37'79B9'7F4A'7C15);
+    }
+    bool operator==(const FileStamp&) const = default;
+};
+
+// invalid: it is a link, or no regular file.
+Result<FileStamp> stamp_of(const std::string& path);
+// A write in the same tick of the kernel's clock would leave this stamp as it is. `clock_ns`:
+// file_clock_ns() before the stamp was taken.
+bool is_recent(const FileStamp& stamp, int64_t clock_ns);
+// For a file that this process has just written: sets its time back, so that it is not recent.
+Result<FileStamp> age(const std::string& path);
+
+struct ByteRange {
+    int64_t first;
+    int64_t count;
+};
+// SQLite's PENDING, RESERVED and SHARED locks on a database (os_unix.c).
+inline constexpr ByteRange kDatabaseLocks{0x40000000, 512};
+enum class LockKind { none, shared, exclusive };
+// One of the locks on the range, except those of `file` itself.
+LockKind lock_on(const File& file, ByteRange range);
+bool is_locked_by_other_process(const File& file, ByteRange range);
+// The lock belongs to the descriptor. False: somebody else has one.
+bool try_lock(const File& file, ByteRange range, LockKind kind);
+void unlock(const File& file, ByteRange range);
+
+// False also if that cannot be found out.
+bool is_open_for_writing(const File& read_only);
+bool is_write_protected(const std::string& path);
+void let_owner_write(const std::string& path);
+Status copy_permissions(const std::string& from, const File& to);
+Status sync_file_system(const std::string& path);
+// Raises the limit of open files as far as the system allows, and returns it.
+uint64_t allow_many_descriptors();
+// Creates the directories in which `name` lies. refused: one of them is a link.
+Status make_parents(const std::string& root, const std::string& name);
+
+// The directories of a group, with one inotify instance. One thread at a time.
+class DirectoryWatch {
+  public:
+    struct Change {
+        std::string name;
+        bool is_of_name;       // the database was deleted or renamed
+        bool bypasses_sqlite;  // it was written or touched while it had neither WAL nor journal
+    };
+
+    // `commits`: also reports each write to a database or to its WAL.
+    DirectoryWatch(std::string root, Patterns patterns, bool commits);
+    DirectoryWatch(const DirectoryWatch&) = delete;
+    ~DirectoryWatch();
+
+    const Patterns& patterns() const { return patterns_; }
+    int fd() const { return fd_; }
+    // Watches the directory from now on. Adds each matching name for which a file name + `suffix`
+    // exists.
+    Status list(const std::string& directory, const std::string& suffix,
+                std::vector<std::string>& names);
+    // False: changes were lost, so list the directories again.
+    bool take(std::vector<Change>& changes);
+
+  private:
+    const std::string root_;
+    const Patterns patterns_;
+    const bool commits_;
+    int fd_;
+    std::map<int, std::string> watched_;
+    NameSet journals_;  // the WALs and journals that existed at the last event
+};
+
+}  // namespace tanist

@@ -1,0 +1,340 @@
+#include "replicator/group/file_copy.h"
+
+#include <algorithm>
+
+#include "replicator/apply/wal_writer.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/notes.h"
+#include "replicator/sqlite/database_header.h"
+
+namespace tanist {
+namespace {
+
+// Without a sync a checkpoint is cheap, and thousands of long WALs are not. Each file adds up to
+// as many again, so that files with the same load do not all checkpoint at once.
+constexpr uint32_t kWriteBackFrames = 16;
+constexpr size_t kExtractBytes = 1u << 20;
+
+class PackedPages final : public PageSource {
+  public:
+    PackedPages(Pack& pack, const PackedFile& file, PageList pages)
+        : pack_(pack), file_(file), pages_(std::move(pages)) {}
+    uint32_t page_count() const override { return static_cast<uint32_t>(pages_.size()); }
+    uint32_t page_bytes() const override { return file_.page_bytes; }
+    uint32_t db_pages() const override { return file_.pages; }
+    Result<Pgno> page(uint32_t index, MutableBytes image) override {
+        TANIST_TRY(pack_.read(file_, pages_[index], image));
+        return Pgno(pages_[index]);
+    }
+
+  private:
+    Pack& pack_;
+    const PackedFile file_;
+    const PageList pages_;
+};
+
+bool is_no_database(const Error& error) {
+    return error.code == Errc::invalid || error.code == Errc::corrupt;
+}
+
+// rename() cannot leave a file system.
+Status move_file(const std::string& from, const std::string& to) {
+    if (rename_path(from, to)) return ok_status();
+    const Result<File> in = File::open_unchecked(from, File::Mode::write);
+    if (!in) return in.error().code == Errc::not_found ? ok_status() : in.error();
+    const Status copied = write_new_file(to, true, [&](File& out) -> Status {
+        Bytes part(kExtractBytes);
+        for (uint64_t at = 0;; at += part.size()) {
+            const Result<size_t> bytes = in->read_at(at, part);
+            if (!bytes || *bytes == 0) return bytes ? ok_status() : bytes.error();
+            TANIST_TRY(out.write_at(at, ByteView(part).first(*bytes)));
+        }
+    });
+    return copied ? remove_path(from) : copied;
+}
+
+Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {
+    const size_t page_bytes = packed.page_bytes;
+    Bytes images;
+    for (uint32_t done = 0; done < packed.pages;) {
+        const uint64_t offset = done * page_bytes;
+        images.resize(std::min(kExtractBytes, (packed.pages - done) * page_bytes));
+        for (size_t at = 0; at < images.size(); at += page_bytes)
+            TANIST_TRY(pack.read(packed, ++done, MutableBytes(images).subspan(at, page_bytes)));
+        if (offset == 0) {
+            if (!std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), images.begin()))
+                return invalid(not_a_database(file.path()));
+            (marked ? set_replica_page_1 : set_primary_page_1)(images);
+        }
+        TANIST_TRY(file.write_at(offset, images));
+    }
+    return ok_status();
+}
+
+}  // namespace
+
+std::string unfinished_path(const std::string& path) {
+    return std::string(path).insert(path.rfind('/') + 1, ".") + "-tanist-new";
+}
+
+Status write_new_file(const std::string& path, bool synced,
+                      const std::function<Status(File&)>& fill) {
+    const std::string unfinished = unfinished_path(path);
+    TANIST_TRY(remove_path(unfinished));
+    Result<File> file = File::open(unfinished, File::Mode::create_new);
+    if (!file) return file.error();
+    Status done = fill(*file);
+    if (done && synced) done = file->sync_data();
+    if (done) done = remove_wal_of(path);
+    if (done) done = rename_path(unfinished, path);
+    if (!done) TANIST_TRY(remove_path(unfinished));
+    return done && synced ? sync_directory(directory_of(path)) : done;
+}
+
+Status extract(Pack& pack, const PackedFile& packed, const Extraction& how) {
+    return write_new_file(how.path, how.synced, [&](File& file) {
+        return fill_from_pack(pack, packed, how.marked, file);
+    });
+}
+
+// A reader's close may move pages from the WAL into the file, but not the other way.
+Status sync_database(const std::string& path) {
+    for (const char* suffix : {"-wal", ""}) {
+        auto file = File::open_unchecked(path + suffix, File::Mode::read);
+        if (!file && file.error().code == Errc::not_found) continue;
+        TANIST_TRY(file ? file->sync_data() : file.error());
+    }
+    return ok_status();
+}
+
+Result<std::string> dated_path(const std::string& folder, std::string name) {
+    TANIST_TRY(make_directory(directory_of(folder)));
+    TANIST_TRY(make_directory(folder));
+    std::ranges::replace(name, '/', '%');
+    return folder + "/" + std::to_string(unix_now_ns()) + "-" + name;
+}
+
+FileCopy::FileCopy(const SqliteApi& api, const Layout& layout, const std::string& name,
+                   KnownFile known, bool doubted)
+    : api_(api),
+      layout_(layout),
+      name_(name),
+      path_(layout.path_of(name)),
+      known_(known),
+      doubted_(doubted) {}
+
+bool FileCopy::is_untouched() const {
+    if (!handle_) return known_.marked && is_at_rest(path_, known_.place);
+    const Result<FileStamp> stamp = stamp_of(path_);
+    const auto wal = handle_->header();
+    return stamp && *stamp == known_.place.stamp && wal && *wal == known_.place.wal;
+}
+
+Result<bool> FileCopy::update(Pack& pack, uint64_t bytes_max) {
+    const Result<bool> done = follow(pack, bytes_max);
+    if (done && *done) doubted_ = false;
+    return done;
+}
+
+Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
+    const auto found = pack.find(name_);
+    if (!found) return found.error();
+    if (*found && known_.tag != 0 && known_.life == (*found)->life && is_untouched()) {
+        const PackedFile& packed = **found;
+        if (packed.tag == known_.tag) return true;
+        auto pages = pack.changed_since(packed, known_.tag);
+        if (!pages) return pages.error();
+        if (*pages) {
+            if ((*pages)->size() > bytes_max / packed.page_bytes) return false;
+            TANIST_TRY(write(pack, packed, std::move(**pages)));
+            return true;
+        }
+    }
+    close();
+    TANIST_TRY(make_parents(layout_.root(), name_));
+    if (const Status alone = refuse_own_node(path_); !alone)
+        return *found ? alone.error() : Result<bool>(true);
+    if (*found) return repair(pack, **found, bytes_max);
+    TANIST_TRY(remove(pack));
+    return true;
+}
+
+// Returns whether the file has the mark. It gets the mark only after it was saved, so that a crash
+// in between does not end the doubt.
+Result<bool> FileCopy::look(FileView& view) {
+    Status looked = view.look();
+    if (looked && is_write_protected(path_)) {
+        let_owner_write(path_);
+        looked = view.look();
+    }
+    if (!looked) looked = view.hold();
+    const Result<bool> marked = looked ? view.is_marked() : looked.error();
+    if (!marked || *marked) return marked;
+    doubted_ = true;
+    TANIST_TRY(view.hold());
+    return false;
+}
+
+Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t bytes_max) {
+    FileView view(api_, path_);
+    const Result<bool> looked = look(view);
+    if (!looked || view.page_bytes() != packed.page_bytes) {
+        const bool is_absent = !looked && looked.error().code == Errc::not_found;
+        if (!looked && !is_absent && !is_no_database(looked.error())) return looked.error();
+        if (packed.pages > bytes_max / packed.page_bytes) return false;
+        view.close();
+        const bool was_ours =
+            !doubted_ && (looked || (known_.tag != 0 && looked.error().code == Errc::corrupt));
+        if (!is_absent)
+            TANIST_TRY(set_aside(was_ours ? layout_.removed() : layout_.diverged_files()));
+        TANIST_TRY(create(pack, packed));
+        return true;
+    }
+    const Result<PageList> suspects = suspect_pages(view, pack, packed, known_, packed.pages);
+    if (!suspects) return suspects.error();
+    const bool saves = doubted_ || known_.life != packed.life;
+    if (suspects->size() > bytes_max / packed.page_bytes || (saves && view.bytes() > bytes_max))
+        return false;
+    Result<PageList> differing = differing_pages(view, pack, packed, *suspects);
+    if (!differing) return differing.error();
+    const bool is_equal = differing->empty() && view.pages() == packed.pages;
+    if (saves && !is_equal)
+        TANIST_TRY(save(view, doubted_ ? layout_.diverged_files() : layout_.removed()));
+    known_.life = packed.life;
+    FilePlace place = view.place();
+    if (!*looked) TANIST_TRY(view.set_mark(true, place));
+    if (is_equal) {
+        known_ = {packed.tag, place, true, packed.life};
+        return true;
+    }
+    if (known_.tag == packed.tag) {
+        note(NoteLevel::warning, "a database differed from the pack and is repaired",
+             {{"name", name_}});
+    }
+    view.close();
+    TANIST_TRY(write(pack, packed, std::move(*differing)));
+    return true;
+}
+
+Status FileCopy::save(FileView& view, const std::string& folder) {
+    const Result<std::string> path = dated_path(folder, name_);
+    if (!path) return path.error();
+    PageList all;
+    add_range(all, 0, view.pages());
+    TANIST_TRY(write_new_file(*path, true, [&](File& out) { return view.copy_to(out, all); }));
+    doubted_ = false;
+    note(NoteLevel::warning, "a database was saved before it is overwritten", {{"as", *path}});
+    return ok_status();
+}
+
+Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages) {
+    if (!handle_) {
+        auto opened = connect_to(api_, path_);
+        if (!opened) return is_no_database(opened.error()) ? create(pack, packed) : opened.error();
+        TANIST_TRY((*opened)->run("PRAGMA synchronous=OFF"));
+        const Result<FileStamp> stamp = stamp_of(path_);
+        if (!stamp) return stamp.error();
+        handle_ = std::move(*opened);
+        if (*stamp != known_.place.stamp) known_ = {.place = {}, .life = packed.life};
+        known_.place.stamp = *stamp;
+    }
+    if (pages.empty()) pages = {1};  // only a frame can change the size
+    PackedPages source(pack, packed, std::move(pages));
+    TANIST_TRY(WalWriter(*handle_, *handle_).commit(source, false, Nanos(0)));
+    known_.tag = packed.tag;
+    known_.marked = known_.place.stamp_counts = true;
+    TANIST_TRY(note_wal());
+    if (known_.place.wal.max_frame >=
+        known_.place.backfilled + kWriteBackFrames + packed.id % kWriteBackFrames)
+        write_back();
+    return ok_status();
+}
+
+Status FileCopy::note_wal() {
+    const auto header = handle_->header();
+    const Result<WalCheckpointInfo> info = handle_->checkpoint_info();
+    if (!header || !*header || !info) {
+        known_.tag = 0;
+        return Error{Errc::busy, path_ + ": the wal-index does not settle"};
+    }
+    known_.place.wal = **header;
+    known_.place.backfilled = info->backfilled;
+    known_.place.backfill_attempted = info->backfill_attempted;
+    return ok_status();
+}
+
+// After a failure the stamp is not the known one, so the next update() compares the file.
+bool FileCopy::write_back() {
+    FilePlace& place = known_.place;
+    if (!handle_ || place.backfilled == place.wal.max_frame || !is_untouched()) return true;
+    if (!handle_->checkpoint_passive() || !note_wal()) return false;
+    if (const Result<FileStamp> stamp = age(path_)) place.stamp = *stamp;
+    return place.backfilled == place.wal.max_frame;
+}
+
+void FileCopy::close() {
+    if (!handle_) return;
+    write_back();
+    const Result<FileStamp> stamp = stamp_of(path_);
+    handle_.reset();
+    // SQLite leaves the WAL of a replaced file, and would play it into the new one.
+    if (stamp && stamp->inode != known_.place.stamp.inode) static_cast<void>(remove_wal_of(path_));
+}
+
+Status FileCopy::create(Pack& pack, const PackedFile& packed) {
+    known_ = {.place = {}, .life = packed.life};
+    // A reader that came too early has made an empty file. If that were replaced, the reader would
+    // delete the new file's WAL, as SQLite does beside an empty database.
+    const auto is_empty = [&] {
+        const Result<FileStamp> found = stamp_of(path_);
+        return found && found->bytes == 0;
+    };
+    if (auto early = File::open_unchecked(path_, File::Mode::write);
+        early && is_empty() && early->check_trusted()) {
+        if (!try_lock(*early, kDatabaseLocks, LockKind::exclusive) || !is_empty())
+            return Error{Errc::busy, path_ + " is empty and locked; let its program close it"};
+        TANIST_TRY(remove_wal_of(path_));
+        const Status filled = fill_from_pack(pack, packed, true, *early);
+        if (!filled) TANIST_TRY(early->truncate(0));
+        TANIST_TRY(filled);
+    } else {
+        TANIST_TRY(extract(pack, packed, {.path = path_, .marked = true}));
+    }
+    const Result<FileStamp> stamp = age(path_);
+    if (!stamp) return stamp.error();
+    known_.tag = packed.tag;
+    known_.place.stamp = *stamp;
+    known_.marked = known_.place.stamp_counts = true;
+    return ok_status();
+}
+
+// A file that is no database, or unknown and unreadable, never came from the pack, and stays.
+Status FileCopy::remove(Pack& pack) {
+    FileView view(api_, path_);
+    const Result<bool> marked = look(view);
+    view.close();
+    if (marked) {
+        // A user's copy of a database has the mark, too.
+        const Result<int64_t> was_ours = known_.tag != 0 ? 1 : pack.count_changes(name_);
+        if (!was_ours) return was_ours.error();
+        TANIST_TRY(
+            set_aside(doubted_ || *was_ours == 0 ? layout_.diverged_files() : layout_.removed()));
+    } else if (marked.error().code != Errc::not_found && !is_no_database(marked.error()) &&
+               !(marked.error().code == Errc::io && known_.tag == 0)) {
+        return marked.error();
+    }
+    known_ = {};
+    return remove_path(unfinished_path(path_));
+}
+
+Status FileCopy::set_aside(const std::string& folder) {
+    const Result<std::string> to = dated_path(folder, name_);
+    if (!to) return to.error();
+    TANIST_TRY(move_file(path_, *to));
+    TANIST_TRY(move_file(path_ + "-wal", *to + "-wal"));
+    note(folder == layout_.removed() ? NoteLevel::info : NoteLevel::warning, "database set aside",
+         {{"name", name_}, {"as", *to}});
+    return remove_wal_of(path_);
+}
+
+}  // namespace tanist

@@ -1,0 +1,64 @@
+// One database of a group on a replica. update() makes it equal to the pack, in one WAL transaction
+// beside its readers. Nothing is synced: after a power cut the pack repairs the file.
+//
+// One thread at a time.
+#pragma once
+
+#include "replicator/group/ledger.h"
+
+namespace tanist {
+
+// Fills a file at unfinished_path(), and puts it in the place of any database at `path`.
+Status write_new_file(const std::string& path, bool synced,
+                      const std::function<Status(File&)>& fill);
+std::string unfinished_path(const std::string& path);
+// The same for a file of the pack.
+struct Extraction {
+    std::string path;
+    bool marked = false;
+    bool synced = false;
+};
+Status extract(Pack& pack, const PackedFile& packed, const Extraction& how);
+Status sync_database(const std::string& path);  // and its WAL; either may be absent
+// An unused path for the database `name` in `folder`, which is created. It begins with the time.
+Result<std::string> dated_path(const std::string& folder, std::string name);
+
+class FileCopy {
+  public:
+    // `layout` must outlive this object. `doubted`: the file may have commits that the pack never
+    // had. If it differs, it is saved first. The same holds for any file without the mark.
+    FileCopy(const SqliteApi& api, const Layout& layout, const std::string& name, KnownFile known,
+             bool doubted);
+    ~FileCopy() { close(); }
+
+    // False: that needs more than `bytes_max` of work, and was not done.
+    Result<bool> update(Pack& pack, uint64_t bytes_max);
+    const KnownFile& known() const { return known_; }
+    bool is_doubted() const { return doubted_; }
+    bool is_open() const { return handle_ != nullptr; }
+    // False: a reader still needs the WAL.
+    bool write_back();
+    void close();
+
+  private:
+    Result<bool> follow(Pack& pack, uint64_t bytes_max);
+    Result<bool> repair(Pack& pack, const PackedFile& packed, uint64_t bytes_max);
+    Result<bool> look(FileView& view);
+    Status save(FileView& view, const std::string& folder);
+    Status write(Pack& pack, const PackedFile& packed, PageList pages);
+    Status note_wal();
+    Status create(Pack& pack, const PackedFile& packed);
+    Status remove(Pack& pack);
+    Status set_aside(const std::string& folder);
+    bool is_untouched() const;
+
+    const SqliteApi& api_;
+    const Layout& layout_;
+    const std::string name_;
+    const std::string path_;
+    KnownFile known_;
+    bool doubted_;
+    std::unique_ptr<SqliteHandle> handle_;
+};
+
+}  // namespace tanist

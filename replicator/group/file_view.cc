@@ -1,0 +1,507 @@
+#include "replicator/group/file_view.h"
+
+#include <algorithm>
+#include <bit>
+
+#include "replicator/apply/wal_writer.h"
+#include "replicator/base/limits.h"
+#include "replicator/os/clock.h"
+#include "replicator/sqlite/database_header.h"
+
+namespace tanist {
+namespace {
+
+// SQLite's locks (os_unix.c). All but the first are on the wal-index.
+constexpr ByteRange kSharedLock{0x40000002, 510};
+constexpr ByteRange kBackfillLock{123, 1};  // READ(0)
+constexpr ByteRange kRestartLock{127, 1};   // READ(4)
+constexpr ByteRange kWriteLock{120, 1};
+constexpr ByteRange kConnectedLock{128, 1};
+constexpr size_t kIndexHeadBytes = 136;
+constexpr int kIndexReadsMax = 100;
+// A recovery sets iChange to 0, so after a longer time an equal count may be chance.
+constexpr Nanos kCountProvesFor = std::chrono::seconds(1);
+constexpr uint8_t kVersionWal = 2;
+constexpr size_t kHeaderBytes = 100;
+
+// A WAL or a journal that SQLite would play into the database.
+bool is_hot(const std::string& path) {
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    if (!file) return file.error().code != Errc::not_found;
+    uint8_t first[1] = {};
+    return !file->read_at(0, first) || first[0] != 0;
+}
+
+bool is_being_written(const std::string& path) {
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    return file && is_open_for_writing(*file);
+}
+
+Status open_once(File& file, const std::string& path, File::Mode mode) {
+    if (file.is_open()) return ok_status();
+    Result<File> opened = File::open_unchecked(path, mode);
+    if (opened) file = std::move(*opened);
+    return opened || opened.error().code == Errc::not_found ? ok_status() : opened.error();
+}
+
+// If a writer restarts the WAL while a checkpoint begins, SQLite before 3.51.3 loses commits. No
+// writer can do that while we hold CHECKPOINT and some frame is not written back.
+Status write_back_safely(const SqliteApi& api, SqliteHandle& owner) {
+    const auto second = SqliteHandle::open(api, owner.path(), {.busy_timeout_ms = 0});
+    if (!second) return second.error();
+    (*second)->share_exclusive_locks_of(owner);
+    TANIST_TRY(owner.lock(kLockCheckpoint, 1, true));
+    const auto header = owner.header();
+    const Result<WalCheckpointInfo> info = owner.checkpoint_info();
+    Result<SqliteHandle::Checkpointed> done = SqliteHandle::Checkpointed{};
+    if (header && *header && info && info->backfilled < (*header)->max_frame)
+        done = (*second)->checkpoint_passive();
+    owner.unlock(kLockCheckpoint, 1, true);
+    return done ? ok_status() : done.error();
+}
+
+// Only a checkpoint writes the file, and it says so in the wal-index first.
+bool was_overwritten(const FilePlace& known, const FilePlace& now) {
+    const bool no_checkpoint = known.wal.salt == now.wal.salt &&
+                               known.backfilled == now.backfilled &&
+                               known.backfilled == now.backfill_attempted;
+    return no_checkpoint && known.stamp_counts && known.stamp != now.stamp;
+}
+
+}  // namespace
+
+bool is_at_rest(const std::string& path, const FilePlace& place) {
+    if (!place.stamp_counts || place.backfilled != place.wal.max_frame) return false;
+    if (path_exists(path + "-wal")) return false;
+    const Result<FileStamp> stamp = stamp_of(path);
+    return stamp && *stamp == place.stamp;
+}
+
+Status remove_wal_of(const std::string& path) {
+    for (const char* suffix : {"-wal", "-shm", "-journal"}) TANIST_TRY(remove_path(path + suffix));
+    return ok_status();
+}
+
+Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path) {
+    for (const char* suffix : {"-wal", "-shm", "-journal"}) {
+        const Result<FileStamp> beside = stamp_of(path + suffix);
+        if (!beside && beside.error().code != Errc::not_found)
+            return Error{Errc::io, beside.error().message};
+    }
+    auto opened = SqliteHandle::open(api, path, {.busy_timeout_ms = 0});
+    if (opened) (*opened)->leave_no_wal();
+    return opened;
+}
+
+bool FileView::is_connected() const {
+    return held_ == Held::wal || lock_on(index_, kConnectedLock) == LockKind::shared;
+}
+
+Error FileView::changed() const {
+    if (is_wal_mode_) return {Errc::busy, path_ + " is locked, or changes while it is read"};
+    return {Errc::refused,
+            path_ + " is written without a pause and has no WAL; set PRAGMA journal_mode=WAL"};
+}
+
+// -- choosing a state
+
+Status FileView::open_files(uint64_t inode) {
+    const bool has_locks = connection_ || pinned_ || held_ != Held::nothing;
+    if (!has_locks || !file_.is_in_place() || !index_.is_in_place()) close();
+    TANIST_TRY(open_once(file_, path_, File::Mode::read));
+    const Result<FileStat> opened = file_.stat();
+    if (!opened || opened->inode != inode) return changed();
+    TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write));
+    return index_.is_open() ? open_once(wal_, path_ + "-wal", File::Mode::read) : ok_status();
+}
+
+Status FileView::look() {
+    is_open_ = is_left_over_ = false;
+    const int64_t clock_ns = file_clock_ns();
+    const Result<FileStamp> stamp = stamp_of(path_);
+    if (!stamp || stamp->bytes == 0) {
+        close();
+        return stamp ? Error{Errc::not_found, path_ + " is empty"} : stamp.error();
+    }
+    TANIST_TRY(open_files(stamp->inode));
+    place_ = {};
+    place_.stamp = *stamp;
+    place_.seen = boot_now();
+    frames_.clear();
+    file_was_read_ = is_written_ = false;
+    const LockKind users = lock_on(file_, kDatabaseLocks);
+    is_open_ = index_.is_open() && is_connected();
+    if (is_open_ && users == LockKind::none && held_ != Held::wal) {
+        return Error{Errc::refused, path_ +
+                                        " was replaced while a program has it open; let that "
+                                        "program close the database"};
+    }
+    if (is_open_) TANIST_TRY(look_at_wal());
+    if (place_.wal.max_frame == 0) TANIST_TRY(look_at_file(users));
+    indexed_after_ = place_.wal.max_frame;
+    const Result<FileStamp> after = stamp_of(path_);
+    if (!after || after->inode != stamp->inode) return changed();
+    place_.stamp_counts = *after == *stamp && !is_recent(*stamp, clock_ns);
+    return is_open_ || place_.stamp_counts || held_ == Held::file ? ok_status() : changed();
+}
+
+Status FileView::look_steadily() {
+    Status looked = look();
+    if (is_left_over_) {
+        TANIST_TRY(keep());
+        looked = look();
+    }
+    if (!is_open_ || (!looked && looked.error().code != Errc::busy)) return looked;
+    TANIST_TRY(pin());
+    return look();
+}
+
+Status FileView::read_index(FilePlace& place) const {
+    alignas(8) uint8_t head[kIndexHeadBytes];
+    for (int reads = 0; reads < kIndexReadsMax && index_.read_exactly_at(0, head); ++reads) {
+        const std::optional<WalIndexHeader> header = read_wal_index_header(head);
+        if (!header || header->version != kWalIndexVersion) continue;
+        const WalCheckpointInfo info = read_checkpoint_info(head);
+        place.wal = *header;
+        place.backfilled = info.backfilled;
+        place.backfill_attempted = info.backfill_attempted;
+        return ok_status();
+    }
+    return changed();
+}
+
+Status FileView::look_at_wal() {
+    is_wal_mode_ = true;
+    is_written_ = lock_on(index_, kWriteLock) != LockKind::none;
+    TANIST_TRY(read_index(place_));
+    // The last close writes the WAL back, and the next open begins another wal-index.
+    if (!is_connected()) return changed();
+    if (place_.wal.max_frame == 0) return ok_status();
+    uint8_t bytes[kWalHeaderBytes];
+    if (!wal_.read_exactly_at(0, bytes)) return changed();
+    const Result<WalHeader> header = decode_wal_header(bytes);
+    if (!header || header->salt != place_.wal.salt) return changed();
+    page_bytes_ = header->page_bytes;
+    pages_ = place_.wal.db_pages;
+    return ok_status();
+}
+
+// The header: https://www.sqlite.org/fileformat2.html#the_database_header
+Status FileView::look_at_file(LockKind users) {
+    uint8_t header[kHeaderBytes] = {};
+    TANIST_TRY(file_.read_at(0, header));
+    file_was_read_ = true;
+    is_wal_mode_ = header[kReadVersionAt] == kVersionWal;
+    page_bytes_ = load_be16(header + 16) == 1 ? limits::kPageBytesMax : load_be16(header + 16);
+    if (users == LockKind::exclusive) return changed();
+    if (!is_open_ && is_wal_mode_ && users == LockKind::shared) {
+        return Error{Errc::refused, path_ +
+                                        " was renamed while a program has it open; let that "
+                                        "program close the database"};
+    }
+    if (!is_open_ && (is_hot(path_ + "-wal") || is_hot(path_ + "-journal"))) {
+        if (lock_on(file_, kDatabaseLocks) != LockKind::none) return changed();
+        // A recovery would take the part that has arrived for the whole.
+        const bool is_short = uint64_t{load_be32(header + 28)} * page_bytes_ > place_.stamp.bytes;
+        if (is_being_written(path_ + "-wal") || is_being_written(path_ + "-journal") ||
+            (is_short && is_open_for_writing(file_)))
+            return Error{Errc::refused, path_ + " is still being copied here"};
+        is_left_over_ = true;
+        return Error{Errc::busy, path_ + " has a WAL or journal that is not recovered yet"};
+    }
+    if (std::memcmp(header, kDatabaseMagic.data(), kDatabaseMagic.size()) != 0 ||
+        page_bytes_ < limits::kPageBytesMin || !std::has_single_bit(page_bytes_))
+        return invalid(not_a_database(path_));
+    pages_ = load_be32(header + 24) == load_be32(header + 92) ? load_be32(header + 28) : 0;
+    if (pages_ == 0) pages_ = static_cast<uint32_t>(place_.stamp.bytes / page_bytes_);
+    if (pages_ != 0 && bytes() <= place_.stamp.bytes) return ok_status();
+    if (const auto now = stamp_of(path_); is_wal_mode_ && now && now->bytes >= bytes())
+        return changed();  // a checkpoint has made it longer
+    return Error{Errc::corrupt, path_ + " is shorter than its header says; restore or remove it"};
+}
+
+bool FileView::has_other_users() const { return is_locked_by_other_process(file_, kDatabaseLocks); }
+
+// -- reading it
+
+Status FileView::index_after(uint32_t frame) {
+    std::vector<uint32_t> pgnos;
+    while (indexed_after_ > frame) {
+        // The first region's head takes the place of some page numbers.
+        const uint32_t slots =
+            (indexed_after_ - 1 + kFramesPerRegion - kFramesInFirstRegion) % kFramesPerRegion + 1;
+        pgnos.resize(std::min(slots, indexed_after_ - frame));
+        const uint64_t at =
+            region_of_frame(indexed_after_) * kWalIndexRegionBytes + 4 * (slots - pgnos.size());
+        const MutableBytes bytes(reinterpret_cast<uint8_t*>(pgnos.data()), 4 * pgnos.size());
+        if (!index_.read_exactly_at(at, bytes)) return changed();
+        for (size_t i = pgnos.size(); i-- > 0;) frames_.try_emplace(pgnos[i], indexed_after_--);
+    }
+    return frames_.contains(0) ? changed() : ok_status();
+}
+
+std::optional<WalFrameHeader> FileView::frame_header(uint32_t frame) const {
+    uint8_t bytes[kWalFrameHeaderBytes];
+    if (!wal_.read_exactly_at(wal_frame_offset(frame, page_bytes_), bytes)) return {};
+    return decode_wal_frame_header(bytes);
+}
+
+// Whether the WAL is the known one, and has only grown.
+bool FileView::continues(const FilePlace& known) const {
+    const WalIndexHeader& then = known.wal;
+    if (then.salt == WalSalt{} || then.salt != place_.wal.salt) return false;
+    if (then.max_frame == 0) return true;
+    const std::optional<WalFrameHeader> last = frame_header(then.max_frame);
+    return then.max_frame <= place_.wal.max_frame && last && last->checksum == then.frame_checksum;
+}
+
+// Whether the WAL directly follows the known one. The end of that one stays in the file until it
+// is overwritten, and names its `pages`. iChange proves that no commit is missing.
+bool FileView::restarts(const FilePlace& known, PageList& pages) const {
+    if (!is_open_ || place_.wal.salt.salt1 != known.wal.salt.salt1 + 1 ||
+        place_.seen - known.seen > kCountProvesFor)
+        return false;
+    uint32_t commits = 0;
+    for (uint32_t frame = known.wal.max_frame + 1;; ++frame) {
+        const std::optional<WalFrameHeader> header = frame_header(frame);
+        if (!header || header->salt != known.wal.salt) break;
+        pages.push_back(header->pgno.value);
+        commits += header->db_pages != 0;
+    }
+    for (uint32_t frame = 1; frame <= place_.wal.max_frame; ++frame) {
+        const std::optional<WalFrameHeader> header = frame_header(frame);
+        commits += header && header->db_pages != 0;
+    }
+    return commits == place_.wal.change - known.wal.change;
+}
+
+Result<std::optional<PageList>> FileView::changed_since(const FilePlace& known) {
+    const std::optional<PageList> unknown;
+    if (known.stamp.inode != place_.stamp.inode || was_overwritten(known, place_)) return unknown;
+    const bool file_has_known = known.stamp_counts && place_.stamp_counts &&
+                                known.stamp == place_.stamp &&
+                                known.backfilled == known.wal.max_frame;
+    PageList pages;
+    const bool grew = continues(known);
+    if (!grew && !file_has_known && !restarts(known, pages)) return unknown;
+    const uint32_t after = grew ? known.wal.max_frame : 0;
+    TANIST_TRY(index_after(after));
+    for (const auto& [pgno, frame] : frames_) {
+        if (frame > after) pages.push_back(pgno);
+    }
+    normalize(pages, pages_);
+    return std::optional(std::move(pages));
+}
+
+Status FileView::read_stored(uint32_t pgno, MutableBytes image) {
+    if (!frames_.contains(pgno)) TANIST_TRY(index_after(0));
+    if (const auto found = frames_.find(pgno); found != frames_.end()) {
+        const uint64_t at = wal_frame_offset(found->second, page_bytes_) + kWalFrameHeaderBytes;
+        const Result<size_t> bytes = wal_.read_at(at, image);
+        if (!bytes) return bytes.error();
+        return *bytes == image.size() ? ok_status() : changed();
+    }
+    file_was_read_ = true;
+    const Result<size_t> bytes = file_.read_at(uint64_t{pgno - 1} * page_bytes_, image);
+    if (!bytes) return bytes.error();
+    std::ranges::fill(image.subspan(*bytes), 0);
+    return ok_status();
+}
+
+Status FileView::read(uint32_t pgno, MutableBytes image) {
+    TANIST_TRY(read_stored(pgno, image));
+    if (pgno == 1 && image[kWriteVersionAt] != kWriteVersionMoved)
+        image[kWriteVersionAt] = image[kReadVersionAt] = kVersionWal;
+    return ok_status();
+}
+
+Result<bool> FileView::is_marked() {
+    uint8_t start[kReadVersionAt];
+    TANIST_TRY(read_stored(1, start));
+    return is_replica_page_1(start) || start[kWriteVersionAt] == kWriteVersionMoved;
+}
+
+bool FileView::is_moved() {
+    uint8_t start[kReadVersionAt];
+    return read_stored(1, start) && start[kWriteVersionAt] == kWriteVersionMoved;
+}
+
+// SQLite changes the salts before it overwrites a frame. It raises nBackfillAttempted before it
+// writes a frame back.
+Status FileView::check() {
+    FilePlace now;
+    if (is_open_) TANIST_TRY(read_index(now));
+    const bool same_wal =
+        is_open_ && now.wal.salt == place_.wal.salt && now.wal.max_frame >= place_.wal.max_frame;
+    if (place_.wal.max_frame > 0 && !same_wal) return changed();
+    if (!file_was_read_) return ok_status();
+    if (same_wal && now.backfill_attempted <= place_.wal.max_frame && is_connected())
+        return ok_status();
+    const Result<FileStamp> stamp = stamp_of(path_);
+    const bool counts = place_.stamp_counts || held_ == Held::file;
+    return counts && stamp && *stamp == place_.stamp ? ok_status() : changed();
+}
+
+Status FileView::copy_to(File& out, const PageList& pages) {
+    Bytes image(page_bytes_);
+    for (const uint32_t pgno : pages) {
+        TANIST_TRY(read(pgno, image));
+        TANIST_TRY(out.write_at(uint64_t{pgno - 1} * page_bytes_, image));
+    }
+    TANIST_TRY(out.truncate(bytes()));
+    return check();
+}
+
+// -- with a connection, or with a lock
+
+Status FileView::keep() {
+    if (connection_) return ok_status();
+    if (held_ != Held::wal) close();
+    TANIST_TRY(open_once(file_, path_, File::Mode::read));
+    auto opened = connect_to(api_, path_);
+    // SQLite has played a journal back, and there is no WAL to keep.
+    if (!opened && !is_wal_mode_) return Error{Errc::busy, opened.error().message};
+    if (!opened) return opened.error();
+    connection_ = std::move(*opened);
+    TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write));
+    return open_once(wal_, path_ + "-wal", File::Mode::read);
+}
+
+Status FileView::pin() {
+    write_back_ = {};
+    pinned_ = true;
+    if (try_lock(index_, kBackfillLock, LockKind::shared) &&
+        try_lock(index_, kRestartLock, LockKind::shared))
+        return ok_status();
+    unpin();
+    return changed();
+}
+
+void FileView::unpin() {
+    if (!std::exchange(pinned_, false)) return;
+    unlock(index_, kBackfillLock);
+    unlock(index_, kRestartLock);
+}
+
+// What it fails to write stays in the WAL.
+void FileView::begin_write_back() {
+    unpin();
+    if (!connection_ || !file_.is_in_place()) return;
+    write_back_ = {};
+    write_back_ = std::async(std::launch::async,
+                             [this] { static_cast<void>(write_back_safely(api_, *connection_)); });
+}
+
+bool FileView::writes_back() const {
+    return write_back_.valid() && write_back_.wait_for(Nanos(0)) != std::future_status::ready;
+}
+
+// With the locks of a connection, no close deletes the wal-index, and no open clears it.
+Status FileView::lock_wal() {
+    const bool locked = try_lock(index_, kWriteLock, LockKind::exclusive) &&
+                        try_lock(file_, kSharedLock, LockKind::shared) && is_connected() &&
+                        try_lock(index_, kConnectedLock, LockKind::shared);
+    held_ = Held::wal;
+    if (locked) return ok_status();
+    return Error{Errc::refused, path_ + ": a process keeps the write lock; end its transaction"};
+}
+
+Status FileView::hold() {
+    Status done = look();
+    if (is_left_over_) done = look_steadily();
+    const bool is_in_use =
+        done || done.error().code == Errc::busy || done.error().code == Errc::refused;
+    if (held_ != Held::nothing || !is_in_use || (is_open_ && !done)) return done;
+    if (is_open_) {
+        done = lock_wal();
+    } else {
+        close();
+        TANIST_TRY(open_once(file_, path_, File::Mode::write));
+        held_ = Held::file;
+        done = try_lock(file_, kDatabaseLocks, LockKind::exclusive) ? ok_status() : changed();
+    }
+    if (done) done = look();
+    if (done && held_ == Held::nothing) done = changed();
+    if (!done) let_go();
+    return done;
+}
+
+void FileView::let_go() {
+    if (std::exchange(held_, Held::nothing) == Held::nothing) return;
+    unlock(index_, kWriteLock);
+    unlock(index_, kConnectedLock);
+    unlock(file_, kDatabaseLocks);
+}
+
+Status FileView::commit_mark(bool marked) {
+    write_back_ = {};
+    TANIST_TRY(keep());
+    Bytes image(page_bytes_);
+    TANIST_TRY(read(1, image));
+    if (marked) set_replica_page_1(image);
+    FirstPage page(std::move(image), pages_);
+    return WalWriter(*connection_, *connection_).commit_under_lock(page, false);
+}
+
+// A connection without a WAL keeps page 1 in its cache until the change counter moves.
+Status FileView::write_mark(bool marked, FilePlace& known) {
+    uint8_t header[kHeaderBytes];
+    TANIST_TRY(read(1, header));
+    if (marked) set_replica_page_1(header);
+    for (const size_t at : kChangeCountersAt)
+        store_be32(header + at, load_be32(header + at) + !is_wal_mode_);
+    TANIST_TRY(file_.write_at(0, header));
+    const Result<FileStamp> stamp = age(path_);
+    if (stamp && known.stamp == place_.stamp) known.stamp = *stamp;
+    return ok_status();
+}
+
+Status FileView::set_mark(bool marked, FilePlace& known) {
+    TANIST_TRY(hold());
+    unpin();
+    const Status done = is_open_ ? commit_mark(marked) : write_mark(marked, known);
+    let_go();
+    return done;
+}
+
+// https://www.sqlite.org/fileformat2.html#b_tree_pages
+Status FileView::commit_moved() {
+    Bytes image(page_bytes_);
+    TANIST_TRY(read(1, MutableBytes(image).first(kHeaderBytes)));
+    image[kWriteVersionAt] = kWriteVersionMoved;
+    store_be32(&image[28], 1);                                           // pages
+    for (const size_t at : {32, 36, 52, 64}) store_be32(&image[at], 0);  // free list, auto_vacuum
+    store_be32(&image[40], load_be32(&image[40]) + 1);                   // schema cookie
+    image[kHeaderBytes] = 0x0D;                                          // a table's leaf
+    store_be32(&image[kHeaderBytes + 3], (page_bytes_ - image[20]) & 0xFFFF);  // without cells
+    FirstPage page(std::move(image), 1);
+    if (!connection_ || held_ != Held::wal) return changed();
+    return WalWriter(*connection_, *connection_).commit_under_lock(page, true);
+}
+
+// If the file was renamed or replaced, SQLite leaves its WAL under the old name. Without this
+// connection, the program's own close would have written that WAL back and deleted it.
+void FileView::close() {
+    write_back_ = {};
+    unpin();
+    let_go();
+    if (connection_ && !file_.is_in_place() && !has_other_users() &&
+        connection_->checkpoint_passive() && wal_.is_in_place() &&
+        !is_locked_by_other_process(index_, kConnectedLock)) {
+        static_cast<void>(remove_wal_of(path_));  // the next look() meets what is left
+    }
+    connection_.reset();
+    file_.close();
+    wal_.close();
+    index_.close();
+}
+
+Status refuse_own_node(const std::string& path) {
+    if (!path_exists(path + "-tanist/node") || !stat_path(path + "-tanist")) return ok_status();
+    return invalid(path +
+                   " is replicated by itself, so the group leaves it out; move it away, or "
+                   "remove " +
+                   path + "-tanist");
+}
+
+}  // namespace tanist

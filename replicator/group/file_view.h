@@ -1,0 +1,134 @@
+// One committed state of a database that other programs use, read without SQLite and without a
+// lock. So those programs checkpoint, close, rename and delete the file as if nobody looked.
+//
+// look() chooses the state that the wal-index shows. The results of read() and changed_since()
+// count only if check() succeeds afterwards. If a file changes faster than it can be read, pin()
+// stops its checkpoints, except that of the last close. Only keep() and hold() stop that one. They
+// are the last resort: the WAL outlives the program's close, and damages a file that is put there.
+//
+// Closing a descriptor drops all POSIX locks of the process on that file. So this process must have
+// no other connection to the file while a view exists. One thread at a time.
+//
+// Errors: not_found (absent or empty), invalid (no database), corrupt (cut short, as during a
+// copy), busy (try again; keep() and pin() help), refused (try again; a connection would do harm).
+#pragma once
+
+#include <future>
+#include <memory>
+#include <optional>
+#include <unordered_map>
+
+#include "replicator/base/instant.h"
+#include "replicator/group/directory.h"
+#include "replicator/group/pack.h"
+
+namespace tanist {
+
+// Two fields of page 1. A mark may raise them, and a connection in WAL mode does not need them.
+inline constexpr size_t kChangeCountersAt[] = {24, 92};
+
+// Identifies a state of a database on this machine, in this boot.
+struct FilePlace {
+    FileStamp stamp;
+    bool stamp_counts = false;  // every later write to the file changes its stamp
+    WalIndexHeader wal;         // zeros: there is none
+    uint32_t backfilled = 0;
+    uint32_t backfill_attempted = 0;
+    Instant seen;
+};
+
+// A quick test that succeeds only for a file without a WAL.
+bool is_at_rest(const std::string& path, const FilePlace& place);
+Status remove_wal_of(const std::string& path);
+// A connection that never waits. SQLite's open of a FIFO beside the database would.
+Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path);
+Status refuse_own_node(const std::string& path);  // invalid: `<path>-tanist` exists
+
+class FileView {
+  public:
+    FileView(const SqliteApi& api, std::string path) : api_(api), path_(std::move(path)) {}
+    FileView(const FileView&) = delete;
+    ~FileView() { close(); }
+
+    Status look();
+    // Also pins an open file, and recovers what a killed program left.
+    Status look_steadily();
+    const FilePlace& place() const { return place_; }
+    uint32_t page_bytes() const { return page_bytes_; }
+    uint32_t pages() const { return pages_; }
+    uint64_t bytes() const { return uint64_t{pages_} * page_bytes_; }
+    bool is_open() const { return is_open_; }        // a connection uses its WAL
+    bool is_written() const { return is_written_; }  // a commit may follow without another write
+    bool is_wal_mode() const { return is_wal_mode_; }
+    bool is_left_over() const { return is_left_over_; }  // look() needs keep()
+    bool is_closing() const { return lock_on(file_, kDatabaseLocks) == LockKind::exclusive; }
+    bool has_other_users() const;
+
+    // At least the pages that were written since. Nothing: any page may differ.
+    Result<std::optional<PageList>> changed_since(const FilePlace& known);
+    // Page 1 is that of a writable database in WAL mode, whatever the file says.
+    Status read(uint32_t pgno, MutableBytes image);
+    Result<bool> is_marked();  // read-only for SQLite, as a replica is
+    bool is_moved();           // by commit_moved()
+    Status check();
+    Status copy_to(File& out, const PageList& pages);  // includes check()
+
+    // Recovers what a killed program left. While the connection lasts, SQLite deletes no WAL.
+    Status keep();
+    bool is_kept() const { return connection_ != nullptr; }
+    Status pin();  // requires is_open(); look() again
+    void unpin();
+    // A passive checkpoint on another thread. Only look() and reading do not wait for it. Requires:
+    // keep().
+    void begin_write_back();
+    bool writes_back() const;
+    // Stops writers until let_go() or close(), and looks. If no connection uses a WAL, this stops
+    // readers, too.
+    Status hold();
+    void let_go();
+    // Includes hold() and let_go(). `known` still describes the same pages afterwards, if it did
+    // before.
+    Status set_mark(bool marked, FilePlace& known);
+    // Makes the database empty and read-only for good. Requires: keep() and hold().
+    Status commit_moved();
+    void close();
+
+  private:
+    Status open_files(uint64_t inode);
+    Status look_at_wal();
+    Status look_at_file(LockKind users);
+    Status read_index(FilePlace& place) const;
+    Status index_after(uint32_t frame);
+    Status read_stored(uint32_t pgno, MutableBytes image);
+    std::optional<WalFrameHeader> frame_header(uint32_t frame) const;
+    bool continues(const FilePlace& known) const;
+    bool restarts(const FilePlace& known, PageList& pages) const;
+    bool is_connected() const;
+    Status lock_wal();
+    Status commit_mark(bool marked);
+    Status write_mark(bool marked, FilePlace& known);
+    Error changed() const;
+
+    const SqliteApi& api_;
+    const std::string path_;
+    File file_;
+    File wal_;
+    File index_;
+    std::unique_ptr<SqliteHandle> connection_;
+    std::future<void> write_back_;
+    bool pinned_ = false;
+    enum class Held { nothing, wal, file } held_ = Held::nothing;
+
+    FilePlace place_;
+    uint32_t page_bytes_ = 0;
+    uint32_t pages_ = 0;
+    bool is_wal_mode_ = true;
+    bool is_open_ = false;
+    bool is_left_over_ = false;
+    bool is_written_ = false;
+    bool file_was_read_ = false;
+    uint32_t indexed_after_ = 0;                     // `frames_` covers the frames after this one
+    std::unordered_map<uint32_t, uint32_t> frames_;  // the newest frame of each page
+};
+
+}  // namespace tanist

@@ -1,0 +1,156 @@
+#include "replicator/group/ledger.h"
+
+#include <algorithm>
+
+#include "replicator/base/hash.h"
+#include "replicator/base/limits.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/notes.h"
+
+namespace tanist {
+namespace {
+
+constexpr uint32_t kLedgerMagic = 0x314C'4E54;  // "TNL1"
+constexpr uint64_t kLedgerBytesMax = 1u << 30;
+constexpr Nanos kSaveFilesEvery = std::chrono::seconds(30);
+constexpr Nanos kSaveProblemsEvery = std::chrono::milliseconds(500);
+
+// The file has: magic, boot id, then each name with these fields as u64, then hash64 of all that.
+template <class Known, class Visit>
+void for_each_field(Known& known, Visit visit) {
+    auto& place = known.place;
+    auto& wal = place.wal;
+    [&](auto&... fields) { (visit(fields), ...); }(
+        known.tag, known.marked, known.life, place.stamp.born_ns, place.stamp.inode,
+        place.stamp.bytes, place.stamp.modified_ns, place.stamp.changed_ns, place.stamp_counts,
+        place.backfilled, place.backfill_attempted, wal.salt.salt1, wal.salt.salt2, wal.max_frame,
+        wal.frame_checksum.a, wal.frame_checksum.b);
+}
+
+}  // namespace
+
+Result<PageList> suspect_pages(FileView& view, Pack& pack, const PackedFile& packed,
+                               const KnownFile& known, uint32_t last) {
+    PageList pages;
+    uint32_t listed = 0;
+    if (known.tag != 0) {
+        auto of_file = view.changed_since(known.place);
+        const auto of_pack = pack.changed_since(packed, known.tag);
+        if (!of_file || !of_pack) return of_file ? of_pack.error() : of_file.error();
+        if (*of_file && *of_pack) {
+            pages = std::move(**of_file);
+            pages.insert(pages.end(), (*of_pack)->begin(), (*of_pack)->end());
+            listed = std::min(view.pages(), packed.pages);
+        }
+    }
+    add_range(pages, listed, last);
+    normalize(pages, last);
+    return pages;
+}
+
+bool is_same_page(uint32_t pgno, const Bytes& one, const Bytes& other) {
+    if (pgno != 1) return one == other;
+    Bytes masked = one;
+    for (const size_t at : kChangeCountersAt) store_be32(&masked[at], load_be32(&other[at]));
+    return masked == other;
+}
+
+Result<PageList> differing_pages(FileView& view, Pack& pack, const PackedFile& packed,
+                                 const PageList& pages) {
+    PageList differing;
+    Bytes of_file(packed.page_bytes);
+    Bytes of_pack(packed.page_bytes);
+    for (const uint32_t pgno : pages) {
+        TANIST_TRY(view.read(pgno, of_file));
+        TANIST_TRY(pack.read(packed, pgno, of_pack));
+        if (pgno > view.pages() || !is_same_page(pgno, of_file, of_pack)) differing.push_back(pgno);
+    }
+    TANIST_TRY(view.check());
+    return differing;
+}
+
+Ledger::Ledger(Layout layout) : layout_(std::move(layout)), files_saved_(boot_now()) {
+    const Result<Bytes> bytes = read_file(layout_.ledger(), kLedgerBytesMax);
+    if (!bytes || bytes->size() < 8) return;
+    const ByteView content = ByteView(*bytes).first(bytes->size() - 8);
+    ByteReader in(content);
+    if (ByteReader(ByteView(*bytes).last(8)).u64() != hash64(content) || in.u32() != kLedgerMagic)
+        return;
+    const bool same_boot = std::ranges::equal(in.raw(16), boot_id().bytes);
+    while (in.ok() && in.left() > 0) {
+        KnownFile& known = files_[in.text(limits::kNameBytesMax)];
+        for_each_field(known,
+                       [&]<class Field>(Field& field) { field = static_cast<Field>(in.u64()); });
+        if (same_boot) continue;
+        known.tag = tag_of_earlier_boot(known.tag);
+        known.place.stamp_counts = false;
+    }
+}
+
+KnownFile Ledger::get(const std::string& name) const {
+    const auto found = files_.find(name);
+    return found == files_.end() ? KnownFile{} : found->second;
+}
+
+void Ledger::set(const std::string& name, const KnownFile& known) {
+    KnownFile& entry = files_[name];
+    files_changed_ |= entry.tag != known.tag || entry.place.stamp != known.place.stamp ||
+                      entry.place.stamp_counts != known.place.stamp_counts ||
+                      entry.marked != known.marked;
+    entry = known;
+    if (known.tag == 0) files_.erase(name);
+}
+
+void Ledger::set_problem(const std::string& name, const Status& outcome) {
+    if (outcome) {
+        problems_changed_ |= problems_.erase(name) != 0;
+        return;
+    }
+    const std::string& sentence = outcome.error().message;
+    if (std::exchange(problems_[name], sentence) == sentence) return;
+    problems_changed_ = true;
+    note(NoteLevel::warning, "a database of the group is not up to date", {{"reason", sentence}});
+}
+
+// Not synced: a torn file fails its hash, and counts as none.
+Status Ledger::save_files() const {
+    Bytes bytes;
+    ByteWriter out(bytes);
+    out.u32(kLedgerMagic);
+    out.from(boot_id().bytes);
+    for (const auto& [name, known] : files_) {
+        out.text(name);
+        for_each_field(known, [&](auto field) { out.u64(static_cast<uint64_t>(field)); });
+    }
+    out.u64(hash64(bytes));
+    Result<File> file = File::open(layout_.ledger(), File::Mode::create);
+    if (!file) return file.error();
+    TANIST_TRY(file->write_at(0, bytes));
+    return file->truncate(bytes.size());
+}
+
+Status Ledger::save_problems() const {
+    if (problems_.empty()) return remove_path(layout_.problems());
+    Bytes bytes;
+    for (const auto& [name, sentence] : problems_) {
+        ByteWriter(bytes).text(name);
+        ByteWriter(bytes).text(sentence);
+    }
+    return replace_file(layout_.problems(), bytes);
+}
+
+// After a failure the next call tries again.
+void Ledger::save_now_and_then() {
+    const Instant now = boot_now();
+    if (now - files_saved_ >= kSaveFilesEvery) save();
+    if (!problems_changed_ || now - problems_saved_ < kSaveProblemsEvery) return;
+    problems_saved_ = now;
+    problems_changed_ = !save_problems();
+}
+
+void Ledger::save() {
+    files_saved_ = boot_now();
+    if (files_changed_) files_changed_ = !save_files();
+}
+
+}  // namespace tanist

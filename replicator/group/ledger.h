@@ -1,0 +1,66 @@
+// What one node knows of its group's files: which state of the pack each one had, and which ones
+// have a problem.
+//
+// The saved states only spare work. They are compared with file and pack before they are believed,
+// and only identities outlast a boot: a power cut may keep a file's stamp and lose its pages. A
+// file of which nothing is known is compared with the pack page by page.
+#pragma once
+
+#include <map>
+#include <unordered_map>
+
+#include "replicator/group/file_view.h"
+
+namespace tanist {
+
+// At `place` the file had the pages of the pack's state `tag`.
+struct KnownFile {
+    int64_t tag = 0;  // 0: nothing is known
+    FilePlace place;
+    bool marked = false;
+    int64_t life = 0;  // see PackedFile
+};
+
+// Equals no tag of a pack, because those are odd.
+inline int64_t tag_of_earlier_boot(int64_t tag) { return tag & ~int64_t{1}; }
+
+// The pages of either side, up to `last`, in which file and pack may differ. Requires: one page
+// size.
+Result<PageList> suspect_pages(FileView& view, Pack& pack, const PackedFile& packed,
+                               const KnownFile& known, uint32_t last);
+
+bool is_same_page(uint32_t pgno, const Bytes& one,
+                  const Bytes& other);  // but for kChangeCountersAt
+// Those of `pages` that the view lacks or shows otherwise. Requires: the pack has them.
+Result<PageList> differing_pages(FileView& view, Pack& pack, const PackedFile& packed,
+                                 const PageList& pages);
+
+class Ledger {
+  public:
+    explicit Ledger(Layout layout);
+
+    KnownFile get(const std::string& name) const;
+    void set(const std::string& name, const KnownFile& known);  // with tag 0: forgets the file
+    size_t size() const { return files_.size(); }
+    const std::unordered_map<std::string, KnownFile>& files() const { return files_; }
+    // `name` begins with a dot if the problem is not that of one database.
+    void set_problem(const std::string& name, const Status& outcome);
+    const std::map<std::string, std::string>& problems() const { return problems_; }
+
+    void save_now_and_then();
+    void save();
+
+  private:
+    Status save_files() const;
+    Status save_problems() const;
+
+    Layout layout_;
+    std::unordered_map<std::string, KnownFile> files_;
+    std::map<std::string, std::string> problems_;
+    bool files_changed_ = false;
+    bool problems_changed_ = true;
+    Instant files_saved_;
+    Instant problems_saved_;
+};
+
+}  // namespace tanist

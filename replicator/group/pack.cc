@@ -1,0 +1,392 @@
+#include "replicator/group/pack.h"
+
+#include <algorithm>
+#include <bit>
+
+#include "replicator/base/limits.h"
+#include "replicator/os/file.h"
+#include "replicator/os/random.h"
+
+namespace tanist {
+namespace {
+
+using SqlRow = Statements::Row;
+
+// This text is the format's version: a pack with any other schema is refused.
+constexpr std::string_view kPackSchema =
+    "CREATE TABLE tanist_group_1(patterns);"
+    "CREATE TABLE files(id INTEGER PRIMARY KEY, name UNIQUE, page_bytes, pages, tag, change, txn, "
+    "merging, life, identity, modified, wal_end);"
+    "CREATE TABLE pages(key INTEGER PRIMARY KEY, image);"
+    "CREATE TABLE patches(key INTEGER PRIMARY KEY, patch);"
+    "CREATE TABLE changes(number INTEGER PRIMARY KEY, txn, name, old_name, previous, old_tag, "
+    "pages);";
+
+constexpr int64_t kChangesKept = 65536;
+constexpr int64_t kChangesDroppedTogether = 256;
+constexpr size_t kListedPagesMax = 1u << 18;
+constexpr int64_t kTidyBytes = 1 << 20;
+
+// A staged page has the negative key.
+int64_t key_of(int64_t id, uint32_t pgno) { return id << 32 | pgno; }
+
+// A patch is a list of blocks, each after its offset as a u16.
+constexpr size_t kBlockBytes = 16;
+
+Bytes make_patch(ByteView base, ByteView image) {
+    Bytes patch;
+    for (size_t at = 0; at < image.size(); at += kBlockBytes) {
+        if (std::memcmp(&base[at], &image[at], kBlockBytes) == 0) continue;
+        ByteWriter(patch).u16(static_cast<uint16_t>(at));
+        patch.insert(patch.end(), &image[at], &image[at] + kBlockBytes);
+    }
+    return patch;
+}
+
+bool apply_patch(ByteView patch, MutableBytes image) {
+    for (ByteReader in(patch); in.left() > 0;) {
+        const size_t at = in.u16();
+        const ByteView block = in.raw(kBlockBytes);
+        if (!in.ok() || at + kBlockBytes > image.size()) return false;
+        std::memcpy(&image[at], block.data(), kBlockBytes);
+    }
+    return true;
+}
+
+// It varies, so that databases with the same load do not all write whole pages at once.
+size_t patch_bytes_max(int64_t id, size_t page_bytes) {
+    return std::min<size_t>(page_bytes, 4096) * (16 + id % 32) / 128;
+}
+
+}  // namespace
+
+void normalize(PageList& list, uint32_t last) {
+    std::erase_if(list, [&](uint32_t pgno) { return pgno == 0 || pgno > last; });
+    if (!std::ranges::is_sorted(list)) std::ranges::sort(list);
+    list.erase(std::unique(list.begin(), list.end()), list.end());
+}
+
+void add_range(PageList& list, uint32_t after, uint32_t last) {
+    while (after < last) list.push_back(++after);
+}
+
+Status Pack::create(const SqliteApi& api, const std::string& path) {
+    TANIST_TRY(File::open(path, File::Mode::create_new));  // private, as any of the files may be
+    auto handle = SqliteHandle::open(api, path, {.switch_to_wal = true});
+    if (!handle) return handle.error();
+    (*handle)->leave_no_wal();
+    return (*handle)->run("BEGIN;" + std::string(kPackSchema) +
+                          "INSERT INTO tanist_group_1 VALUES(NULL); COMMIT");
+}
+
+Result<std::unique_ptr<Pack>> Pack::open(const SqliteApi& api, const std::string& path) {
+    const bool had_wal = path_exists(path + "-wal");
+    auto handle = SqliteHandle::open(api, path, {});
+    if (!handle) return handle.error();
+    if (!had_wal) (*handle)->leave_no_wal();
+    // The engine takes the checkpoints over once it has seen one (capture_restart.cc).
+    TANIST_TRY((*handle)->run(
+        "PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=1000; PRAGMA busy_timeout=50;"
+        "PRAGMA cache_size=-16384; PRAGMA temp_store=MEMORY; PRAGMA cell_size_check=ON;"
+        "PRAGMA secure_delete=ON"));
+    return std::unique_ptr<Pack>(new Pack(api, std::move(*handle)));
+}
+
+// A view or trigger of another node's choice must never run here.
+Status Pack::check_schema() {
+    std::string schema;
+    TANIST_TRY(sql_.run("SELECT sql FROM sqlite_schema WHERE sql NOT NULL", {},
+                        [&](const SqlRow& row) { schema += row.text(0) + ";"; }));
+    if (schema == kPackSchema) return ok_status();
+    TANIST_TRY(commit());
+    return Error{Errc::version, handle_->path() + " is not the pack of a group in format 1"};
+}
+
+Status Pack::begin_read() {
+    TANIST_TRY(sql_.run("BEGIN"));
+    return check_schema();
+}
+
+Status Pack::begin_write() {
+    transaction_ = 0;
+    TANIST_TRY(sql_.run("BEGIN IMMEDIATE"));
+    return check_schema();
+}
+
+Status Pack::commit() { return sql_.run("COMMIT"); }
+
+Error Pack::damaged() const {
+    return {Errc::corrupt, handle_->path() +
+                               " is damaged; on a replica remove it, on a primary "
+                               "stop tanistd, remove it and run tanist init"};
+}
+
+Result<int64_t> Pack::integer(const char* sql, Statements::Values values) {
+    int64_t found = 0;
+    TANIST_TRY(sql_.run(sql, values, [&](const SqlRow& row) { found = row.integer(0); }));
+    return found;
+}
+
+// -- reading
+
+Result<Patterns> Pack::patterns() {
+    std::string lines;
+    TANIST_TRY(sql_.run("SELECT patterns FROM tanist_group_1", {},
+                        [&](const SqlRow& row) { lines = row.text(0); }));
+    return Patterns::parse(lines);
+}
+
+Result<std::vector<std::string>> Pack::names() { return names_changed_by(INT64_MAX); }
+
+Result<std::vector<std::string>> Pack::names_changed_by(uint64_t transactions) {
+    std::vector<std::string> names;
+    TANIST_TRY(
+        sql_.run("SELECT name FROM files WHERE name NOT NULL AND "
+                 "txn > (SELECT txn FROM changes ORDER BY number DESC) - ?",
+                 {static_cast<int64_t>(transactions)},
+                 [&](const SqlRow& row) { names.push_back(row.text(0)); }));
+    for (const std::string& name : names) TANIST_TRY(check_name(name));
+    return names;
+}
+
+Result<std::optional<PackedFile>> Pack::find(const std::string& name) {
+    std::optional<PackedFile> file;
+    TANIST_TRY(
+        sql_.run("SELECT id, page_bytes, pages, tag, change, merging, life, identity, modified, "
+                 "wal_end FROM files WHERE name = ?",
+                 {view_of(name)}, [&](const SqlRow& row) {
+                     file = {.id = row.integer(0),
+                             .page_bytes = static_cast<uint32_t>(row.integer(1)),
+                             .pages = static_cast<uint32_t>(row.integer(2)),
+                             .tag = row.integer(3),
+                             .change = row.integer(4),
+                             .merging = row.integer(5) != 0,
+                             .life = row.integer(6),
+                             .identity = row.integer(7),
+                             .modified_ns = row.integer(8),
+                             .wal_end = row.integer(9)};
+                 }));
+    if (!file) return file;
+    const Result<int64_t> own_bytes =
+        uint64_t{file->pages} * file->page_bytes <= limits::kLargeFileBytes
+            ? Result<int64_t>(INT64_MAX)
+            : integer("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size");
+    if (!own_bytes) return own_bytes.error();
+    if (file->id <= 0 || file->id > INT32_MAX || !std::has_single_bit(file->page_bytes) ||
+        file->page_bytes < limits::kPageBytesMin || file->page_bytes > limits::kPageBytesMax ||
+        file->pages == 0 || file->pages > *own_bytes / file->page_bytes)
+        return damaged();
+    return file;
+}
+
+Result<std::map<int64_t, std::string>> Pack::names_by_identity() {
+    std::map<int64_t, std::string> names;
+    TANIST_TRY(sql_.run("SELECT identity, name FROM files WHERE name NOT NULL", {},
+                        [&](const SqlRow& row) { names[row.integer(0)] = row.text(1); }));
+    return names;
+}
+
+Result<bool> Pack::get(int64_t key, MutableBytes image) {
+    bool found = false;
+    TANIST_TRY(sql_.run("SELECT image, patch FROM pages LEFT JOIN patches USING(key) WHERE key = ?",
+                        {key}, [&](const SqlRow& row) {
+                            if (row.bytes(0).size() != image.size()) return;
+                            std::memcpy(image.data(), row.bytes(0).data(), image.size());
+                            found = apply_patch(row.bytes(1), image);
+                        }));
+    return found;
+}
+
+Status Pack::read(const PackedFile& file, uint32_t pgno, MutableBytes image) {
+    Result<bool> found = file.merging ? get(-key_of(file.id, pgno), image) : false;
+    if (found && !*found) found = get(key_of(file.id, pgno), image);
+    if (!found) return found.error();
+    return *found ? ok_status() : damaged();
+}
+
+Result<std::optional<PageList>> Pack::changed_since(const PackedFile& file, int64_t tag) {
+    PageList pages;
+    for (PackedFile at = file; at.tag != tag;) {
+        const int64_t number = at.change;
+        TANIST_TRY(sql_.run("SELECT previous, old_tag, pages FROM changes WHERE number = ?",
+                            {number}, [&](const SqlRow& row) {
+                                at.change = row.integer(0);
+                                at.tag = row.integer(1);
+                                for (ByteReader in(row.bytes(2)); in.left() >= 4;)
+                                    pages.push_back(in.u32());
+                            }));
+        if (at.change >= number || at.tag == 0) return std::optional<PageList>();
+    }
+    normalize(pages, file.pages);
+    return std::optional(std::move(pages));
+}
+
+Result<int64_t> Pack::count_changes(const std::string& name) {
+    return integer("SELECT count(*) FROM changes WHERE ? IN (name, old_name)", {view_of(name)});
+}
+
+Result<int64_t> Pack::last_change() { return integer("SELECT max(number) FROM changes"); }
+
+Result<std::vector<Pack::Change>> Pack::changes_after(int64_t number) {
+    std::vector<Change> changes;
+    TANIST_TRY(
+        sql_.run("SELECT number, name, old_name FROM changes WHERE number > ? ORDER BY number",
+                 {number}, [&](const SqlRow& row) {
+                     changes.push_back({row.integer(0), row.text(1), row.text(2)});
+                 }));
+    for (const Change& change : changes) {
+        TANIST_TRY(check_name(change.name));
+        if (!change.old_name.empty()) TANIST_TRY(check_name(change.old_name));
+    }
+    return changes;
+}
+
+// -- writing
+
+Status Pack::set_patterns(const Patterns& patterns) {
+    return sql_.run("UPDATE tanist_group_1 SET patterns = ?1 WHERE patterns IS NOT ?1",
+                    {view_of(patterns.lines())});
+}
+
+Result<PackedFile> Pack::add(uint32_t page_bytes) {
+    TANIST_TRY(sql_.run("INSERT INTO files(page_bytes) VALUES(?)", {int64_t{page_bytes}}));
+    const Result<int64_t> id = integer("SELECT last_insert_rowid()");
+    if (!id || *id > INT32_MAX) return id ? damaged() : id.error();
+    return PackedFile{.id = *id, .page_bytes = page_bytes};
+}
+
+// An UPDATE of equal size writes only those pages of the pack whose bytes change.
+Status Pack::put(int64_t key, ByteView image) {
+    return sql_.run("INSERT INTO pages VALUES(?1, ?2) ON CONFLICT(key) DO UPDATE SET image = ?2",
+                    {key, image});
+}
+
+Status Pack::write(const PackedFile& file, uint32_t pgno, ByteView image) {
+    const int64_t key = key_of(file.id, pgno);
+    if (pgno > file.pages) return put(key, image);
+    Bytes patch;
+    TANIST_TRY(sql_.run("SELECT image FROM pages WHERE key = ?", {key}, [&](const SqlRow& row) {
+        if (row.bytes(0).size() == image.size()) patch = make_patch(row.bytes(0), image);
+    }));
+    if (!patch.empty() && patch.size() <= patch_bytes_max(file.id, image.size()))
+        return sql_.run("REPLACE INTO patches VALUES(?, ?)", {key, ByteView(patch)});
+    TANIST_TRY(sql_.run("DELETE FROM patches WHERE key = ?", {key}));
+    return put(key, image);
+}
+
+Result<std::optional<int64_t>> Pack::fold(int64_t after, int count) {
+    for (Bytes image; count > 0; --count, image.clear()) {
+        TANIST_TRY(
+            sql_.run("SELECT key, image, patch FROM patches CROSS JOIN pages USING(key) WHERE key "
+                     "> ? ORDER BY key LIMIT 1",
+                     {after}, [&](const SqlRow& row) {
+                         after = row.integer(0);
+                         const ByteView base = row.bytes(1);
+                         image.assign(base.begin(), base.end());
+                         if (!apply_patch(row.bytes(2), image)) image.clear();  // read() reports it
+                     }));
+        if (image.empty()) return std::optional<int64_t>();
+        TANIST_TRY(sql_.run("DELETE FROM patches WHERE key = ?", {after}));
+        TANIST_TRY(put(after, image));
+    }
+    return std::optional(after);
+}
+
+Status Pack::stage(const PackedFile& file, uint32_t pgno, ByteView image) {
+    return put(-key_of(file.id, pgno), image);
+}
+
+Result<int64_t> Pack::add_change(const Change& change, const PackedFile& before, ByteView pages) {
+    if (transaction_ == 0) {
+        const auto last = integer("SELECT txn FROM changes ORDER BY number DESC LIMIT 1");
+        if (!last) return last;
+        transaction_ = *last + 1;
+    }
+    TANIST_TRY(sql_.run("INSERT INTO changes VALUES(NULL, ?, ?, ?, ?, ?, ?)",
+                        {transaction_, view_of(change.name), view_of(change.old_name),
+                         before.change, before.tag, pages}));
+    const Result<int64_t> number = integer("SELECT last_insert_rowid()");
+    if (number && *number % kChangesDroppedTogether == 0)
+        TANIST_TRY(sql_.run("DELETE FROM changes WHERE number < ?", {*number - kChangesKept}));
+    return number;
+}
+
+Status Pack::publish(const std::string& name, PackedFile& file, const PageList& changed) {
+    if (file.tag == 0) {
+        TANIST_TRY(sql_.run("UPDATE files SET name = NULL WHERE name = ?", {view_of(name)}));
+        TANIST_TRY(sql_.run("UPDATE files SET name = ? WHERE id = ?", {view_of(name), file.id}));
+    }
+    const bool is_listed = file.tag != 0 && changed.size() <= kListedPagesMax;
+    Bytes list;
+    for (size_t i = 0; is_listed && i < changed.size(); ++i) ByteWriter(list).u32(changed[i]);
+    const Result<int64_t> number = add_change({0, name, ""}, is_listed ? file : PackedFile{}, list);
+    if (!number) return number.error();
+    file.change = *number;
+    file.tag = static_cast<int64_t>(random_u64() | 1);
+    return sql_.run(
+        "UPDATE files SET pages = ?, tag = ?, change = ?, txn = ?, merging = ?, life = ?, identity "
+        "= ?, modified = ?, wal_end = ? WHERE id = ?",
+        {int64_t{file.pages}, file.tag, file.change, transaction_, int64_t{file.merging}, file.life,
+         file.identity, file.modified_ns, file.wal_end, file.id});
+}
+
+Status Pack::rename(int64_t id, const std::string& from, const std::string& to) {
+    TANIST_TRY(add_change({0, to, from}, {}, {}));
+    TANIST_TRY(sql_.run("UPDATE files SET name = NULL WHERE name = ?", {view_of(to)}));
+    return sql_.run("UPDATE files SET name = ?, txn = ? WHERE id = ?",
+                    {view_of(to), transaction_, id});
+}
+
+Status Pack::remove(const std::string& name) {
+    TANIST_TRY(add_change({0, name, ""}, {}, {}));
+    return sql_.run("UPDATE files SET name = NULL WHERE name = ?", {view_of(name)});
+}
+
+Result<std::vector<int64_t>> Pack::untidy() {
+    std::vector<int64_t> ids;
+    TANIST_TRY(
+        sql_.run("SELECT id FROM files WHERE name IS NULL OR merging UNION "
+                 "SELECT -key >> 32 FROM pages WHERE key < 0",
+                 {}, [&](const SqlRow& row) { ids.push_back(row.integer(0)); }));
+    return ids;
+}
+
+Result<bool> Pack::tidy(int64_t id) {
+    bool is_dead = false;
+    bool merging = false;
+    int64_t count = 1;
+    uint32_t pages = 0;
+    TANIST_TRY(sql_.run("SELECT name IS NULL, merging, page_bytes, pages FROM files WHERE id = ?",
+                        {id}, [&](const SqlRow& row) {
+                            is_dead = row.integer(0) != 0;
+                            merging = !is_dead && row.integer(1) != 0;
+                            count = kTidyBytes / std::max<int64_t>(row.integer(2), 1);
+                            pages = is_dead ? 0 : static_cast<uint32_t>(row.integer(3));
+                        }));
+    // Deletes the first `count` pages between two keys, or moves them. False: there are none.
+    const auto clear = [&](int64_t first, int64_t last, bool move) -> Result<bool> {
+        const Result<int64_t> end =
+            integer("SELECT key FROM pages WHERE key BETWEEN ? AND ? ORDER BY key LIMIT ?",
+                    {first, last, count});
+        if (!end || *end == 0) return end ? Result<bool>(false) : end.error();
+        TANIST_TRY(
+            sql_.run("DELETE FROM patches WHERE key IN (SELECT key * ? FROM pages WHERE key "
+                     "BETWEEN ? AND ?)",
+                     {int64_t{move ? -1 : 1}, first, *end}));
+        TANIST_TRY(sql_.run(move
+                                ? "UPDATE OR REPLACE pages SET key = -key WHERE key BETWEEN ? AND ?"
+                                : "DELETE FROM pages WHERE key BETWEEN ? AND ?",
+                            {first, *end}));
+        return true;
+    };
+    Result<bool> cleared = clear(-key_of(id, UINT32_MAX), -key_of(id, 1), merging);
+    if (!cleared || *cleared || !(is_dead || merging)) return cleared;
+    cleared = clear(key_of(id, pages) + 1, key_of(id, UINT32_MAX), false);
+    if (!cleared || *cleared) return cleared;
+    TANIST_TRY(sql_.run(
+        is_dead ? "DELETE FROM files WHERE id = ?" : "UPDATE files SET merging = 0 WHERE id = ?",
+        {id}));
+    return true;
+}
+
+}  // namespace tanist

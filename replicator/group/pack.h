@@ -1,0 +1,115 @@
+// The pack: the one SQLite database that a group replicates. It holds the pages of all the group's
+// databases. Format: docs/log-format.md, "Pack". Reasons: docs/decisions/0019.
+//
+// After every transaction, each named file of the pack is a state that its database had. A large
+// change is staged in many transactions, where nobody reads it, and published in one.
+//
+// A small change of a page is stored as a patch. Many patches share a page of the pack, so commits
+// to many databases write a few pages of it instead of two each.
+//
+// A pack may come from another node or from an archive, so its schema, names and sizes are checked.
+// All functions but open(), begin_…() and sync() require a transaction. One thread at a time.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "replicator/config/patterns.h"
+#include "replicator/sqlite/sqlite_statements.h"
+
+namespace tanist {
+
+// Ascending page numbers.
+using PageList = std::vector<uint32_t>;
+// Sorts the list, and drops repeated pages and those beyond `last`.
+void normalize(PageList& list, uint32_t last);
+// Adds the pages after `after`, up to `last`.
+void add_range(PageList& list, uint32_t after, uint32_t last);
+
+struct PackedFile {
+    int64_t id = 0;
+    uint32_t page_bytes = 0;
+    uint32_t pages = 0;
+    // Random, and new with each change. So equal tags mean equal content, even across failovers.
+    int64_t tag = 0;
+    int64_t change = 0;    // its last entry in the list of changes
+    bool merging = false;  // its staged pages are published, and hide the others
+    // Random, and new if the file was replaced or went back. A replica then keeps what it had.
+    int64_t life = 0;
+    // What the primary read. Unlike the ledger, these survive a kill and a boot.
+    int64_t identity = 0;     // of its FileStamp
+    int64_t modified_ns = 0;  // of the file, if only the WAL had some of the commits; else 0
+    int64_t wal_end = 0;      // salt-1 << 32 | last frame
+};
+
+class Pack {
+  public:
+    struct Change {
+        int64_t number = 0;
+        std::string name;
+        std::string old_name;  // "": it was not renamed
+    };
+
+    static Status create(const SqliteApi& api, const std::string& path);
+    static Result<std::unique_ptr<Pack>> open(const SqliteApi& api, const std::string& path);
+
+    Status begin_read();  // version: the database is not a pack of this format
+    Status begin_write();
+    Status commit();
+    Status sync() { return handle_->sync_wal(); }
+    // If this is true, close the pack. That rolls its transaction back.
+    bool failed() const { return sql_.failed(); }
+
+    Result<Patterns> patterns();
+    Result<std::vector<std::string>> names();
+    // At least the files that the last `transactions` have changed.
+    Result<std::vector<std::string>> names_changed_by(uint64_t transactions);
+    Result<std::optional<PackedFile>> find(const std::string& name);
+    Result<std::map<int64_t, std::string>> names_by_identity();
+    Status read(const PackedFile& file, uint32_t pgno, MutableBytes image);
+    // The pages in which the file differs from its state `tag`. Nothing: they are not known.
+    Result<std::optional<PageList>> changed_since(const PackedFile& file, int64_t tag);
+    Result<int64_t> count_changes(const std::string& name);  // of those that are kept
+    Result<int64_t> last_change();
+    // The oldest changes are forgotten, so the first number may be higher than `number` + 1.
+    Result<std::vector<Change>> changes_after(int64_t number);
+
+    Status set_patterns(const Patterns& patterns);
+    // A file without a name, which nobody reads.
+    Result<PackedFile> add(uint32_t page_bytes);
+    // Both require that tidy() has nothing left to do for a file with a name. Such a file needs
+    // publish() in the same transaction as write(), and in any later one after stage().
+    Status write(const PackedFile& file, uint32_t pgno, ByteView image);
+    Status stage(const PackedFile& file, uint32_t pgno, ByteView image);
+    // Stores `file` under the name, in place of any other, and gives it a new tag.
+    Status publish(const std::string& name, PackedFile& file, const PageList& changed);
+    Status rename(int64_t id, const std::string& from, const std::string& to);
+    Status remove(const std::string& name);
+
+    // The files with staged or surplus pages, and those without a name.
+    Result<std::vector<int64_t>> untidy();
+    // Merges or deletes some of these pages. False: there was nothing to do.
+    Result<bool> tidy(int64_t id);
+    // Writes `count` patches after the key `after` into their pages, whose old bytes then leave the
+    // disk. Returns the last key; nothing at the end.
+    Result<std::optional<int64_t>> fold(int64_t after, int count);
+
+  private:
+    Pack(const SqliteApi& api, std::unique_ptr<SqliteHandle> handle)
+        : handle_(std::move(handle)), sql_(api, *handle_) {}
+    Status check_schema();
+    Error damaged() const;
+    Result<int64_t> integer(const char* sql, Statements::Values values = {});
+    Result<bool> get(int64_t key, MutableBytes image);
+    Status put(int64_t key, ByteView image);
+    Result<int64_t> add_change(const Change& change, const PackedFile& before, ByteView pages);
+
+    std::unique_ptr<SqliteHandle> handle_;
+    Statements sql_;
+    int64_t transaction_ = 0;  // the number of this one; 0: it has made no change yet
+};
+
+}  // namespace tanist

@@ -1,0 +1,49 @@
+// Brings one file of the pack to the state that a view shows, in steps of bounded size. The pack
+// may commit between two steps. A job that is dropped leaves the published state as it was.
+#pragma once
+
+#include "replicator/group/ledger.h"
+
+namespace tanist {
+
+class PackJob {
+  public:
+    // Requires: view.look() has succeeded, and the view stays at that state until the last step.
+    static Result<PackJob> begin(Pack& pack, FileView& view, std::string name,
+                                 const KnownFile& known);
+    // True: the pack has the view's state.
+    Result<bool> step(Pack& pack, FileView& view);
+
+    const PackedFile& file() const { return file_; }
+    int64_t replaced() const { return replaced_; }  // the id of a file of another page size, or 0
+    // The file has lost its WAL, or has changed without a write. The packed state may be the only
+    // sound one. No step both finds this out and publishes.
+    bool is_damaged() const { return is_damaged_; }
+    void take_for_other() { is_other_ = true; }
+    bool is_new() const { return is_new_; }
+    // The view is not known to continue the packed state.
+    bool is_other() const { return is_other_; }
+    bool is_long() const;  // more than one step is left
+    bool has_changed() const { return !changed_.empty(); }
+    bool reads_page_1() const { return !suspects_.empty() && suspects_.front() == 1; }
+
+  private:
+    Status compare(Pack& pack, FileView& view);
+    Status store(Pack& pack, bool is_last);
+
+    std::string name_;
+    PackedFile file_;
+    int64_t replaced_ = 0;
+    bool is_new_ = false;
+    bool is_damaged_ = false;
+    bool is_unwritten_ = false;
+    bool is_other_ = false;
+    bool is_tidy_ = false;
+    bool has_staged_ = false;
+    PageList suspects_;
+    size_t compared_ = 0;
+    PageList changed_;
+    Bytes images_;  // of the last pages of changed_, which are not stored yet
+};
+
+}  // namespace tanist

@@ -1,0 +1,393 @@
+// The packer's rounds. packer_names.cc finds the files, and packer_file.cc has the steps for one.
+#include "replicator/group/packer.h"
+
+#include <algorithm>
+
+#include "replicator/group/unpacker.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/notes.h"
+
+namespace tanist {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Commits that nobody waits for share a round.
+constexpr Nanos kBetweenRounds = 4ms;
+constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
+constexpr Nanos kRoundLongest = 10ms;
+constexpr Nanos kAfterPackFailure = 200ms;
+constexpr Nanos kMarkAgainAfter = 10s;
+constexpr Nanos kReplicasKeepUpWithin = 200ms;
+constexpr Nanos kTakeOverPatience = 200ms;
+constexpr int kFoldsWhenIdle = 32;
+constexpr size_t kUnmarkedAtOnce = 200;
+constexpr size_t kClosedFilesHeld = 200;
+
+}  // namespace
+
+Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns, Control& control,
+               Capture capture)
+    : api_(api),
+      layout_(layout),
+      control_(control),
+      capture_(std::move(capture)),
+      watch_(layout.root(), std::move(patterns), true),
+      ledger_(layout) {
+    allow_many_descriptors();
+}
+
+Packer::~Packer() {
+    stopping_.store(true);
+    wake_.signal();
+    if (thread_.joinable()) thread_.join();
+    if (draining_ && static_cast<Role>(control_->role.load()) == Role::fenced) {
+        // A program that waits for one of our locks must not get it. The unpacker marks the rest.
+        for (auto& [name, work] : work_) static_cast<void>(set_mark(name, work.view, true));
+    } else if (!draining_ && leads_.load()) {
+        listen();
+        round();
+    }
+    control_->group.writers_wait.store(0);
+    ledger_.save();
+}
+
+Status Packer::start(bool writable) {
+    Result<WakePipe> requests = WakePipe::make(layout_.requests());
+    if (!requests) return requests.error();
+    requests_ = std::move(*requests);
+    control_->group.pending.store(1);
+    control_->group.writers_wait.store(0);
+    writable_ = writable;
+    control_->group.beat_ns.store(boot_now().ns);
+    if (!path_exists(layout_.follows())) TANIST_TRY(take_files_over());
+    thread_ = std::thread([this] { run(); });
+    // So the hook of a small group finds files that every program can write.
+    for (const Instant give_up = boot_now() + kTakeOverPatience;
+         !leads_.load() && boot_now() < give_up;)
+        pause_for(1ms);
+    return ok_status();
+}
+
+Status Packer::take_files_over() {
+    if (path_exists(layout_.follows())) {
+        TANIST_TRY(Unpacker(api_, layout_, control_, Nanos::max()).hand_over());
+        ledger_ = Ledger(layout_);
+    }
+    const Result<NameSet> behind = read_names(layout_.behind());
+    const Result<NameSet> directories = read_names(layout_.directories());
+    if (!behind || !directories) return behind ? directories.error() : behind.error();
+    behind_ = *behind;
+    directories_ = *directories;
+    // The first scan tries again for a file that keeps its mark, and reports it.
+    if (writable_) static_cast<void>(mark_all());
+    control_->group.name_changes.fetch_add(1);
+    control_->group.files_lead.store(behind_.empty());
+    leads_.store(true);
+    return ok_status();
+}
+
+// A thread that always has work would take the mutex again at once.
+std::unique_lock<std::mutex> Packer::enter() {
+    ++callers_;
+    std::unique_lock lock(mutex_);
+    --callers_;
+    return lock;
+}
+
+void Packer::run() {
+    while (!stopping_.load()) {
+        std::vector<Readable> fds{{wake_.fd()}};
+        Nanos wait = 1s;
+        Nanos between = kBetweenRounds;
+        int changes = -1;
+        wake_.drain();
+        control_->group.beat_ns.store(boot_now().ns);
+        if (callers_.load() > 0) {
+            wait = 1ms;
+        } else if (const std::lock_guard lock(mutex_); !leads_.load()) {
+            Status taken = take_files_over();
+            if (taken) continue;
+            ledger_ = Ledger(layout_);  // the unpacker has written its own problems
+            ledger_.set_problem(".", std::move(taken).error().in("the group takes no writes yet"));
+            ledger_.save_now_and_then();
+        } else if (!draining_) {
+            listen();
+            if (until_due() <= 0ns) round();
+            ledger_.save_now_and_then();
+            wait = std::clamp(until_due(), 0ns, wait);
+            fds.push_back({requests_.fd()});
+            changes = watch_.fd();
+            if (round_files_ >= kFilesOfBusyRound) between *= 2;
+        }
+        if (stopping_.load()) return;
+        wait_readable(fds, std::min(wait, between));
+        fds.push_back({changes});
+        if (wait > between) wait_readable(fds, wait - between);
+    }
+}
+
+Nanos Packer::until_due() const {
+    const Instant now = boot_now();
+    Instant due = scan_due_;
+    if (!backlog_.empty() || !tickets_.empty()) due = now;
+    const Instant long_step_due = replicas_keep_up() ? now : now + 1ms;
+    if (folded_) due = std::min(due, round_at_ + kRoundLongest);
+    if (!untidy_.empty()) due = std::min(due, long_step_due);
+    for (const auto& [name, work] : work_) due = std::min(due, work.job ? long_step_due : work.due);
+    return std::max(due, not_before_) - now;
+}
+
+Packer::Work& Packer::touch(const std::string& name) {
+    Work& work = work_.try_emplace(name, api_, layout_.path_of(name)).first->second;
+    work.changed_at = boot_now();
+    work.due = work.due.ns == 0 ? work.changed_at : std::min(work.due, work.changed_at);
+    if (work.pending_since.ns == 0) work.pending_since = work.changed_at;
+    work.changed = true;
+    return work;
+}
+
+// True: there was a request. Changes are read last, so they include what preceded the requests.
+bool Packer::listen() {
+    const std::vector<PackRequest> requests = take_requests(requests_);
+    for (const PackRequest& request : requests) {
+        if (!watch_.patterns().match(request.name)) continue;
+        Work& work = touch(request.name);
+        if (request.release && work.view.is_kept() && work.view.has_other_users()) {
+            tickets_.push_back(request.ticket);
+        } else {
+            work.releases |= request.release;
+            work.asked[request.ticket] = request.inode;
+        }
+    }
+    std::vector<DirectoryWatch::Change> changes;
+    if (!watch_.take(changes)) scan_due_ = {};
+    for (DirectoryWatch::Change& change : changes) {
+        Work& work = touch(change.name);
+        if (change.bypasses_sqlite && !work.overwritten) {
+            // The ledger has the stamp that our own mark has left.
+            const Result<FileStamp> stamp = stamp_of(layout_.path_of(change.name));
+            work.overwritten = stamp && *stamp != ledger_.get(change.name).place.stamp;
+        }
+        if (change.is_of_name) arrivals_.insert(change.name);
+    }
+    return !requests.empty();
+}
+
+// After a failure the ledger has tags that the pack never got, so those files are compared whole.
+void Packer::round() {
+    // A fenced node packs nothing. It marks the files that programs without the extension create.
+    const bool packs = writable_ || draining_;
+    round_at_ = boot_now();
+    if (!packs) work_.clear();
+    const Status done = packs ? pack_what_is_due() : mark_all();
+    if (done && packs) {
+        answer();
+    } else {
+        pack_.reset();
+        work_.clear();
+        backlog_.clear();
+        untidy_.clear();
+        folded_.reset();
+        tickets_.clear();
+        scan_due_ = done ? boot_now() + kMarkAgainAfter : Instant();
+        not_before_ = boot_now() + kAfterPackFailure;
+    }
+    // A change of role locks the pack for a moment, and a fence makes it read-only.
+    const bool is_primary = static_cast<Role>(control_->role.load()) != Role::fenced;
+    if (done || !packs || (is_primary && done.error().code != Errc::busy))
+        ledger_.set_problem(".", done);
+    show();
+}
+
+void Packer::show() {
+    ControlGroup& shown = control_->group;
+    const bool fails = writable_ && !pack_;
+    size_t pending = backlog_.size() + fails;
+    Instant oldest{fails ? shown.pending_since_ns.load() : 0};
+    if (fails && oldest.ns == 0) oldest = boot_now();
+    for (const auto& [name, work] : work_) {
+        if (!work.changed && !work.job) continue;
+        ++pending;
+        if (work.pending_since.ns != 0 && (oldest.ns == 0 || work.pending_since < oldest))
+            oldest = work.pending_since;
+    }
+    shown.databases.store(ledger_.size());
+    shown.pending.store(pending);
+    shown.pending_since_ns.store(oldest.ns);
+    shown.problems.store(ledger_.problems().size());
+}
+
+Status Packer::open_pack() {
+    if (pack_) return pack_->begin_write();
+    auto opened = Pack::open(api_, layout_.db);
+    if (!opened) return opened.error();
+    pack_ = std::move(*opened);
+    TANIST_TRY(pack_->begin_write());
+    const Result<std::vector<int64_t>> untidy = pack_->untidy();
+    if (!untidy) return untidy.error();
+    untidy_ = {untidy->begin(), untidy->end()};
+    return pack_->set_patterns(watch_.patterns());
+}
+
+Status Packer::pack_what_is_due() {
+    TANIST_TRY(open_pack());
+    if (boot_now() >= scan_due_) TANIST_TRY(scan());
+    TANIST_TRY(find_renames());
+    TANIST_TRY(take_backlog());
+    const Instant now = boot_now();
+    std::vector<std::pair<Instant, std::string>> due;
+    jobs_ = writing_back_ = 0;
+    for (const auto& [name, work] : work_) {
+        if (work.due <= now) due.emplace_back(work.due, name);
+        jobs_ += work.job.has_value();
+        writing_back_ += work.view.writes_back();
+    }
+    std::ranges::sort(due);
+    round_files_ = due.size();
+    // Every commit queues behind the long jobs' pages, so a round takes only one step of those.
+    const bool has_room = replicas_keep_up();
+    bool stepped = false;
+    for (const auto& [since, name] : due) {
+        Work& work = work_.at(name);
+        if (work.job && (!has_room || std::exchange(stepped, true))) continue;
+        if (const Status advanced = advance(name, work); !advanced) {
+            if (pack_->failed()) return advanced;
+            retry(name, work, advanced.error());
+        }
+        if (boot_now() - now > kRoundLongest) break;
+    }
+    if (has_room && !draining_ && !untidy_.empty()) {
+        TANIST_TRY(tidy());
+        stepped = true;
+    }
+    if (folded_ && !draining_) {
+        const auto next = pack_->fold(*folded_, due.empty() ? kFoldsWhenIdle : 1);
+        if (!next) return next.error();
+        folded_ = *next;
+    }
+    TANIST_TRY(pack_->commit());
+    if (const std::optional<Lsn> lsn = stepped ? capture_() : std::nullopt) {
+        if (std::exchange(long_step_lsn_, *lsn) != *lsn) long_step_at_ = boot_now();
+    }
+    return ok_status();
+}
+
+// A job tidies its own file.
+Status Packer::tidy() {
+    const int64_t id = *untidy_.begin();
+    const auto has_it = [&](const auto& one) {
+        return one.second.job && one.second.job->file().id == id;
+    };
+    const Result<bool> tidied = std::ranges::any_of(work_, has_it) ? false : pack_->tidy(id);
+    if (!tidied) return tidied.error();
+    if (!*tidied) untidy_.erase(id);
+    return ok_status();
+}
+
+bool Packer::replicas_keep_up() const {
+    if (boot_now() - long_step_at_ >= kReplicasKeepUpWithin) return true;
+    if (control_.acks().durable_somewhere() >= long_step_lsn_) return true;
+    for (size_t i = 0; i < std::min<size_t>(control_->peers.load(), limits::kMembersMax); ++i) {
+        if (control_.peer(i).state == PeerState::streaming) return false;
+    }
+    return true;
+}
+
+// Elections count on this node to keep what replicas have confirmed. So the pack's WAL is synced
+// first, while the replicas sync their logs.
+void Packer::answer() {
+    const std::vector<uint32_t> tickets = std::exchange(tickets_, {});
+    if (tickets.empty()) return static_cast<void>(control_.wake_engine(false));
+    const std::optional<Lsn> lsn = capture_();
+    // The kernel forgets what it could not write, so a later sync would prove nothing.
+    if (ledger_.problems().contains(".group")) return;
+    if (Status synced = pack_->sync(); !synced)
+        return ledger_.set_problem(
+            ".group",
+            std::move(synced).error().in("no commit is confirmed until tanistd is started again"));
+    if (lsn) answer_requests(control_, tickets, *lsn);
+}
+
+// A writer reads `writers_wait` under its WRITE lock. So every writer that has not seen the word
+// has a wal-index by now, and has finished when the packer holds that lock.
+Status Packer::drain(Nanos patience) {
+    const Instant give_up = boot_now() + patience;
+    const auto lock = enter();
+    control_->group.writers_wait.store(1);
+    draining_ = true;
+    if (!leads_.load()) return ok_status();
+    std::vector<std::string> open;
+    for (const std::string& directory : watch_.patterns().directories()) {
+        if (!watch_.list(directory, "-shm", open)) scan_due_ = {};
+    }
+    if (!writable_) scan_due_ = {};
+    for (const std::string& name : open) touch(name);
+    // Only a lock stops a program without the extension. It will most likely write these files.
+    std::multimap<int64_t, const std::string*> newest;
+    for (const auto& [name, known] : ledger_.files()) {
+        newest.emplace(known.place.stamp.modified_ns, &name);
+        if (newest.size() > kClosedFilesHeld) newest.erase(newest.begin());
+    }
+    for (const auto& [modified, name] : newest) touch(*name);
+    for (auto& [name, work] : work_) touch(name);
+    const auto holds_up = [this](const auto& one) {
+        const Work& work = one.second;
+        const bool is_damaged = work.failure.code == Errc::invalid ||
+                                work.failure.code == Errc::corrupt ||
+                                (work.failure.code == Errc::io && ledger_.get(one.first).tag == 0);
+        if (behind_.contains(one.first)) return false;
+        return work.job || (work.changed && !(work.failing_since.ns != 0 && is_damaged));
+    };
+    for (listen();; pause_for(std::min<Nanos>(until_due(), 1ms))) {
+        round();
+        if (!pack_) return Error{Errc::busy, layout_.db + " cannot be written; see: tanist status"};
+        const auto late = std::ranges::find_if(work_, holds_up);
+        if (!listen() && late == work_.end() && backlog_.empty() && scan_due_.ns != 0)
+            return ok_status();
+        if (boot_now() < give_up) continue;
+        return Error{Errc::busy, (late == work_.end() ? layout_.root() : late->first) +
+                                     " is still being written or read; try again"};
+    }
+}
+
+void Packer::resume() {
+    const auto lock = enter();
+    draining_ = false;
+    for (auto& [name, work] : work_) touch(name).view.let_go();
+    control_->group.writers_wait.store(0);
+    wake_.signal();
+}
+
+Status Packer::set_writable(bool writable) {
+    const auto lock = enter();
+    writable_ = writable;
+    // The files that a drain holds get their marks before their writers go on.
+    for (auto& [name, work] : work_) {
+        if (draining_ && !writable) static_cast<void>(set_mark(name, work.view, true));
+    }
+    not_before_ = {};
+    work_.clear();
+    pack_.reset();  // a connection that has seen the pack's own mark never writes again
+    wake_.signal();
+    return leads_.load() ? mark_all() : ok_status();
+}
+
+Status Packer::mark_all() {
+    scan_due_ = {};
+    Status outcome = ok_status();
+    std::vector<std::string> names;
+    for (const std::string& directory : watch_.patterns().directories()) {
+        if (const Status listed = watch_.list(directory, "", names); !listed) outcome = listed;
+    }
+    if (writable_ && names.size() > kUnmarkedAtOnce) return outcome;
+    for (const std::string& name : names) {
+        FileView view(api_, layout_.path_of(name));
+        if (const Status set = set_mark(name, view, !writable_); !set) outcome = set;
+    }
+    std::vector<DirectoryWatch::Change> own;
+    if (writable_) watch_.take(own);  // the scan finds the changes of others
+    return outcome;
+}
+
+}  // namespace tanist

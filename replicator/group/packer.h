@@ -1,0 +1,132 @@
+// On a group's primary the files are the truth, and the packer makes the pack equal to them. It
+// works in rounds. A round takes one step for each file that has changed, in one transaction of the
+// pack. A file that does not change costs an entry in the ledger and nothing else.
+//
+// The packer has one thread, and at most two more for checkpoints. Any other thread may call the
+// public functions.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <set>
+#include <thread>
+
+#include "replicator/group/pack_job.h"
+#include "replicator/shm/pack_request.h"
+
+namespace tanist {
+
+class Packer {
+  public:
+    // Returns the LSN that covers the pack's commits so far. Nothing: the log does not have all.
+    using Capture = std::function<std::optional<Lsn>()>;
+
+    // `control` must outlive this object.
+    Packer(const SqliteApi& api, const Layout& layout, Patterns patterns, Control& control,
+           Capture capture);
+    ~Packer();
+
+    // `writable`: the node is not fenced. After a promotion, writers wait until the files are equal
+    // to the pack and durable. That may end after this call, because an election cannot wait for
+    // it. If one file cannot be made equal, only its writers go on waiting.
+    Status start(bool writable);
+    // Makes writers wait until resume(), and packs what they have committed. busy: some file took
+    // too long. A file that is no database does not count.
+    Status drain(Nanos patience);
+    void resume();
+    // Marks all files read-only for SQLite, or takes the marks off. Returns the last failure. If
+    // there are many files, their marks go afterwards.
+    Status set_writable(bool writable);
+
+  private:
+    // A file that has changed, or to which the packer has a connection.
+    struct Work {
+        Work(const SqliteApi& api, std::string path) : view(api, std::move(path)) {}
+        FileView view;
+        std::optional<PackJob> job;
+        Instant due;
+        bool changed = false;      // since the last look
+        bool overwritten = false;  // not by SQLite, since the last job
+        Instant changed_at;
+        Instant pending_since;  // zero: the pack has every change that was reported
+        int64_t saved_tag = 0;  // see save_lost()
+        Instant committed_at;
+        Instant failing_since;  // zero: the last try succeeded
+        Error failure;
+        int broken_reads = 0;                  // jobs that were dropped since
+        bool releases = false;                 // see PackRequest
+        bool began_write_back = false;         // since the last commit
+        bool is_written_back = false;          // that had ended before the last look
+        std::map<uint32_t, uint64_t> asked;    // ticket and inode, since the last look
+        std::map<uint32_t, uint64_t> covered;  // before it
+    };
+
+    void run();
+    Status take_files_over();
+    Status mark_all();
+    std::unique_lock<std::mutex> enter();
+    Nanos until_due() const;
+    Work& touch(const std::string& name);
+    bool listen();
+    void round();
+    Status open_pack();
+    Status pack_what_is_due();
+    Status tidy();
+    bool replicas_keep_up() const;
+    void answer();
+    void show();
+    // packer_names.cc
+    Status scan();
+    Status accept_directory(const std::string& directory, const std::vector<std::string>& packed);
+    Status check_directory(const std::string& directory) const;
+    Status take_backlog();
+    Status find_renames();
+    // packer_file.cc
+    Status catch_up(const std::string& name);
+    Status save_lost(const std::string& name, Work& work, const PackedFile& packed);
+    Status advance(const std::string& name, Work& work);
+    Status look(const std::string& name, Work& work);
+    Status begin_job(const std::string& name, Work& work);
+    Status finish_job(const std::string& name, Work& work);
+    void drop_job(Work& work);
+    Status forget(const std::string& name, Work& work);
+    void retry(const std::string& name, Work& work, const Error& error);
+    Status set_mark(const std::string& name, FileView& view, bool marked);
+
+    const SqliteApi& api_;
+    const Layout layout_;
+    Control& control_;
+    const Capture capture_;
+    Event wake_;
+    std::atomic<bool> stopping_{false};
+    std::atomic<bool> leads_{false};  // the files are the truth
+    std::atomic<int> callers_{0};     // they wait for the mutex
+
+    std::mutex mutex_;  // guards the rest
+    DirectoryWatch watch_;
+    WakePipe requests_;
+    Ledger ledger_;
+    std::unique_ptr<Pack> pack_;  // null after an error
+    std::map<std::string, Work> work_;
+    std::deque<std::string> backlog_;  // files that may have changed unseen
+    NameSet arrivals_;                 // they may be known under another name
+    NameSet behind_;                   // as in Layout::behind()
+    NameSet directories_;              // as in Layout::directories(): name and birth_of()
+    std::set<int64_t> untidy_;
+    std::optional<int64_t> folded_;  // see Pack::fold(); each routine scan begins a pass
+    Instant round_at_;
+    size_t round_files_ = 0;
+    std::vector<uint32_t> tickets_;  // to answer after this round
+    Instant scan_due_;
+    Instant not_before_;  // the pack has failed
+    Lsn long_step_lsn_;   // the end of the log after the last step of a long job
+    Instant long_step_at_;
+    size_t jobs_ = 0;
+    size_t writing_back_ = 0;
+    bool writable_ = false;
+    bool draining_ = false;
+    std::thread thread_;
+};
+
+}  // namespace tanist

@@ -1,0 +1,260 @@
+// The packer's steps for one file. advance() may erase its Work, but not if it fails.
+#include <algorithm>
+
+#include "replicator/group/file_copy.h"
+#include "replicator/group/packer.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/notes.h"
+
+namespace tanist {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A file may be absent or empty for a moment while it is replaced.
+constexpr Nanos kAbsentFor = 300ms;
+constexpr Nanos kPinAfter = 20ms;
+constexpr Nanos kRecoverAfter = 200ms;
+constexpr Nanos kConnectAfter = 1s;
+constexpr Nanos kKeepFor = 300ms;
+constexpr Nanos kReportAfter = 1s;
+constexpr int kBrokenReadsMax = 3;
+constexpr size_t kLongJobsMax = 32;
+constexpr size_t kWriteBacksMax = 2;
+
+// The longer something has lasted, the less it matters when its end is seen.
+Instant next_look(Instant since) {
+    const Instant now = boot_now();
+    return now + std::clamp<Nanos>((now - since) / 8, 2ms, 1s);
+}
+
+}  // namespace
+
+Status Packer::advance(const std::string& name, Work& work) {
+    if (behind_.contains(name)) TANIST_TRY(catch_up(name));
+    if (!work.job) {
+        const Status looked = look(name, work);
+        if (!looked && looked.error().code == Errc::not_found) return forget(name, work);
+        TANIST_TRY(looked);
+        TANIST_TRY(begin_job(name, work));
+        if (!work.job || work.job->is_long()) return ok_status();
+    }
+    if (work.job->is_damaged()) TANIST_TRY(save_lost(name, work, work.job->file()));
+    const Result<bool> done = work.job->step(*pack_, work.view);
+    if (!done) return done.error();
+    work.due = boot_now();
+    return *done ? finish_job(name, work) : ok_status();
+}
+
+// The promotion could not make this file equal to the pack, so it has taken no write since.
+Status Packer::catch_up(const std::string& name) {
+    Result<NameSet> doubted = read_names(layout_.doubted());
+    if (!doubted) return doubted.error();
+    FileCopy copy(api_, layout_, name, ledger_.get(name), doubted->erase(name) != 0);
+    Result<bool> updated = copy.update(*pack_, UINT64_MAX);
+    copy.close();
+    ledger_.set(name, copy.known());
+    if (!updated)
+        return std::move(updated).error().in(name + " lacks commits, and takes no writes yet");
+    TANIST_TRY(sync_database(layout_.path_of(name)));
+    TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
+    TANIST_TRY(write_names(layout_.doubted(), *doubted));
+    NameSet rest = behind_;
+    rest.erase(name);
+    TANIST_TRY(write_names(layout_.behind(), rest));
+    behind_ = std::move(rest);
+    control_->group.files_lead.store(behind_.empty());
+    return ok_status();
+}
+
+Status Packer::look(const std::string& name, Work& work) {
+    if (!watch_.patterns().match(name)) return Error{Errc::not_found, name};
+    if (const Status here = check_directory(directory_part(name)); !here) {
+        scan_due_ = std::min(scan_due_, boot_now() + kRecoverAfter);
+        return here;
+    }
+    Status belongs = check_name(name);
+    if (belongs) belongs = refuse_own_node(layout_.path_of(name));
+    if (!belongs && path_exists(layout_.path_of(name))) return belongs;
+    FileView& view = work.view;
+    const Instant now = boot_now();
+    const bool is_busy = work.failing_since.ns != 0 && work.failure.code == Errc::busy;
+    const Nanos busy_for = is_busy ? now - work.failing_since : 0ns;
+    const bool starves = busy_for >= (view.is_left_over() ? kRecoverAfter : kPinAfter);
+    work.releases |= view.is_kept() && now - work.committed_at >= kKeepFor;
+    if (work.releases && view.is_kept() && !work.began_write_back && !starves && !draining_ &&
+        !view.writes_back() && ++writing_back_ <= kWriteBacksMax) {
+        view.begin_write_back();
+        work.began_write_back = true;
+    }
+    work.is_written_back = work.began_write_back && !view.writes_back();
+    if (draining_) {
+        const Status held = view.hold();
+        return !held && held.error().code == Errc::io ? view.look() : held;  // nobody may write it
+    }
+    if (busy_for >= kConnectAfter && work.broken_reads >= kBrokenReadsMax) TANIST_TRY(view.keep());
+    return starves ? view.look_steadily() : view.look();
+}
+
+// The file is the truth, so the replicas will go back, too. Some of the commits may be confirmed.
+Status Packer::save_lost(const std::string& name, Work& work, const PackedFile& packed) {
+    if (work.saved_tag == packed.tag) return ok_status();
+    const Result<std::string> path = dated_path(layout_.diverged_files(), name);
+    if (!path) return path.error();
+    TANIST_TRY(extract(*pack_, packed, {.path = *path, .synced = true}));
+    work.saved_tag = packed.tag;
+    const std::string sentence = name +
+                                 " has lost commits with its WAL, or was damaged; for its state "
+                                 "before, see: tanist diverged list";
+    note(NoteLevel::error, "a database went back", {{"reason", sentence}});
+    control_.set_notice(sentence);
+    return ok_status();
+}
+
+Status Packer::begin_job(const std::string& name, Work& work) {
+    FileView& view = work.view;
+    const KnownFile known = ledger_.get(name);
+    Result<PackJob> job = PackJob::begin(*pack_, view, name, known);
+    if (!job) return job.error();
+    if (job->is_long() && ++jobs_ > kLongJobsMax) {
+        view.close();
+        work.due = boot_now() + kRecoverAfter;
+        return ok_status();
+    }
+    if (job->is_long() && view.is_open()) {
+        TANIST_TRY(view.look_steadily());
+        job = PackJob::begin(*pack_, view, name, known);
+        if (!job) return job.error();
+    }
+    if (work.overwritten && view.is_wal_mode()) job->take_for_other();
+    work.job = std::move(*job);
+    work.changed = false;
+    work.covered.merge(work.asked);
+    return ok_status();
+}
+
+Status Packer::finish_job(const std::string& name, Work& work) {
+    FileView& view = work.view;
+    const PackJob job = std::move(*std::exchange(work.job, {}));
+    const KnownFile before = ledger_.get(name);
+    const Result<bool> marked = job.reads_page_1() ? view.is_marked() : before.marked;
+    ledger_.set(name, {job.file().tag, view.place(), !marked || *marked, job.file().life});
+    if (job.file().merging) untidy_.insert(job.file().id);
+    if (job.replaced() != 0) untidy_.insert(job.replaced());
+    if (job.is_new() && job.replaced() == 0) {
+        control_->group.found.fetch_add(1);
+        note(NoteLevel::info, "database found", {{"name", name}});
+    } else if (job.has_changed() && (job.is_new() || job.is_other())) {
+        note(NoteLevel::warning,
+             "database replaced; the replicas keep the former one for keep_removed",
+             {{"name", name}});
+    }
+    view.unpin();
+    if (job.has_changed()) {
+        work.committed_at = boot_now();
+        work.began_write_back = work.is_written_back = false;
+    }
+    // A closed connection leaves only the stamp to prove that the file is unchanged.
+    const bool is_settled = !view.is_written() && view.place().stamp_counts;
+    const bool stays = view.is_kept() && view.bytes() >= limits::kLargeFileBytes &&
+                       !(work.is_written_back && is_settled);
+    work.releases &= view.is_kept() ? stays && !view.has_other_users()
+                                    : !view.place().stamp_counts && view.is_closing();
+    if (!work.releases || draining_) {
+        for (const auto& [ticket, inode] : std::exchange(work.covered, {})) {
+            if (inode == view.place().stamp.inode) tickets_.push_back(ticket);
+        }
+    }
+    if (writable_ && !draining_ && ledger_.get(name).marked)
+        TANIST_TRY(set_mark(name, view, false));
+    work.failing_since = {};
+    work.broken_reads = 0;
+    work.overwritten &= work.changed;
+    work.pending_since = work.changed ? view.place().seen : Instant();
+    ledger_.set_problem(name, ok_status());
+    if (!stays && !draining_) view.close();
+    if (work.changed) return ok_status();
+    if (draining_) {
+        work.due = {INT64_MAX};
+    } else if (!is_settled || work.releases) {
+        work.due = next_look(work.changed_at);
+    } else if (stays) {
+        work.due = std::max(work.committed_at + kKeepFor, next_look(work.committed_at + kKeepFor));
+    } else {
+        work_.erase(name);
+    }
+    return ok_status();
+}
+
+void Packer::drop_job(Work& work) {
+    if (work.job && work.job->file().id != 0) untidy_.insert(work.job->file().id);
+    work.job.reset();
+}
+
+Status Packer::forget(const std::string& name, Work& work) {
+    const auto packed = pack_->find(name);
+    if (!packed) return packed.error();
+    if (*packed) {
+        if (watch_.patterns().match(name) && path_exists(layout_.path_of(name)))
+            return Error{Errc::corrupt, layout_.path_of(name) + " is empty; restore or remove it"};
+        if (watch_.patterns().match(name)) TANIST_TRY(check_directory(directory_part(name)));
+        // It may have been copied first. Its commits must not leave the pack before they return.
+        const auto may_be_it = [&](const auto& one) {
+            return one.second.job && one.second.job->is_new();
+        };
+        if ((!draining_ && boot_now() - work.changed_at < kAbsentFor) || !backlog_.empty() ||
+            std::ranges::any_of(work_, may_be_it)) {
+            work.due = boot_now() + (draining_ ? 1ms : kAbsentFor);
+            return ok_status();
+        }
+        TANIST_TRY(pack_->remove(name));
+        untidy_.insert((*packed)->id);
+        control_->group.removed.fetch_add(1);
+        note(NoteLevel::info, "database removed", {{"name", name}});
+    }
+    ledger_.set(name, {});
+    ledger_.set_problem(name, ok_status());
+    work_.erase(name);
+    return ok_status();
+}
+
+void Packer::retry(const std::string& name, Work& work, const Error& error) {
+    work.broken_reads += work.job.has_value();
+    drop_job(work);
+    if (!work.view.is_kept() || error.code != Errc::busy) work.view.close();
+    if (work.failing_since.ns == 0) work.failing_since = boot_now();
+    work.failure = error;
+    // What never was a database has no commits at risk.
+    if (error.code == Errc::invalid && ledger_.get(name).tag == 0) work.pending_since = {};
+    work.changed = true;
+    work.due = next_look(work.failing_since);
+    if (boot_now() - work.failing_since < kReportAfter) return;
+    ledger_.set_problem(name, error);
+    work.asked.clear();
+    work.covered.clear();
+}
+
+Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
+    if (behind_.contains(name)) return ok_status();
+    KnownFile known = ledger_.get(name);
+    const std::string path = layout_.path_of(name);
+    if (known.marked == marked && is_at_rest(path, known.place)) return ok_status();
+    if (!refuse_own_node(path) || is_write_protected(path)) return ok_status();
+    Status looked = view.look();
+    if (!looked && (marked || known.marked)) looked = view.hold();
+    if (!looked) {
+        const Errc code = looked.error().code;
+        const bool is_database =
+            code != Errc::not_found && code != Errc::invalid && code != Errc::corrupt;
+        return is_database ? looked : ok_status();
+    }
+    const Result<bool> is_marked = view.is_marked();
+    if (!is_marked) return is_marked.error();
+    if (*is_marked != marked && !view.is_moved()) TANIST_TRY(view.set_mark(marked, known.place));
+    if (!draining_) view.let_go();
+    known.marked = marked;
+    ledger_.set(name, known);
+    return ok_status();
+}
+
+}  // namespace tanist

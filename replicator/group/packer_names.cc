@@ -1,0 +1,150 @@
+// How the packer finds out which files there are.
+#include <algorithm>
+
+#include "replicator/group/packer.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/notes.h"
+
+namespace tanist {
+namespace {
+
+using namespace std::chrono_literals;
+
+// inotify does not report writes through a hard link elsewhere, or through a mapping.
+constexpr Nanos kScanEvery = 60s;
+constexpr Nanos kScanInTrouble = 1s;
+constexpr size_t kBacklogLooks = 256;
+constexpr size_t kBacklogJobs = 32;
+constexpr const char* kAccept = ".group-accept";
+
+}  // namespace
+
+Status Packer::scan() {
+    Result<std::vector<std::string>> names = pack_->names();
+    if (!names) return names.error();
+    const std::vector<std::string> packed = *names;
+    const bool is_routine = std::exchange(scan_due_, boot_now() + kScanEvery).ns != 0;
+    for (const std::string& directory : watch_.patterns().directories()) {
+        Status listed = watch_.list(directory, "", *names);
+        if (const Status accepted = accept_directory(directory, packed); listed) listed = accepted;
+        ledger_.set_problem("./" + directory, listed);
+        if (!listed) scan_due_ = boot_now() + kScanInTrouble;
+    }
+    // Files that still wait keep their turn, or frequent scans would never reach the last ones.
+    NameSet more(names->begin(), names->end());
+    if (!is_routine) arrivals_ = more;
+    control_->group.name_changes.fetch_add(1);
+    if (is_routine && !folded_) folded_ = 0;
+    for (const auto& [name, known] : ledger_.files()) more.insert(name);
+    for (const std::string& name : behind_) touch(name);
+    for (const std::string& name : backlog_) more.erase(name);
+    backlog_.insert(backlog_.end(), more.begin(), more.end());
+    return ok_status();
+}
+
+// An absent file counts as deleted only in the directory that had it. The group's own directory
+// has the pack.
+Status Packer::check_directory(const std::string& directory) const {
+    if (directory.empty()) return ok_status();
+    const std::string path = layout_.path_of(directory);
+    if (directories_.contains(directory + birth_of(path))) return ok_status();
+    return invalid(path +
+                   " is not the directory that had the databases and may not be mounted, so the "
+                   "replicas keep theirs; if it is right: touch " +
+                   path + kAccept);
+}
+
+Status Packer::accept_directory(const std::string& directory,
+                                const std::vector<std::string>& packed) {
+    const std::string path = layout_.path_of(directory);
+    const std::string birth = birth_of(path);
+    const auto is_here = [&](const std::string& one) { return directory_part(one) == directory; };
+    // A mount point may hold the databases as they were before they moved to their disk.
+    const bool is_replaced = std::ranges::any_of(directories_, is_here);
+    const auto is_missing = [&](const std::string& name) {
+        if (!is_here(name) || behind_.contains(name) || !watch_.patterns().match(name))
+            return false;
+        const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
+        return !stamp ||
+               (is_replaced && stamp->identity() != ledger_.get(name).place.stamp.identity());
+    };
+    const Status known = check_directory(directory);
+    if (known || birth.empty() ||
+        (!path_exists(path + kAccept) && std::ranges::any_of(packed, is_missing)))
+        return known;
+    NameSet next = directories_;
+    std::erase_if(next, is_here);
+    next.insert(directory + birth);
+    TANIST_TRY(write_names(layout_.directories(), next));
+    directories_ = std::move(next);
+    return remove_path(path + kAccept);
+}
+
+Status Packer::take_backlog() {
+    size_t jobs = std::ranges::count_if(work_, [now = boot_now()](const auto& one) {
+        return one.second.due <= now && !one.second.job;
+    });
+    jobs = std::min(jobs, kBacklogJobs - 1);
+    for (size_t looks = 0; looks < kBacklogLooks && jobs < kBacklogJobs && !backlog_.empty();
+         ++looks, backlog_.pop_front()) {
+        const std::string& name = backlog_.front();
+        const KnownFile known = ledger_.get(name);
+        const auto packed = pack_->find(name);
+        if (pack_->failed()) return packed.error();
+        if (packed && *packed && (*packed)->tag == known.tag && !known.marked &&
+            watch_.patterns().match(name) && is_at_rest(layout_.path_of(name), known.place))
+            continue;
+        touch(name);
+        ++jobs;
+    }
+    return ok_status();
+}
+
+// All renames are found before any is made, because the old name of one may be the new name of
+// another. They precede the jobs, so a reused name does not displace the data that it had.
+Status Packer::find_renames() {
+    if (!arrivals_.empty()) control_->group.name_changes.fetch_add(1);
+    std::map<std::string, FileStamp> strangers;
+    for (const std::string& name : std::exchange(arrivals_, {})) {
+        const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
+        if (stamp && stamp->identity() != ledger_.get(name).place.stamp.identity() &&
+            check_name(name) && !behind_.contains(name))
+            strangers[name] = *stamp;
+    }
+    if (strangers.empty()) return ok_status();
+    auto owners = pack_->names_by_identity();
+    if (!owners) return owners.error();
+    for (const auto& [name, known] : ledger_.files())
+        owners->emplace(known.place.stamp.identity(), name);
+    std::map<std::string, std::tuple<std::string, int64_t, KnownFile>> renames;
+    for (const auto& [name, stamp] : strangers) {
+        const std::string& from = (*owners)[stamp.identity()];
+        if (!check_name(from) || behind_.contains(from)) continue;
+        const KnownFile known = ledger_.get(from);
+        const Result<FileStamp> left = stamp_of(layout_.path_of(from));
+        const bool is_proved =
+            stamp.born_ns != 0 || stamp.modified_ns == known.place.stamp.modified_ns;
+        if (!is_proved || (left && left->identity() == stamp.identity())) continue;
+        const auto moved = pack_->find(from);
+        const auto replaced = pack_->find(name);
+        if (!moved || !replaced) return moved ? replaced.error() : moved.error();
+        if (*replaced) untidy_.insert((*replaced)->id);
+        if (*moved) renames[from] = {name, (*moved)->id, known};
+    }
+    for (const auto& [from, rename] : renames) ledger_.set(from, {});
+    for (const auto& [from, rename] : renames) {
+        const auto& [to, id, known] = rename;
+        for (const std::string& name : {from, to}) {
+            Work& work = touch(name);
+            drop_job(work);
+            work.view.close();
+        }
+        TANIST_TRY(pack_->rename(id, from, to));
+        ledger_.set(to, known);
+        control_->group.renamed.fetch_add(1);
+        note(NoteLevel::info, "database renamed", {{"name", to}, {"from", from}});
+    }
+    return ok_status();
+}
+
+}  // namespace tanist

@@ -1,0 +1,204 @@
+#include <fcntl.h>
+#include <sys/inotify.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+
+#include "replicator/group/directory.h"
+
+namespace tanist {
+namespace {
+
+constexpr int64_t kSecondNs = 1'000'000'000;
+constexpr int64_t kLongestTickNs = 20'000'000;
+
+Error system_error(const std::string& path) {
+    const int reason = errno;
+    return {reason == ENOENT ? Errc::not_found : Errc::io, path + ": " + std::strerror(reason)};
+}
+
+// Returns the type that the kernel answers, or -1.
+int control_lock(const File& file, int command, short type, ByteRange range) {
+    struct flock lock {};
+    lock.l_type = type;
+    lock.l_whence = SEEK_SET;
+    lock.l_start = range.first;
+    lock.l_len = range.count;
+    return ::fcntl(file.fd(), command, &lock) == 0 ? lock.l_type : -1;
+}
+
+bool is_journal(const std::string& name) {
+    return name.ends_with("-wal") || name.ends_with("-journal");
+}
+
+// The extension finds a group by a file's real path.
+Status refuse_link(const std::string& directory) {
+    if (real_path(directory) == directory) return ok_status();
+    return Error{Errc::refused, directory +
+                                    " is a link, which a group does not follow; mount the "
+                                    "directory there instead"};
+}
+
+}  // namespace
+
+Result<FileStamp> stamp_of(const std::string& path) {
+    struct statx found {};
+    if (::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_BASIC_STATS | STATX_BTIME,
+                &found) != 0)
+        return system_error(path);
+    if (!S_ISREG(found.stx_mode))
+        return invalid(path +
+                       " is a link or no regular file; remove it, or move the real file there");
+    const auto ns = [](statx_timestamp time) { return time.tv_sec * kSecondNs + time.tv_nsec; };
+    return FileStamp{found.stx_ino, found.stx_size, ns(found.stx_mtime), ns(found.stx_ctime),
+                     (found.stx_mask & STATX_BTIME) != 0 ? ns(found.stx_btime) : 0};
+}
+
+bool is_recent(const FileStamp& stamp, int64_t clock_ns) {
+    // Some file systems keep only whole seconds.
+    if (stamp.changed_ns % kSecondNs == 0) clock_ns -= clock_ns % kSecondNs;
+    return stamp.modified_ns >= clock_ns && stamp.modified_ns < file_clock_ns() + kLongestTickNs;
+}
+
+Result<FileStamp> age(const std::string& path) {
+    const int64_t then = file_clock_ns() - kSecondNs;
+    const timespec times[] = {{0, UTIME_OMIT}, {then / kSecondNs, then % kSecondNs}};
+    if (::utimensat(AT_FDCWD, path.c_str(), times, AT_SYMLINK_NOFOLLOW) != 0)
+        return system_error(path);
+    return stamp_of(path);
+}
+
+LockKind lock_on(const File& file, ByteRange range) {
+    const int type = control_lock(file, F_OFD_GETLK, F_WRLCK, range);
+    if (type == F_UNLCK) return LockKind::none;
+    return type == F_RDLCK ? LockKind::shared : LockKind::exclusive;
+}
+
+bool is_locked_by_other_process(const File& file, ByteRange range) {
+    return control_lock(file, F_GETLK, F_WRLCK, range) != F_UNLCK;
+}
+
+bool try_lock(const File& file, ByteRange range, LockKind kind) {
+    return control_lock(file, F_OFD_SETLK, kind == LockKind::shared ? F_RDLCK : F_WRLCK, range) >=
+           0;
+}
+
+void unlock(const File& file, ByteRange range) { control_lock(file, F_OFD_SETLK, F_UNLCK, range); }
+
+// If somebody opens the file during the lease, the kernel sends a signal. SIGURG is ignored.
+bool is_open_for_writing(const File& read_only) {
+    if (::fcntl(read_only.fd(), F_SETSIG, SIGURG) != 0) return false;
+    if (::fcntl(read_only.fd(), F_SETLEASE, F_RDLCK) != 0) return errno == EAGAIN;
+    ::fcntl(read_only.fd(), F_SETLEASE, F_UNLCK);
+    return false;
+}
+
+bool is_write_protected(const std::string& path) {
+    const Result<FileStat> found = stat_path(path);
+    return found && (found->mode & 0222) == 0 && ::geteuid() != 0;
+}
+
+void let_owner_write(const std::string& path) {
+    if (const auto found = stat_path(path)) ::chmod(path.c_str(), found->mode | S_IWUSR);
+}
+
+Status copy_permissions(const std::string& from, const File& to) {
+    const Result<FileStat> model = stat_path(from);
+    if (!model) return model.error();
+    if (::fchown(to.fd(), static_cast<uid_t>(-1), model->group) != 0)
+        return ok_status();  // it stays private
+    return ::fchmod(to.fd(), model->mode & 0666) == 0 ? ok_status() : system_error(to.path());
+}
+
+Status sync_file_system(const std::string& path) {
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    if (!file) return file.error();
+    return ::syncfs(file->fd()) == 0 ? ok_status() : system_error(path);
+}
+
+uint64_t allow_many_descriptors() {
+    // Hooks inherit the limit, and some programs close every possible descriptor.
+    constexpr rlim_t kEnough = 65536;
+    rlimit limit{};
+    ::getrlimit(RLIMIT_NOFILE, &limit);
+    const rlimit raised{std::max(limit.rlim_cur, std::min(limit.rlim_max, kEnough)),
+                        limit.rlim_max};
+    return ::setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : limit.rlim_cur;
+}
+
+Status make_parents(const std::string& root, const std::string& name) {
+    for (size_t end = name.find('/'); end != std::string::npos; end = name.find('/', end + 1)) {
+        const std::string directory = root + "/" + name.substr(0, end);
+        TANIST_TRY(make_directory(directory));
+        TANIST_TRY(refuse_link(directory));
+    }
+    return ok_status();
+}
+
+DirectoryWatch::DirectoryWatch(std::string root, Patterns patterns, bool commits)
+    : root_(std::move(root)),
+      patterns_(std::move(patterns)),
+      commits_(commits),
+      fd_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {}
+
+DirectoryWatch::~DirectoryWatch() {
+    if (fd_ >= 0) ::close(fd_);
+}
+
+Status DirectoryWatch::list(const std::string& directory, const std::string& suffix,
+                            std::vector<std::string>& names) {
+    std::string path = root_ + "/" + directory;
+    path.pop_back();
+    TANIST_TRY(refuse_link(path));
+    if (fd_ < 0) fd_ = ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+    const uint32_t events = IN_CREATE | IN_DELETE | IN_MOVE | IN_CLOSE_WRITE | IN_ATTRIB |
+                            IN_MOVE_SELF | (commits_ ? IN_MODIFY : 0);
+    const int watch = ::inotify_add_watch(fd_, path.c_str(), events);
+    if (watch >= 0) watched_[watch] = directory;
+    const Result<std::vector<std::string>> found = list_directory(path);
+    if (!found) return found.error();
+    for (const std::string& file : *found) {
+        if (is_journal(file)) journals_.insert(directory + file);
+        if (!file.ends_with(suffix)) continue;
+        std::string name = directory + file.substr(0, file.size() - suffix.size());
+        if (patterns_.match(name)) names.push_back(std::move(name));
+    }
+    if (watch >= 0) return ok_status();
+    return Error{Errc::io, path +
+                               " cannot be watched, so changes are found once a second; raise "
+                               "fs.inotify.max_user_instances and max_user_watches with sysctl"};
+}
+
+bool DirectoryWatch::take(std::vector<Change>& changes) {
+    bool complete = true;
+    alignas(inotify_event) char buffer[16384];
+    for (ssize_t bytes; (bytes = ::read(fd_, buffer, sizeof buffer)) > 0;) {
+        for (const char* at = buffer; at < buffer + bytes;) {
+            const auto& event = *reinterpret_cast<const inotify_event*>(at);
+            at += sizeof event + event.len;
+            if ((event.mask & (IN_Q_OVERFLOW | IN_IGNORED | IN_MOVE_SELF)) != 0) complete = false;
+            if (event.len == 0 || event.name[0] == '.') continue;
+            std::string name = watched_[event.wd] + event.name;
+            if (is_journal(name) && (event.mask & (IN_CREATE | IN_MOVED_TO)) != 0)
+                journals_.insert(name);
+            if ((event.mask & (IN_DELETE | IN_MOVED_FROM)) != 0) journals_.erase(name);
+            // SQLite cuts the wal-index before it recovers a WAL.
+            const bool is_beside = name.ends_with(commits_ ? "-wal" : "-journal") ||
+                                   (name.ends_with("-shm") && event.mask == IN_MODIFY);
+            if (is_beside) name.resize(name.rfind('-'));
+            if (!patterns_.match(name)) continue;
+            const uint32_t own = is_beside ? 0 : event.mask;
+            const bool bypasses = complete && (own & (IN_MODIFY | IN_ATTRIB)) != 0 &&
+                                  !journals_.contains(name + "-wal") &&
+                                  !journals_.contains(name + "-journal");
+            changes.push_back({std::move(name), (own & (IN_MOVE | IN_DELETE)) != 0, bypasses});
+        }
+    }
+    return complete;
+}
+
+}  // namespace tanist

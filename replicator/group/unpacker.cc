@@ -1,0 +1,337 @@
+#include "replicator/group/unpacker.h"
+
+#include <algorithm>
+
+#include "replicator/os/clock.h"
+#include "replicator/os/event.h"
+#include "replicator/os/notes.h"
+
+namespace tanist {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr uint64_t kOpenFilesMax = 1280;
+constexpr Nanos kCloseAfter = 2s;
+constexpr Nanos kChoreLongest = 5ms;
+constexpr Nanos kUnpackLongest = 20ms;
+constexpr Nanos kRescanEvery = 60s;
+constexpr Nanos kDeleteEvery = 10s;
+constexpr Nanos kLookAtLongWork = 5ms;
+constexpr Nanos kLockedFilePatience = 1s;
+// Making a file system durable may take seconds, for the data of other programs.
+constexpr size_t kFilesSyncedSingly = 200;
+
+}  // namespace
+
+Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control, Nanos keep_removed)
+    : api_(api),
+      layout_(layout),
+      control_(control),
+      keep_removed_(keep_removed),
+      open_max_(std::min(kOpenFilesMax, allow_many_descriptors() / 8)),
+      ledger_(layout),
+      follows_(path_exists(layout.follows())) {
+    control_->group.files_lead.store(0);
+}
+
+Unpacker::~Unpacker() {
+    end_long_work();
+    while (!open_.empty()) close(std::string(open_.begin()->first));
+    ledger_.save();
+}
+
+Lsn Unpacker::catch_up(Lsn applied) {
+    if (long_work_.valid() && long_work_.wait_for(0s) == std::future_status::ready) end_long_work();
+    round(applied, follows_ ? limits::kLargeFileBytes : UINT64_MAX);
+    if (boot_now() >= close_due_) close_idle();
+    if (boot_now() >= delete_due_) {
+        delete_due_ = boot_now() + std::min(keep_removed_, kDeleteEvery);
+        ledger_.set_problem(".removed", delete_removed());
+    }
+    Lsn shown = backlog_shows_.value_or(seen_);
+    for (const auto& [name, behind] : behind_) shown = std::min(shown, behind.shown);
+    return shown;
+}
+
+Nanos Unpacker::until_due() const {
+    const Instant now = boot_now();
+    Instant due = open_.empty() ? now + 1s : close_due_;
+    for (const auto& [name, behind] : behind_)
+        due = std::min(due,
+                       behind.is_long ? std::max(behind.due, now + kLookAtLongWork) : behind.due);
+    if (!backlog_.empty()) due = now;
+    return pack_ ? due - now : 1s;
+}
+
+Status Unpacker::finish(Lsn applied) {
+    end_long_work();
+    for (auto& [name, behind] : behind_) behind.due = {};
+    round(applied, UINT64_MAX);
+    const Instant give_up = boot_now() + kLockedFilePatience;
+    while (!pack_ || !behind_.empty()) {
+        if (boot_now() >= give_up) return failure_;
+        pause_for(kLookAtLongWork);
+        round(applied, UINT64_MAX);
+    }
+    ledger_.save();
+    return ok_status();
+}
+
+Status Unpacker::hand_over() {
+    if (const Status finished = finish({}); !pack_) return finished;
+    while (!open_.empty()) close(std::string(open_.begin()->first));
+    const bool singly = ledger_.size() <= kFilesSyncedSingly;
+    NameSet behind;
+    for (const auto& [name, unused] : behind_) behind.insert(name);
+    NameSet unsynced;
+    for (const std::string& directory : watch_->patterns().directories()) {
+        if (!(singly ? sync_directory : sync_file_system)(layout_.path_of(directory)))
+            unsynced.insert(directory);
+    }
+    for (const auto& [name, known] : ledger_.files()) {
+        if (unsynced.contains(directory_part(name)) ||
+            (singly && !sync_database(layout_.path_of(name))))
+            behind.insert(name);
+    }
+    TANIST_TRY(write_names(layout_.behind(), behind));
+    TANIST_TRY(remove_path(layout_.follows()));
+    return sync_directory(layout_.directory);
+}
+
+void Unpacker::round(Lsn applied, uint64_t bytes_max) {
+    const Status done = unpack(applied, bytes_max);
+    if (!done) {
+        failure_ = done.error();
+        pack_.reset();
+        watch_.reset();
+    }
+    ledger_.set_problem(".", done);
+    ledger_.save_now_and_then();
+    control_->group.databases.store(ledger_.size());
+    control_->group.pending.store(behind_.size() + (backlog_shows_ ? backlog_.size() : 0));
+    control_->group.problems.store(ledger_.problems().size());
+}
+
+Status Unpacker::open_pack() {
+    const Result<NameSet> doubted = read_names(layout_.doubted());
+    const Result<NameSet> behind = read_names(layout_.behind());
+    if (!doubted || !behind) return doubted ? behind.error() : doubted.error();
+    doubts_saved_ = *doubted;
+    doubted_.insert(doubted->begin(), doubted->end());
+    trusted_ = *behind;
+    auto opened = Pack::open(api_, layout_.db);
+    if (!opened) return opened.error();
+    pack_ = std::move(*opened);
+    return ok_status();
+}
+
+Status Unpacker::unpack(Lsn applied, uint64_t bytes_max) {
+    if (!pack_) TANIST_TRY(open_pack());
+    TANIST_TRY(pack_->begin_read());
+    TANIST_TRY(find_changes());
+    seen_ = applied;
+    TANIST_TRY(update_files(bytes_max));
+    if (doubted_ != doubts_saved_) TANIST_TRY(write_names(layout_.doubted(), doubted_));
+    doubts_saved_ = doubted_;
+    if (!follows_) TANIST_TRY(replace_file(layout_.follows(), {}));
+    follows_ = true;
+    return pack_->commit();
+}
+
+Status Unpacker::update_files(uint64_t bytes_max) {
+    const bool does_all = bytes_max == UINT64_MAX;
+    const Instant now = boot_now();
+    std::vector<std::pair<Instant, std::string>> due;
+    for (const auto& [name, behind] : behind_) {
+        if (behind.due <= now) due.emplace_back(behind.due, name);
+    }
+    std::ranges::sort(due);
+    for (const auto& [since, name] : due) {
+        if (does_all || !behind_.at(name).is_long) {
+            updated(name, copy_of(name).update(*pack_, bytes_max));
+        } else if (!long_work_.valid()) {
+            begin_long_work(name);
+        }
+        if (pack_->failed()) return failure_;
+        if (!does_all && boot_now() - now > kUnpackLongest) break;
+    }
+    while (!backlog_.empty()) {
+        const std::string name = std::move(backlog_.extract(backlog_.begin()).value());
+        Behind& behind = touch(name);
+        behind.shown = std::min(behind.shown, backlog_shows_.value_or(seen_));
+        if (!behind.is_long) updated(name, copy_of(name).update(*pack_, bytes_max));
+        if (pack_->failed()) return failure_;
+        if (!does_all && boot_now() - now > kChoreLongest) break;
+    }
+    if (backlog_.empty()) backlog_shows_.reset();
+    return ok_status();
+}
+
+Unpacker::Behind& Unpacker::touch(const std::string& name) {
+    if (!follows_ && !trusted_.contains(name)) doubted_.insert(name);
+    return behind_.try_emplace(name, Behind{seen_, boot_now(), {}, false}).first->second;
+}
+
+Status Unpacker::find_changes() {
+    Result<Patterns> patterns = pack_->patterns();
+    if (!patterns) return patterns.error();
+    if (!watch_ || watch_->patterns() != *patterns) {
+        TANIST_TRY(patterns->write(layout_));  // the extension must know a file before it exists
+        watch_.emplace(layout_.root(), std::move(*patterns), false);
+        return scan(false);
+    }
+    std::vector<DirectoryWatch::Change> local;
+    const bool is_complete = watch_->take(local);
+    const Result<std::vector<Pack::Change>> changes = pack_->changes_after(last_change_);
+    if (!changes) return changes.error();
+    for (const Pack::Change& change : *changes) {
+        if (change.number - 1 != last_change_) return scan(false);
+        last_change_ = change.number;
+        if (!change.old_name.empty()) rename(change);
+        touch(change.name);
+    }
+    for (const DirectoryWatch::Change& change : local) {
+        if (check_name(change.name)) backlog_.insert(change.name);
+    }
+    return is_complete && boot_now() < scan_due_ ? ok_status() : scan(true);
+}
+
+Status Unpacker::scan(bool is_routine) {
+    Result<std::vector<std::string>> names = pack_->names();
+    const Result<int64_t> last = pack_->last_change();
+    if (!names || !last) return names ? last.error() : names.error();
+    scan_due_ = boot_now() + kRescanEvery;
+    for (const std::string& directory : watch_->patterns().directories()) {
+        Status listed = make_parents(layout_.root(), directory);
+        if (listed) listed = watch_->list(directory, "", *names);
+        ledger_.set_problem("./" + directory, listed);
+        if (!listed) scan_due_ = boot_now() + 1s;
+    }
+    for (const auto& [name, known] : ledger_.files()) names->push_back(name);
+    for (const std::string& name : *names) {
+        if (check_name(name)) backlog_.insert(name);
+    }
+    if (!is_routine && !backlog_shows_) backlog_shows_ = seen_;
+    last_change_ = *last;
+    return ok_status();
+}
+
+// This only spares a copy: update() makes both names equal to the pack in any case. A reader's WAL
+// would stay under the old name.
+void Unpacker::rename(const Pack::Change& change) {
+    const Behind& old = touch(change.old_name);
+    if (old.is_long || doubted_.contains(change.old_name) || old.failing_since.ns != 0 ||
+        open_.contains(change.name))
+        return;
+    close(change.old_name);
+    KnownFile known = ledger_.get(change.old_name);
+    const std::string from = layout_.path_of(change.old_name);
+    const std::string to = layout_.path_of(change.name);
+    if (!is_at_rest(from, known.place) || !make_parents(layout_.root(), change.name) ||
+        path_exists(to + "-wal") || !rename_to_new(from, to))
+        return;
+    if (const Result<FileStamp> stamp = stamp_of(to)) known.place.stamp = *stamp;
+    ledger_.set(change.name, known);
+    ledger_.set(change.old_name, {});
+    note(NoteLevel::info, "database renamed", {{"name", change.name}, {"from", change.old_name}});
+}
+
+FileCopy& Unpacker::copy_of(const std::string& name) {
+    Open& open = open_[name];
+    open.used = boot_now();
+    if (!open.copy) {
+        open.copy = std::make_unique<FileCopy>(api_, layout_, name, ledger_.get(name),
+                                               doubted_.contains(name));
+    }
+    return *open.copy;
+}
+
+void Unpacker::updated(const std::string& name, const Result<bool>& outcome) {
+    const FileCopy& copy = *open_.at(name).copy;
+    ledger_.set(name, copy.known());
+    if (!copy.is_doubted()) doubted_.erase(name);
+    Behind& behind = behind_.at(name);
+    if (!outcome) {
+        const Instant now = boot_now();
+        if (behind.failing_since.ns == 0) behind.failing_since = now;
+        behind.due = now + std::clamp<Nanos>((now - behind.failing_since) / 8, 1ms, 1s);
+        failure_ = outcome.error();
+        if (now - behind.failing_since >= kLockedFilePatience) ledger_.set_problem(name, failure_);
+    } else if (!*outcome) {
+        behind.is_long = true;
+    } else {
+        behind_.erase(name);
+        ledger_.set_problem(name, ok_status());
+        if (!copy.is_open() || open_.size() > open_max_) close(name);
+    }
+}
+
+void Unpacker::begin_long_work(const std::string& name) {
+    long_name_ = name;
+    long_began_ = seen_;
+    long_work_ = std::async(std::launch::async, [this, &copy = copy_of(name)]() -> Result<bool> {
+        const auto pack = Pack::open(api_, layout_.db);
+        if (!pack) return pack.error();
+        TANIST_TRY((*pack)->begin_read());
+        return copy.update(**pack, UINT64_MAX);
+    });
+}
+
+void Unpacker::end_long_work() {
+    if (!long_work_.valid()) return;
+    const std::string name = std::exchange(long_name_, "");
+    const Result<bool> outcome = long_work_.get();
+    updated(name, outcome);
+    if (outcome) touch(name).shown = long_began_;  // the pack may have gone on
+}
+
+void Unpacker::close(const std::string& name) {
+    const auto open = open_.extract(name);
+    if (!open) return;
+    open.mapped().copy->close();
+    ledger_.set(name, open.mapped().copy->known());
+}
+
+void Unpacker::close_idle() {
+    const Instant now = boot_now();
+    close_due_ = now + 1s;
+    for (auto next = open_.begin(); next != open_.end();) {
+        auto& [name, open] = *next++;
+        if (now - open.used < kCloseAfter || behind_.contains(name)) continue;
+        open.used = now;
+        if (open.copy->write_back()) close(std::string(name));
+        if (boot_now() - now < kChoreLongest) continue;
+        close_due_ = boot_now() + kChoreLongest;
+        return;
+    }
+}
+
+// A file that is replaced all the time must not fill the disk. So if the copies take more than is
+// free, only the oldest and the newest of each name stay.
+Status Unpacker::delete_removed() {
+    const Result<std::vector<std::string>> files = list_directory(layout_.removed());
+    std::map<std::string, NameSet> copies;
+    uint64_t bytes = 0;
+    for (const std::string& file : files ? *files : std::vector<std::string>()) {
+        if (const auto stamp = stamp_of(layout_.removed() + "/" + file)) bytes += stamp->bytes;
+        if (file[0] != '.' && !file.ends_with("-wal") && !file.ends_with("-shm"))
+            copies[file.substr(file.find('-') + 1)].insert(file);
+    }
+    const Result<uint64_t> free = free_bytes(layout_.directory);
+    const bool has_room = !free || *free >= bytes;
+    for (const auto& [name, dated] : copies) {
+        bool has_oldest = false;
+        for (const std::string& file : dated) {
+            const bool is_young = Nanos(unix_now_ns() - std::atoll(file.c_str())) < keep_removed_;
+            if (is_young &&
+                (has_room || !std::exchange(has_oldest, true) || file == *dated.rbegin()))
+                continue;
+            TANIST_TRY(remove_wal_of(layout_.removed() + "/" + file));
+            TANIST_TRY(remove_path(layout_.removed() + "/" + file));
+        }
+    }
+    return ok_status();
+}
+
+}  // namespace tanist

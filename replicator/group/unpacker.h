@@ -1,0 +1,86 @@
+// On a group's replica the pack is the truth, and the unpacker makes the files equal to it. The
+// apply thread calls it after each commit to the pack. Long work on one file goes to a second
+// thread, so that it delays no other file. A file stays open only while it changes.
+#pragma once
+
+#include <future>
+
+#include "replicator/group/file_copy.h"
+#include "replicator/shm/control_block.h"
+
+namespace tanist {
+
+class Unpacker {
+  public:
+    // `control` must outlive this object.
+    Unpacker(const SqliteApi& api, const Layout& layout, Control& control, Nanos keep_removed);
+    ~Unpacker();
+
+    // The pack is at `applied`. Returns the LSN that all files have reached. On a former primary
+    // the first call compares every file, so make it before the pack changes.
+    Lsn catch_up(Lsn applied);
+    Nanos until_due() const;  // then call catch_up() again
+    // The same, but does long work at once. An error names a file that is not equal to the pack.
+    Status finish(Lsn applied);
+    // Makes the files the truth: finishes, closes and syncs them, then removes Layout::follows().
+    // Layout::behind() names the files that are not equal to the pack.
+    Status hand_over();
+
+  private:
+    struct Behind {
+        Lsn shown;
+        Instant due;
+        Instant failing_since;  // zero: it has not failed
+        bool is_long = false;
+    };
+    struct Open {
+        std::unique_ptr<FileCopy> copy;
+        Instant used;
+    };
+
+    void round(Lsn applied, uint64_t bytes_max);
+    Status unpack(Lsn applied, uint64_t bytes_max);
+    Status update_files(uint64_t bytes_max);
+    Status open_pack();
+    Status find_changes();
+    Status scan(bool is_routine);
+
+    Behind& touch(const std::string& name);
+    void rename(const Pack::Change& change);
+    FileCopy& copy_of(const std::string& name);
+    void updated(const std::string& name, const Result<bool>& outcome);
+    void begin_long_work(const std::string& name);
+    void end_long_work();
+    void close(const std::string& name);
+    void close_idle();
+    Status delete_removed();
+
+    const SqliteApi& api_;
+    const Layout layout_;
+    Control& control_;
+    const Nanos keep_removed_;
+    const size_t open_max_;
+    Ledger ledger_;
+    std::unique_ptr<Pack> pack_;  // null after an error
+    std::optional<DirectoryWatch> watch_;
+    std::map<std::string, Behind> behind_;
+    std::unordered_map<std::string, Open> open_;
+    std::set<std::string> backlog_;     // to check when there is time
+    std::optional<Lsn> backlog_shows_;  // nothing: they are believed to be up to date
+    Error failure_;                     // the last one
+    bool follows_;                      // Layout::follows() exists
+    // See FileCopy. A former primary doubts all files but `trusted_`, until `follows_` is true.
+    NameSet doubted_;
+    NameSet doubts_saved_;
+    NameSet trusted_;
+    int64_t last_change_ = 0;
+    Lsn seen_;  // `behind_` has every file that changed up to here
+    Instant scan_due_;
+    Instant close_due_;
+    Instant delete_due_;
+    std::string long_name_;  // its FileCopy belongs to the second thread; "": none
+    Lsn long_began_;
+    std::future<Result<bool>> long_work_;
+};
+
+}  // namespace tanist

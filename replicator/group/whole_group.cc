@@ -1,0 +1,283 @@
+#include "replicator/group/whole_group.h"
+
+#include <algorithm>
+
+#include "replicator/group/file_copy.h"
+#include "replicator/group/pack_job.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/event.h"
+
+namespace tanist {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr int kLooksAtFile = 20;
+constexpr Nanos kBetweenLooks = 5ms;
+constexpr Nanos kCommitEvery = 100ms;
+constexpr Nanos kDaemonFollowsWithin = 3s;
+
+bool may_pass_soon(const Error& error) {
+    return error.code == Errc::busy || error.code == Errc::refused;
+}
+
+Result<std::unique_ptr<Pack>> open_to_read(const SqliteApi& api, const std::string& path) {
+    auto pack = Pack::open(api, path);
+    if (pack) TANIST_TRY((*pack)->begin_read());
+    return pack;
+}
+
+Result<Patterns> patterns_in(const SqliteApi& api, const std::string& pack) {
+    const auto opened = open_to_read(api, pack);
+    return opened ? (*opened)->patterns() : opened.error();
+}
+
+Result<std::vector<std::string>> list_files(const Layout& layout) {
+    const Result<Patterns> patterns = Patterns::read(layout);
+    if (!patterns) return patterns.error();
+    std::vector<std::string> names;
+    for (const std::string& directory : patterns->directories()) {
+        const auto files = list_directory(layout.path_of(directory));
+        if (!files) return files.error();
+        for (const std::string& file : *files) {
+            if (patterns->match(directory + file)) names.push_back(directory + file);
+        }
+    }
+    return names;
+}
+
+Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
+                            Instant& committed) {
+    TANIST_TRY(view.look_steadily());
+    const Result<bool> marked = view.is_marked();
+    Result<PackJob> job = marked ? PackJob::begin(pack, view, name, {}) : marked.error();
+    if (!job) return job.error();
+    for (;;) {
+        if (boot_now() - committed >= kCommitEvery) {
+            TANIST_TRY(pack.commit());
+            TANIST_TRY(pack.begin_write());
+            committed = boot_now();
+        }
+        const Result<bool> done = job->step(pack, view);
+        if (!done) return done.error();
+        if (*done) return KnownFile{job->file().tag, view.place(), *marked, job->file().life};
+    }
+}
+
+Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
+    const Result<Patterns> patterns = Patterns::read(layout);
+    const Result<std::vector<std::string>> names = list_files(layout);
+    if (!patterns || !names) return patterns ? names.error() : patterns.error();
+    Ledger ledger(layout);
+    TANIST_TRY(pack.begin_write());
+    TANIST_TRY(pack.set_patterns(*patterns));
+    NameSet missing;
+    for (const auto& [name, known] : ledger.files()) {
+        if (patterns->match(name)) missing.insert(name);
+    }
+    Instant committed = boot_now();
+    for (const std::string& name : *names) {
+        if (!check_name(name) || !refuse_own_node(layout.path_of(name))) continue;
+        FileView view(api, layout.path_of(name));
+        // The packer goes on trying, and reports the file.
+        for (int looks = 0; looks < kLooksAtFile; ++looks, pause_for(kBetweenLooks)) {
+            const Result<KnownFile> known = pack_file(pack, view, name, committed);
+            if (pack.failed()) return known.error();
+            if (known) ledger.set(name, *known);
+            if (known) missing.erase(name);
+            if (known || !may_pass_soon(known.error())) break;
+        }
+    }
+    if (!missing.empty()) {
+        return Error{Errc::refused, layout.path_of(*missing.begin()) +
+                                        " is missing or cannot be read, so the replicas would "
+                                        "delete it; copy it from a replica, or remove " +
+                                        layout.ledger()};
+    }
+    ledger.save();
+    return pack.commit();
+}
+
+Status extract_named(Pack& pack, const std::string& name, const Extraction& how) {
+    const auto packed = pack.find(name);
+    if (!packed) return packed.error();
+    if (!*packed) return invalid("the group has no database " + name + " at that position");
+    return extract(pack, **packed, how);
+}
+
+// The pages in which one file has differed from the pack at every look.
+struct Difference {
+    int64_t tag = 0;
+    PageList pages;
+};
+
+// A page that the pack has got since the last look was only on its way.
+Status narrow(const SqliteApi& api, const Layout& layout, Pack& pack, const std::string& name,
+              Difference& difference) {
+    const auto packed = pack.find(name);
+    if (!packed) return packed.error();
+    FileView view(api, layout.path_of(name));
+    Status looked = view.look();
+    if (looked && view.bytes() >= limits::kLargeFileBytes) looked = view.look_steadily();
+    if (!looked) return looked.error().code == Errc::not_found && !*packed ? ok_status() : looked;
+    if (!*packed || (*packed)->page_bytes != view.page_bytes())
+        return Error{Errc::corrupt, "the pack does not have this database"};
+    PageList pages = difference.pages;
+    const auto arrived = pack.changed_since(**packed, difference.tag);
+    if (!arrived) return arrived.error();
+    if (*arrived) {
+        std::erase_if(pages, [&](uint32_t n) { return std::ranges::binary_search(**arrived, n); });
+    } else {
+        add_range(pages, 0, (*packed)->pages);
+    }
+    normalize(pages, (*packed)->pages);
+    const Result<PageList> differing = differing_pages(view, pack, **packed, pages);
+    if (!differing) return differing.error();
+    difference = {(*packed)->tag, *differing};
+    if (differing->empty()) return ok_status();
+    return Error{Errc::corrupt,
+                 "pages that differ from the pack: " + std::to_string(differing->size())};
+}
+
+}  // namespace
+
+Status make_pack(const SqliteApi& api, const Layout& layout) {
+    if (path_exists(layout.db)) return check_pack(api, layout.db);
+    const std::string unfinished = layout.db + "-new";
+    TANIST_TRY(remove_path(unfinished));
+    TANIST_TRY(remove_wal_of(unfinished));
+    TANIST_TRY(Pack::create(api, unfinished));
+    {
+        const auto pack = Pack::open(api, unfinished);
+        if (!pack) return pack.error();
+        TANIST_TRY(fill_pack(api, layout, **pack));
+    }
+    if (path_exists(unfinished + "-wal"))
+        return Error{Errc::no_space, unfinished + " could not be completed; make room on its disk"};
+    TANIST_TRY(remove_wal_of(layout.db));
+    TANIST_TRY(write_names(layout.behind(), {}));
+    TANIST_TRY(rename_to_new(unfinished, layout.db));
+    return sync_directory(layout.root());
+}
+
+Status check_pack(const SqliteApi& api, const std::string& path) {
+    if (!path_exists(path))
+        return invalid(path + " is missing; make it anew: tanist init " + directory_of(path));
+    TANIST_TRY(open_to_read(api, path));
+    return ok_status();
+}
+
+Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout) {
+    if (path_exists(layout.patterns()) && !path_exists(layout.follows()))
+        return Patterns::read(layout);
+    const Result<Patterns> patterns = patterns_in(api, layout.db);
+    if (patterns) TANIST_TRY(patterns->write(layout));
+    return patterns;
+}
+
+Status change_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns) {
+    const Result<Patterns> before = Patterns::read(layout);
+    if (!path_exists(layout.db) || (before && *before == patterns)) return patterns.write(layout);
+    const auto pack = open_to_read(api, layout.db);
+    const auto names = pack ? (*pack)->names() : pack.error();
+    if (!names) return names.error();
+    for (const std::string& name : *names) {
+        if (patterns.match(name) || (before && !before->match(name))) continue;
+        return Error{Errc::refused, "the new patterns leave out " + layout.path_of(name) +
+                                        ", so the replicas would delete it; add its pattern, or "
+                                        "give the new ones to: tanist init --drop --pattern"};
+    }
+    return patterns.write(layout);
+}
+
+Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name) {
+    const auto pack = open_to_read(api, layout.db);
+    const auto packed = pack ? (*pack)->find(name) : pack.error();
+    if (!packed) return packed.error();
+    if (!*packed) return Error{Errc::not_found, "the group has no such database, or not yet"};
+    return uint64_t{(*packed)->pages} * (*packed)->page_bytes;
+}
+
+Status refuse_databases(const Layout& layout) {
+    const Result<std::vector<std::string>> names = list_files(layout);
+    if (!names || names->empty()) return names ? ok_status() : names.error();
+    return Error{Errc::refused, layout.root() + " holds " + names->front() +
+                                    "; choose an empty directory, make it a primary with tanist "
+                                    "init, or a replica with --replace"};
+}
+
+Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::string& pack,
+                                             const std::string& directory,
+                                             const std::string& only) {
+    const auto opened = open_to_read(api, pack);
+    if (!opened) return opened.error();
+    const auto names = only.empty() ? (*opened)->names() : std::vector{only};
+    if (!names) return names;
+    for (const std::string& name : *names) {
+        const std::string path = directory + "/" + name;
+        TANIST_TRY(check_name(name));
+        TANIST_TRY(make_parents(directory, name));
+        if (path_exists(path)) return Error{Errc::refused, path + " exists already; move it away"};
+        TANIST_TRY(extract_named(**opened, name, {path}));
+    }
+    const Result<Patterns> patterns = (*opened)->patterns();
+    if (!patterns) return patterns.error();
+    for (const std::string& below : patterns->directories())
+        TANIST_TRY(make_parents(directory, below));
+    TANIST_TRY(write_new_file(directory + Patterns::kOfCopy, false, [&](File& file) {
+        return file.write_at(0, view_of(patterns->lines()));
+    }));
+    TANIST_TRY(sync_file_system(directory));
+    return names;
+}
+
+Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout) {
+    TANIST_TRY(extract_all(api, pack, layout.root(), ""));
+    const Result<Patterns> patterns = patterns_in(api, pack);
+    return patterns ? patterns->write(layout) : patterns.error();
+}
+
+Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions) {
+    const auto pack = open_to_read(api, layout.db);
+    if (!pack) return pack.error();
+    const auto names = (*pack)->names_changed_by(transactions);
+    if (!names || names->empty()) return names ? ok_status() : names.error();
+    for (const std::string& name : *names) {
+        const Result<std::string> path = dated_path(layout.diverged_files(), name);
+        if (!path) return path.error();
+        TANIST_TRY(extract_named(**pack, name, {*path}));
+    }
+    return sync_file_system(layout.diverged_files());
+}
+
+Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
+                                    const std::string& only) {
+    const auto pack = open_to_read(api, layout.db);
+    if (!pack) return pack.error();
+    std::map<std::string, Difference> open;
+    for (const auto& names : {(*pack)->names(), list_files(layout)}) {
+        if (!names) return names.error();
+        for (const std::string& name : *names) {
+            if (only.empty() || name == only) open[name];
+        }
+    }
+    if (open.empty() && !only.empty())
+        return Error{Errc::not_found, layout.path_of(only) + " does not exist"};
+    FilesCompared result;
+    for (const auto& [name, difference] : open) result.names.push_back(name);
+    for (Instant give_up; !open.empty(); pause_for(10 * kBetweenLooks)) {
+        result.differing.clear();
+        for (auto& [name, difference] : open) {
+            TANIST_TRY((*pack)->commit());
+            TANIST_TRY((*pack)->begin_read());
+            const Status equal = narrow(api, layout, **pack, name, difference);
+            if (!equal) result.differing[name] = equal.error().message;
+        }
+        std::erase_if(open, [&](const auto& one) { return !result.differing.contains(one.first); });
+        if (give_up.ns == 0) give_up = boot_now() + kDaemonFollowsWithin;
+        if (boot_now() >= give_up) break;
+    }
+    return result;
+}
+
+}  // namespace tanist

@@ -1,0 +1,56 @@
+// Operations on a whole group, outside the packer and the unpacker.
+#pragma once
+
+#include <atomic>
+#include <map>
+
+#include "replicator/base/instant.h"
+#include "replicator/group/pack.h"
+
+namespace tanist {
+
+// Makes the pack of a primary from its files, unless it has one. The pack gets its name when it is
+// complete, so no replica ever takes a part of it for the whole. Requires: the group's directory.
+Status make_pack(const SqliteApi& api, const Layout& layout);
+// invalid: it is missing. version: it is some other database.
+Status check_pack(const SqliteApi& api, const std::string& path);
+// Those of the pack, if their file is lost or the node was just promoted. With others, databases
+// would count as deleted.
+Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout);
+// refused: the replicas would delete a database that the new patterns leave out.
+Status change_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns);
+// not_found: the pack has no database of this name.
+Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name);
+// refused: the directory has a database that a replica or a restore would displace.
+Status refuse_databases(const Layout& layout);
+
+// Writes the databases of a pack into a directory, as plain, writable and durable files. `only`:
+// one name, or "" for all. Replaces no file. Returns the names.
+Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::string& pack,
+                                             const std::string& directory, const std::string& only);
+// For a new primary whose pack comes from an archive: writes its patterns and its databases.
+Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout);
+// Copies at least the databases that the pack's last `transactions` have changed to
+// Layout::diverged_files().
+Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions);
+
+// Compares the files of this machine with its pack, while both may change. `only`: as above.
+struct FilesCompared {
+    std::vector<std::string> names;
+    std::map<std::string, std::string> differing;  // name and reason
+};
+Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
+                                    const std::string& only);
+
+// Moves a database between two groups whose primaries run on this machine. When the new group's
+// replicas have the new file, the old one becomes an empty database that takes no writes. After an
+// error other than unknown_outcome, nothing was moved.
+struct Moved {
+    Nanos pause;  // neither file took writes
+    std::string ack_before;
+    std::string ack;
+};
+Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const GroupFile& to,
+                            const std::atomic<bool>& cancelled);
+
+}  // namespace tanist

@@ -1,0 +1,42 @@
+// How a process learns the LSN that covers a commit to a database of a group. Requests go through
+// a FIFO, and answers through the control block. Either may be lost, so the process repeats its
+// request. Neither side keeps anything that the death of the other could leave behind.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "replicator/os/event.h"
+#include "replicator/os/layout.h"
+#include "replicator/shm/control_block.h"
+
+namespace tanist {
+
+struct PackRequest {
+    std::string name;
+    uint64_t inode = 0;    // if another file has the name, there is no answer
+    bool release = false;  // answer when the file is settled and the engine has closed it
+    uint32_t ticket = 0;
+};
+
+// The asking side of one request. It covers every commit that was visible when it was made.
+class PackQuestion {
+  public:
+    PackQuestion(const Layout& group, const Control& control, PackRequest request);
+    // Repeats the request if it is old. Control::wait_acks() wakes when an answer comes.
+    std::optional<Lsn> answer(const Control& control);
+    std::optional<Lsn> await(const Control& control, Nanos patience);
+
+  private:
+    void send();
+
+    std::string pipe_;
+    PackRequest request_;
+    Instant sent_;
+};
+
+std::vector<PackRequest> take_requests(const WakePipe& pipe);
+void answer_requests(const Control& control, const std::vector<uint32_t>& tickets, Lsn lsn);
+
+}  // namespace tanist

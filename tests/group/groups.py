@@ -1,0 +1,203 @@
+"""What the tests of groups share. A node is a directory with a short name: a, b, c."""
+import concurrent.futures
+import contextlib
+import glob
+import hashlib
+import itertools
+import os
+import sqlite3
+import subprocess
+import sys
+import time
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)) + '/../archive')
+from lab import Lab, eventually as wait_until
+
+PATIENCE = int(os.environ.get('TANIST_TEST_PATIENCE', 60))
+AUTOMATIC = ('--failover', 'automatic')
+UNCONFIRMED = 21770
+CASES = []
+case = CASES.append
+beside = concurrent.futures.ThreadPoolExecutor(8).submit
+
+
+def insert(db, value):
+    db.execute('INSERT INTO t VALUES(?)', (value,))
+
+
+def write_until_refused(opened):
+    """Returns the values that were committed, and the error."""
+    with opened() as db:
+        for value in itertools.count():
+            if code := failure(db, f'INSERT INTO t VALUES({value})'):
+                return list(range(value)), code
+            time.sleep(0.001)  # a lock that is never free starves every other process
+
+
+def eventually(holds, what='', seconds=PATIENCE):
+    return wait_until(holds, what, seconds)
+
+
+def stock(path, mode='rwc'):
+    """A connection without the extension."""
+    db = sqlite3.connect(f'file:{path}?vfs=unix&mode={mode}', uri=True, isolation_level=None,
+                         timeout=PATIENCE)
+    return contextlib.closing(db)
+
+
+def run(path, script):
+    with stock(path) as db:
+        db.executescript(script)
+
+
+def create(path, *values, page=4096, megabytes=0, journal='wal'):
+    run(path, f'''PRAGMA page_size={page}; PRAGMA synchronous=OFF; PRAGMA journal_mode={journal};
+        BEGIN; CREATE TABLE t(v); CREATE TABLE ballast(b);''' +
+        'INSERT INTO ballast VALUES(randomblob(1000000));' * megabytes +
+        ''.join(f'INSERT INTO t VALUES({value});' for value in values) + 'COMMIT')
+
+
+def values(path):
+    """None: there is no such database."""
+    with contextlib.suppress(sqlite3.Error), stock(path, 'rw') as db:
+        return [value for value, in db.execute('SELECT v FROM t')]
+
+
+def removed(node):
+    return [values(path) for path in sorted(glob.glob(node + '/.group-tanist/removed/*.db'))]
+
+
+def shows(path, *wanted):
+    eventually(lambda: values(path) == list(wanted), f'{path} shows {wanted}')
+
+
+def digest(path):
+    with contextlib.suppress(sqlite3.Error), stock(path, 'rw') as db:
+        image = db.serialize()
+        return hashlib.sha1(image[:18] + image[20:24] + image[28:92] + image[96:]).hexdigest()
+
+
+def digests(node):
+    return {name: digest(f'{node}/{name}')
+            for name in glob.glob('**/*.db', root_dir=node, recursive=True)}
+
+
+def become_equal(first, *others):
+    wanted = digests(first)
+    assert None not in wanted.values()
+    for node in others:
+        eventually(lambda: digests(node) == wanted, f'{node} equals {first}')
+
+
+def failure(db, sql):
+    """The extended code, or None."""
+    try:
+        db.execute(sql)
+    except sqlite3.Error as error:
+        return error.sqlite_errorcode
+
+
+def is_read_only(path):
+    with stock(path, 'rw') as db:
+        return failure(db, 'BEGIN IMMEDIATE') == sqlite3.SQLITE_READONLY or \
+            failure(db, 'DELETE FROM t') == sqlite3.SQLITE_READONLY
+
+
+class Groups(Lab):
+    def __enter__(self):
+        super().__enter__()
+        os.mkdir('a')
+        self.nodes, self.options = {}, ()
+        return self
+
+    def endpoint(self, node):
+        return f'ipc://{self.folder}/{node}.sock'
+
+    def serve(self, node, *words):
+        process = self.spawn([self.build + '/tanistd', '--listen', self.endpoint(node), *words],
+                             node + '.log', stdout=subprocess.PIPE)
+        assert ' ready' in process.stdout.readline(), open(node + '.log').read()[-2000:]
+        self.nodes[node] = process
+
+    def start(self, node, *options):
+        self.serve(node, '--db', node + '/', *self.options, *options)
+
+    def refusal(self, *words):
+        done = subprocess.run([self.build + '/tanistd', *words], capture_output=True, text=True,
+                              timeout=PATIENCE)
+        assert done.returncode != 0
+        return done.stderr
+
+    def kill(self, *nodes):
+        for node in nodes:
+            self.nodes[node].kill()
+        for node in nodes:
+            self.nodes.pop(node).wait()
+
+    def set(self, node, **settings):
+        with open(node + '/.group-tanist/tanist.toml', 'a') as file:
+            file.writelines(f'{name} = "{value}"\n' for name, value in settings.items())
+
+    def add(self, primary, node):
+        self.must('members', 'add', primary, self.endpoint(node), '--name', node)
+
+    def cluster(self, nodes='ab', *options, **settings):
+        """The first node is the primary, and has the settings."""
+        self.options = options
+        os.makedirs(nodes[0], exist_ok=True)
+        self.must('init', nodes[0])
+        self.set(nodes[0], **settings)
+        for node in nodes[1:]:
+            self.start(node)
+            self.add(nodes[0], node)
+        self.start(nodes[0])
+        self.streams(nodes[0], len(nodes) - 1)
+
+    def streams(self, primary, count=1):
+        def all_have_all():
+            status = self.must('status', primary)
+            return status['role'] == 'primary' and status.get('databases') and \
+                status['databases']['pending'] <= status['databases']['with_problem'] and \
+                count == sum(one['state'] == 'streaming' and one['applied'] == status['log']['end']
+                             for one in status.get('replicas', []))
+        eventually(all_have_all, 'the replicas stream', 3 * PATIENCE)
+
+    def leader(self):
+        def is_open(node):
+            return (self.must('status', node)['failover'] or {}).get('gate') == 'open'
+        return eventually(lambda: next(filter(is_open, self.nodes), None), 'a node leads')
+
+    def fail_over(self, old='a', new='b'):
+        if old in self.nodes:
+            self.kill(old)
+        self.must('promote', new, '--force', '--accept-loss', '--assert-fenced', self.endpoint(old), '--yes')
+
+    @contextlib.contextmanager
+    def write_lock(self, path):
+        """Another process holds WRITE, so readers go on and the daemon cannot write."""
+        holder = self.spawn([sys.executable, '-c', f"""if 1:
+            import fcntl, signal, sqlite3
+            (db := sqlite3.connect('{path}')).execute('PRAGMA schema_version').fetchall()
+            fcntl.lockf(index := open('{path}-shm', 'r+'), fcntl.LOCK_EX, 1, 120)
+            print(flush=True), signal.pause()"""], 'holder.log', stdout=subprocess.PIPE)
+        assert holder.stdout.readline()
+        yield
+        holder.kill()
+
+    def databases(self, node):
+        return self.must('status', node)['databases']
+
+    def saved(self, target):
+        return [values(one['path']) for one in self.must('diverged', 'list', target)['diverged']]
+
+    def waiting(self, path, rule='durable:1', timeout=f'{PATIENCE}s'):
+        db = self.connect(path)
+        db.executescript(f"PRAGMA tanist_ack='{rule}'; PRAGMA tanist_ack_timeout='{timeout}'")
+        return db
+
+    def bytes_read(self, node):
+        return int(open(f'/proc/{self.nodes[node].pid}/io').readline().split()[1])
+
+    def open_files(self, node):
+        return [os.path.realpath(fd) for fd in glob.glob(f'/proc/{self.nodes[node].pid}/fd/*')]

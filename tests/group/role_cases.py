@@ -1,0 +1,256 @@
+"""The gate, changes of role, and moves."""
+import pathlib
+import shutil
+import types
+
+from groups import *
+
+
+@case
+def a_switchover_loses_no_commit_of_any_writer(lab):
+    kinds = {'stock': stock, 'async': lab.connect, 'waiting': lab.waiting, 'journal': stock,
+             'brief': lambda path: contextlib.nullcontext(types.SimpleNamespace(execute=lambda sql: run(path, sql)))}
+    for name in kinds:
+        create(f'a/{name}.db', journal='delete' if name == 'journal' else 'wal')
+    lab.cluster()
+    writers = {name: beside(write_until_refused, lambda name=name: kinds[name](f'a/{name}.db'))
+               for name in kinds}
+    eventually(lambda: all(values(f'a/{name}.db') for name in kinds))
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--to', 'b'))
+    for name, writer in writers.items():
+        committed, code = writer.result()
+        assert values(f'b/{name}.db') == committed and code & 255 == sqlite3.SQLITE_READONLY, (name, code)
+        lab.streams('b')
+        run(f'b/{name}.db', 'DELETE FROM t')
+    become_equal('b', 'a')
+    assert lab.saved('a') == []
+
+
+@case
+def an_open_transaction_stops_a_switchover_and_writers_go_on(lab):
+    create('a/x.db')
+    create('a/y.db')
+    lab.cluster()
+    slow, other = lab.connect('a/x.db'), lab.waiting('a/y.db')
+    slow.execute('BEGIN IMMEDIATE')
+    assert 'error' in lab.tanist('switchover', 'a', '--to', 'b')
+    insert(other, 1)
+
+
+@case
+def a_failover_saves_the_databases_whose_commits_it_discards(lab):
+    for name in 'packed', 'unseen', 'same':
+        create(f'a/{name}.db', 0)
+    lab.cluster()
+    lab.kill('b')
+    lab.connect('a/packed.db').executescript('INSERT INTO t VALUES(1); PRAGMA tanist_position')
+    lab.kill('a')
+    run('a/unseen.db', 'INSERT INTO t VALUES(2)')
+    create('a/new.db', 3)
+    lab.start('b')
+    lab.fail_over()
+    lab.start('a')
+    become_equal('b', 'a')
+    assert [lab.saved(f'a/{name}.db') for name in ('packed', 'unseen', 'new')] == [[[0, 1]], [[0, 2]], [[3]]]
+
+
+@case
+def a_file_that_is_behind_on_a_new_primary_stops_only_its_own_writers(lab):
+    create('a/x.db')
+    create('a/y.db')
+    lab.cluster()
+    with stock('b/x.db') as reader:
+        reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t')
+        insert(lab.waiting('a/x.db'), 1)
+        eventually(lambda: 'is behind on' in lab.must('status', 'a')['notice'])
+        lab.fail_over()
+        insert(lab.connect('b/y.db'), 1)
+        eventually(lambda: 'takes no writes yet' in lab.databases('b/x.db')['asked']['problem'])
+        lab.kill('b')
+    assert is_read_only('b/x.db') and failure(lab.connect('b/x.db').execute('PRAGMA busy_timeout=0'), 'DELETE FROM t')
+    lab.start('b')
+    insert(lab.connect('b/x.db'), 2)
+    assert values('b/x.db') == [1, 2]
+
+
+@case
+def a_reader_of_a_deleted_database_is_told(lab):
+    create('a/x.db', 1)
+    lab.cluster()
+    assert not failure(reader := lab.connect('b/x.db'), 'SELECT * FROM t')
+    os.remove('a/x.db')
+    eventually(lambda: removed('b'))
+    create('a/x.db', 2)
+    shows('b/x.db', 2)
+    assert failure(reader, "PRAGMA tanist_wait='1:1'") and failure(reader, 'SELECT * FROM t')
+    lab.fail_over()
+    assert failure(reader, 'SELECT * FROM t')
+
+
+@case
+def a_fenced_file_that_cannot_be_saved_is_not_overwritten_after_a_restart(lab):
+    create('a/x.db', 1)
+    lab.cluster()
+    lab.must('fence', 'a')
+    create('new', 2)
+    os.rename('new', 'a/x.db')
+    eventually(lambda: pathlib.Path('a/x.db').read_bytes()[18] == 3)
+    os.makedirs('a/.group-tanist/diverged', exist_ok=True)
+    (obstacle := pathlib.Path('a/.group-tanist/diverged/files')).touch()
+    lab.fail_over()
+    lab.start('a')
+    eventually(lambda: os.path.exists('a/.group-tanist/follows'))
+    lab.kill('a')
+    obstacle.unlink()
+    lab.start('a')
+    shows('a/x.db', 1)
+    assert [2] in lab.saved('a')
+
+
+@case
+def a_fence_stops_a_connection_without_a_wal_and_new_files(lab):
+    create('a/x.db', journal='delete')
+    lab.cluster()
+    with stock('a/x.db') as db:
+        insert(db, 1)
+        lab.must('fence', 'a')
+        assert failure(db, 'INSERT INTO t VALUES(2)') == sqlite3.SQLITE_READONLY
+    create('new')
+    os.rename('new', 'a/new.db')
+    eventually(lambda: is_read_only('a/new.db'))
+
+
+@case
+def a_moved_database_does_not_return_by_a_failover_or_an_open(lab):
+    create('a/x.db', 1, page=65536)
+    lab.cluster('ab', ack='applied:1')
+    lab.cluster('cd')
+    assert lab.must('move', 'a/x.db', '--to', 'c')['ack_before'] == 'applied:1'
+    assert failure(lab.connect('a/x.db'), 'CREATE TABLE u(v)') == sqlite3.SQLITE_READONLY
+    lab.fail_over()
+    lab.streams('b', 0)
+    assert failure(lab.connect('b/x.db'), 'CREATE TABLE u(v)') and values('b/x.db') is None
+    assert not lab.tanist('backup', 'b', 'copy').get('error') and values('c/x.db') == [1]
+
+
+@case
+def root_serves_the_group_of_another_user(lab):
+    if os.getuid() != 0:
+        return
+    create('a/x.db')
+    shutil.copy(lab.build + '/tanist.so', '.')
+    subprocess.run(['chown', '-R', 'nobody:', '.'], check=True)
+    os.chmod('.', 0o755)
+    lab.cluster(ack='applied:1')
+    write = lambda user, path: subprocess.run(
+        ['sqlite3', '-bail', '-cmd', '.load ./tanist', '-cmd', '.open ' + path, '-cmd', '.timeout 9000', ':memory:',
+         'CREATE TABLE IF NOT EXISTS t(v); INSERT INTO t VALUES(1)'], user=user, capture_output=True).returncode == 0
+    assert write('nobody', 'a/x.db') and write('root', 'a/y.db') and values('b/y.db') == [1]
+    os.chmod('a/x.db', 0o666)
+    write('daemon', 'a/x.db')
+    lab.must('switchover', 'a', '--to', 'b')
+    lab.streams('b')
+    lab.must('backup', 'b', 'copy')
+    assert write('nobody', 'b/y.db') and values('b/x.db') == [1]
+    assert not subprocess.check_output('find a b copy ! -user nobody'.split())
+
+
+@case
+def exclusive_mode_does_not_pass_the_gate(lab):
+    create('a/x.db')
+    lab.cluster()
+    db = lab.connect(':memory:')
+    db.executescript("ATTACH 'a/x.db' AS x; INSERT INTO t VALUES(1); PRAGMA locking_mode=EXCLUSIVE")
+    assert failure(db, 'INSERT INTO t VALUES(2)')
+
+
+@case
+def leaving_wal_mode_does_not_pass_the_gate(lab):
+    lab.cluster()
+    for mode, is_new, same in itertools.product(['delete', 'memory', 'off', 'wal'], [0, 1], [0, 1]):
+        path = f'a/{mode}{is_new}{same}.db'
+        is_new or create(path)
+        with contextlib.closing(lab.connect(':memory:')) as db:
+            db.executescript(f"ATTACH '{path}' AS x; PRAGMA locking_mode=EXCLUSIVE; PRAGMA busy_timeout=0")
+            failure(db, 'PRAGMA journal_mode=' + mode)
+            failure(db, 'CREATE TABLE x.t(v)')  # a first transaction passes the gate
+            assert failure(db, 'CREATE TABLE x.u(v)'), path
+            # A WAL finds its database by the thread's last lock.
+            failure(other := sqlite3.connect(path if same else 'a/other.db', timeout=0), 'PRAGMA schema_version')
+            assert failure(db, 'CREATE TABLE x.u(v)'), path
+
+
+@case
+def a_database_is_created_in_all_usual_ways_and_its_first_commit_waits(lab):
+    create('a/x.db', 1, page=8192)
+    lab.cluster(ack='applied:1', ack_timeout=f'{PATIENCE}s')
+    (model := lab.connect('a/x.db')).execute("VACUUM INTO 'a/v.db'")
+    model.backup(copy := lab.connect('a/k.db'))
+    assert values('b/v.db') == values('b/k.db') == [1] and not failure(copy, 'DELETE FROM t')
+    for name, first in ('m', 'PRAGMA auto_vacuum=2'), ('n', 'BEGIN; CREATE TABLE u(v); ROLLBACK'):
+        db = lab.connect(f'a/{name}.db').executescript('PRAGMA page_size=16384;' + first)
+        assert db.execute('PRAGMA journal_mode=WAL').fetchall() == [('wal',)]
+        db.executescript('CREATE TABLE t(v); INSERT INTO t SELECT * FROM pragma_page_size')
+        assert values(f'b/{name}.db') == [16384]
+    lab.kill('b')
+    assert failure(lab.waiting('a/late.db', timeout='200ms'), 'CREATE TABLE t(v)') == UNCONFIRMED
+    db = lab.connect('a/p.db').executescript("ATTACH 'a/q.db' AS q; BEGIN; CREATE TABLE t(v); CREATE TABLE q.t(v)")
+    assert failure(db, 'COMMIT')
+    db = lab.connect('a/fenced.db').executescript('BEGIN; CREATE TABLE t(v)')
+    lab.must('fence', 'a')
+    assert failure(db, 'COMMIT') and values('a/fenced.db') is None
+
+
+@case
+def permissions_of_one_file_or_directory_stop_no_change_of_role(lab):
+    os.mkdir('a/t')
+    for name, mode in ('t/x', 0o600), ('y', 0o600), ('lookup', 0o444), ('secret', 0):
+        create(f'a/{name}.db', journal='delete')
+        os.chmod(f'a/{name}.db', mode)
+    subprocess.run(['chown', '-fR', 'nobody:', '.'])  # root has every permission
+    lab.must('init', 'a', '--pattern', 't/*.db', '--pattern', '*.db')
+    lab.cluster()
+    lab.must('switchover', 'a', '--to', 'b')
+    lab.streams('b')
+    insert(lab.waiting('b/y.db', 'applied:1'), 1)
+    os.chmod('a/t', 0)
+    lab.fail_over('b', 'a')
+    insert(lab.connect('a/y.db'), 2)
+    os.chmod('a/t', 0o700)
+    insert(lab.connect('a/t/x.db'), 3)
+
+
+@case
+def an_interrupted_move_leaves_one_database(lab):
+    create('a/x.db', 1)
+    lab.cluster('ab')
+    lab.cluster('cd')
+    with lab.write_lock('a/x.db'):
+        mover = lab.spawn([lab.build + '/tanist', 'move', 'a/x.db', '--to', 'c'], 'move.log')
+        eventually(lambda: os.path.exists('c/x.db'))
+        mover.terminate()
+    assert mover.wait() != 0 and values('a/x.db') == [1] and not glob.glob('c/*')
+
+
+@case
+def a_fence_stops_all_writers_until_it_ends(lab):
+    create('a/x.db')
+    lab.cluster()
+    lab.must('fence', 'a')
+    assert is_read_only('a/x.db') and failure(lab.connect('a/x.db'), 'DELETE FROM t')
+    lab.must('unfence', 'a')
+    run('a/x.db', 'INSERT INTO t VALUES(1)')
+    shows('b/x.db', 1)
+
+
+@case
+def a_move_loses_no_commit_and_ends_writes_to_the_old_file(lab):
+    lab.cluster('ab')
+    lab.cluster('cd')
+    for name, opened in ('stock', stock), ('extension', lab.waiting):
+        create(f'a/{name}.db', megabytes=6)
+        writer = beside(write_until_refused, lambda: opened(f'a/{name}.db'))
+        eventually(lambda: values(f'b/{name}.db'))
+        lab.must('move', f'a/{name}.db', '--to', 'c')
+        shows(f'd/{name}.db', *writer.result()[0])
+    eventually(lambda: not any(map(values, glob.glob('[ab]/*.db'))))
