@@ -300,7 +300,7 @@ Status LogReader::State::open_cached(ByteView record, Bytes& out) {
     };
     const size_t at = out.size();
     out.resize(at + head.header.record_bytes());
-    std::ranges::copy(head.bytes, &out[at]);
+    std::copy(head.bytes.begin(), head.bytes.end(), &out[at]);
     const MutableBytes payload = MutableBytes(out).subspan(
         at + kRecordHeaderBytes, static_cast<size_t>(head.header.payload_bytes));
     Status opened =

@@ -11,6 +11,9 @@ constexpr uint32_t kKeptPageBytes = 4u << 20;
 
 Error malformed_delta() { return {Errc::corrupt, "the deltas of a record do not make its pages"}; }
 
+// GCC 12's std::ranges::copy takes constant bytes one by one.
+uint8_t* copy_bytes(ByteView from, uint8_t* to) { return std::copy(from.begin(), from.end(), to); }
+
 size_t list_bytes(const RecordHeader& header) {
     return page_image_offset(header.page_count, header.page_bytes, 0);
 }
@@ -47,7 +50,7 @@ ByteView StoredDeltas::encode(const RecordHeader& header, ByteView payload, uint
         scratch_[entry_at - 1] = static_cast<uint8_t>(entry_bytes >> 8);
         page.deltas = has_base ? page.deltas + 1 : 0;
         page.at = at;
-        std::ranges::copy(image, page.image.begin());
+        copy_bytes(image, page.image.data());
     }
     return scratch_.size() < payload.size() ? ByteView(scratch_) : ByteView();
 }
@@ -57,12 +60,12 @@ Status StoredDeltas::decode(const StoredRead& read, uint64_t at, const StoredHea
     ByteReader in(stored);
     const ByteView list = in.raw(list_bytes(head.header));
     if (!in.ok()) return malformed_delta();
-    auto out = std::ranges::copy(list, payload.begin()).out;
-    for (ByteReader numbers(list); out != payload.end();) {
+    uint8_t* out = copy_bytes(list, payload.data());
+    for (ByteReader numbers(list); out != payload.data() + payload.size();) {
         Page& page = slot_of(numbers.u32(), head.header.page_bytes);
         const ByteView entry = in.raw(in.u16());
         if (page.at != at) TANIST_TRY(decode_entry(read, at, entry, page, 0));
-        out = std::ranges::copy(page.image, out).out;
+        out = copy_bytes(page.image, out);
     }
     return ok_status();
 }
@@ -74,7 +77,7 @@ Status StoredDeltas::decode_entry(const StoredRead& read, uint64_t at, ByteView 
     const uint64_t base_at = in.u32();
     if (base_at == 0) {
         if (!in.ok() || in.left() != page_bytes_) return malformed_delta();
-        std::ranges::copy(in.raw(page_bytes_), page.image.begin());
+        copy_bytes(in.raw(page_bytes_), page.image.data());
     } else {
         if (base_at >= at || depth >= kDeltaChainMax) return malformed_delta();
         if (page.at != base_at) TANIST_TRY(load(read, base_at, page, depth + 1));
@@ -103,7 +106,7 @@ Status StoredDeltas::load(const StoredRead& read, uint64_t at, Page& page, uint3
         const ByteView entry = in.raw(head->is_delta() ? in.u16() : page_bytes_);
         if (numbers.u32() != page.pgno) continue;
         if (head->is_delta()) return decode_entry(read, at, entry, page, depth);
-        std::ranges::copy(entry, page.image.begin());
+        copy_bytes(entry, page.image.data());
         page.at = at;
         return ok_status();
     }
