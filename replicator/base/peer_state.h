@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 namespace tanist {
 
@@ -15,5 +16,16 @@ enum class PeerState : uint32_t {
     streaming = 4
 };
 const char* to_string(PeerState state);
+
+// The state of a replica as it sees itself. Its name is the value of "state" in the status.
+struct ReplicaCondition {
+    enum class Link { waiting, connected, at_rest };
+    enum class Data { whole, empty, syncing };
+    Link link = Link::waiting;
+    Data data = Data::whole;
+};
+std::string to_string(ReplicaCondition condition);
+// Any other name, as that of an elected node, gives the default.
+ReplicaCondition parse_replica_condition(const std::string& name);
 
 }  // namespace tanist

@@ -10,6 +10,7 @@ constexpr double kHeardLately = 5;  // seconds
 
 // CMake makes a string literal of page.html.
 constexpr const char* kPage =
+#include "replicator/base/peer_state.h"
 #include "replicator/http/page.inc"
     ;
 
@@ -42,12 +43,13 @@ std::string why_no_replica(const Json& status, std::optional<double> lag_most) {
     if (text(status, "role") != "replica") return "this node is " + text(status, "role");
     if (at(at(status, "engine"), "answers") != true) return "its daemon does not answer";
     const std::string state = text(status, "state");
-    if (state.starts_with("at rest")) return "";  // the primary is unused, all is applied
+    const auto [link, data] = parse_replica_condition(state);
+    if (link == ReplicaCondition::Link::at_rest) return "";  // all is applied
     const Json& heard = at(status, "primary_heard_seconds_ago");
-    if (!state.starts_with("connected") || !heard.is_number() || heard > kHeardLately) {
+    if (link != ReplicaCondition::Link::connected || !heard.is_number() || heard > kHeardLately) {
         return "it does not hear its primary";
     }
-    if (state != "connected") return "it is being brought up to date: " + state;
+    if (data != ReplicaCondition::Data::whole) return "it is being brought up to date: " + state;
     if (!lag_most) return "";
     if (at(status, "late").is_object()) return "it applies late on purpose";
     const Json& seconds = at(at(status, "lag"), "seconds");

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "replicator/base/json_text.h"
+#include "replicator/base/peer_state.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/endpoint_probe.h"
 #include "replicator/wire/link.h"
@@ -140,7 +141,8 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.late = json.value("late", Json()).is_object();
     into.held = flag(json.value("late", Json()), "held");
     const std::string state = text(json, "state");
-    into.whole = into.role != "witness" && !state.ends_with("empty") && !state.ends_with("sync");
+    into.whole = into.role != "witness" &&
+                 parse_replica_condition(state).data == ReplicaCondition::Data::whole;
     into.open = into.role == "primary";
     into.primary_end = Lsn(number(json, "primary_end"));
     if (const auto at = parse_position(text(json, "primary_synced"))) into.primary_synced = *at;

@@ -29,9 +29,7 @@ constexpr uint64_t kRecordsPerLook = 50;
 
 // For example, half of a copy. A sync replaces such a file. It must not replace a file that only
 // lacks permissions.
-bool means_damaged_file(const Error& error, const std::string& db) {
-    return error.code == Errc::corrupt || error.message == not_a_database(db);
-}
+bool means_damaged_file(const Error& error) { return error.code == Errc::corrupt; }
 
 }  // namespace
 
@@ -61,8 +59,7 @@ Status ApplyLoop::open(std::string* sync_reason) {
     if (!path_exists(shared_.layout.db)) return ok_status();
     if (Status opened = open_applier(); !opened) {
         const bool syncs = last->syncing || !not_ours_.empty();
-        return syncs && means_damaged_file(opened.error(), shared_.layout.db) ? ok_status()
-                                                                              : opened;
+        return syncs && means_damaged_file(opened.error()) ? ok_status() : opened;
     }
     *sync_reason = !not_ours_.empty() ? not_ours_
                    : last->syncing    ? "an earlier sync was interrupted"
@@ -89,7 +86,7 @@ int64_t ApplyLoop::intent_written_ns() const {
 Status ApplyLoop::compare_with_note(const Intent& last) {
     if (!path_exists(shared_.layout.db)) return begin_anew("was removed");
     auto database = SqliteHandle::open(shared_.api, shared_.layout.db, {.switch_to_wal = true});
-    if (!database && means_damaged_file(database.error(), shared_.layout.db)) {
+    if (!database && means_damaged_file(database.error())) {
         return begin_anew("is damaged");
     }
     if (!database) return std::move(database).error();

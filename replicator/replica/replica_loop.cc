@@ -356,11 +356,11 @@ void ReplicaLoop::publish_view() {
     shared_.control.set_captured({.position = view.end.position});
     if (view.refusal != told_refusal_) shared_.control.set_notice(view.refusal);
     told_refusal_ = view.refusal;
-    std::string state = view.connected       ? "connected"
-                        : view.primary_rests ? "at rest, as its primary is"
-                                             : "waiting for its primary";
-    if (view.state == ReplicaState::empty) state += ", empty";
-    if (view.state == ReplicaState::needs_sync) state += ", delta sync";
+    using enum ReplicaCondition::Link;
+    ReplicaCondition condition{view.connected ? connected : view.primary_rests ? at_rest : waiting};
+    if (view.state == ReplicaState::empty) condition.data = ReplicaCondition::Data::empty;
+    if (view.state == ReplicaState::needs_sync) condition.data = ReplicaCondition::Data::syncing;
+    const std::string state = to_string(condition);
     if (state == told_state_) return;
     told_state_ = state;
     Control::set_text(block.replica_state, sizeof block.replica_state, state);

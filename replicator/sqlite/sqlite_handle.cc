@@ -63,7 +63,7 @@ Row first_row(const SqliteApi& api, sqlite3* db, const char* sql) {
 Error refusal(int rc, const std::string& path, const std::string& sqlite_says) {
     switch (rc & 0xff) {
         case SQLITE_NOTADB:
-            return {Errc::invalid, not_a_database(path)};
+            return {Errc::corrupt, not_a_database(path)};
         case SQLITE_BUSY:
         case SQLITE_PROTOCOL:
             return {Errc::busy, path +

@@ -29,8 +29,8 @@ class SqliteHandle {
     };
     // Opens `path` with the "unix" VFS, reads once (which recovers the WAL if needed) and maps
     // region 0. PERSIST_WAL is set, so closing this connection does not delete the -wal file.
-    // Errors, each with the remedy: invalid (not a database; not in WAL mode; EXCLUSIVE mode; an
-    // unknown wal-index version; encrypted), busy, io, not_found.
+    // Errors, each with the remedy: corrupt (not a database, or encrypted), invalid (not in WAL
+    // mode; EXCLUSIVE mode; an unknown wal-index version), busy, io, not_found.
     static Result<std::unique_ptr<SqliteHandle>> open(const SqliteApi& api, const std::string& path,
                                                       const Options& options);
     ~SqliteHandle();

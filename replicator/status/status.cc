@@ -212,7 +212,8 @@ void add_replica(Json& json, const Control& control, uint64_t applied, Instant n
     json["primary_heard_seconds_ago"] = heard == 0 ? Json() : Json(seconds_since(heard, now));
     const std::string state = control.text(control->replica_state, sizeof control->replica_state);
     // Without its primary a replica cannot know what it lacks.
-    const bool known = live && (state.starts_with("connected") || state.starts_with("at rest"));
+    const bool known =
+        live && parse_replica_condition(state).link != ReplicaCondition::Link::waiting;
     json["lag"] = !known ? Json()
                          : lag(control->primary_lsn.load(), late ? durable : applied,
                                control->lag_bytes.load(), control->lag_ns.load());
