@@ -145,6 +145,18 @@ uint64_t CaptureLoop::request_barrier() {
     return number;
 }
 
+Status CaptureLoop::await_barrier(Nanos patience, const std::function<Status(Nanos)>& pause) {
+    const uint64_t barrier = request_barrier();
+    for (const Instant give_up = boot_now() + patience; !barrier_passed(barrier);) {
+        if (boot_now() >= give_up)
+            return Error{Errc::busy,
+                         "the log does not get what was committed; see: tanist status " +
+                             options_.layout.db};
+        TANIST_TRY(pause(2ms));
+    }
+    return ok_status();
+}
+
 void CaptureLoop::request_epoch_record() {
     epoch_record_due_.store(true);
     wake();

@@ -76,6 +76,8 @@ class CaptureLoop {
     void set_verifier_needs(Lsn lsn) { view_.verifier_lsn.store(lsn.value); }
     // The log has everything that is visible at this call once barrier_passed(number) is true.
     uint64_t request_barrier();
+    // Requests one and waits for it, by calls of `pause`. Errors: busy, and those of `pause`.
+    Status await_barrier(Nanos patience, const std::function<Status(Nanos)>& pause);
     // Appends an EPOCH record of the present epoch as soon as no commit is held back.
     void request_epoch_record();
     bool barrier_passed(uint64_t number) const { return view_.barriers_done.load() >= number; }

@@ -8,20 +8,8 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kBarrierPoll = std::chrono::milliseconds(2);
 constexpr Nanos kBarrierPatience = std::chrono::minutes(1);
 constexpr Nanos kLastBarrierPatience = std::chrono::seconds(1);
-
-// Waits until the log has everything that is visible now.
-Status wait_for_capture(CaptureLoop& capture, Nanos patience, const Pause& pause) {
-    const uint64_t barrier = capture.request_barrier();
-    for (const Instant give_up = boot_now() + patience; !capture.barrier_passed(barrier);) {
-        if (boot_now() >= give_up)
-            return Error{Errc::busy, "the log does not get what was committed"};
-        TANIST_TRY(pause(kBarrierPoll));
-    }
-    return ok_status();
-}
 
 // If another file takes the database's place meanwhile, the log gets a GAP between the two points.
 // No plan uses such a base.
@@ -44,7 +32,7 @@ class PrimaryDatabase final : public LiveDatabase {
     }
 
     Result<LogPoint> at_most(const Pause& pause) override {
-        TANIST_TRY(wait_for_capture(capture_, kBarrierPatience, pause));
+        TANIST_TRY(capture_.await_barrier(kBarrierPatience, pause));
         return log_.end();
     }
 
@@ -84,7 +72,7 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
 
 void drain_archiver(Archiver& archiver, CaptureLoop& capture, Nanos patience) {
     static_cast<void>(
-        wait_for_capture(capture, std::min(patience, kLastBarrierPatience), [](Nanos time) {
+        capture.await_barrier(std::min(patience, kLastBarrierPatience), [](Nanos time) {
             pause_for(time);
             return ok_status();
         }));

@@ -302,16 +302,10 @@ bool Verifier::streams(const std::string& endpoint) const {
 
 // Waits until the log has everything that was visible when the last page was read.
 Status Verifier::take_visible(Work& work) {
-    const uint64_t barrier = capture_.request_barrier();
-    for (const Instant give_up = boot_now() + kCapturePatience; !capture_.barrier_passed(barrier);
-         pause_for(kLookAgain)) {
-        if (orders_.closed()) return kStopping;
-        if (boot_now() >= give_up) {
-            return Error{
-                Errc::busy,
-                "the log does not get what was committed; see: tanist status " + layout_.db};
-        }
-    }
+    TANIST_TRY(capture_.await_barrier(kCapturePatience, [this](Nanos time) {
+        pause_for(time);
+        return orders_.closed() ? Status(kStopping) : ok_status();
+    }));
     return take_log(work);
 }
 
