@@ -17,18 +17,11 @@
 #include <vector>
 
 #include "replicator/base/result.h"
-#include "replicator/config/settings.h"
+#include "replicator/node/node_options.h"
 #include "replicator/os/clock.h"
 #include "replicator/sqlite/sqlite_api.h"
 
 namespace tanist {
-
-struct NodeOptions {
-    std::string db_path;
-    Settings settings;
-    bool replace = false;          // a new replica may overwrite a database that is not a replica
-    bool leave_when_idle = false;  // for an engine that the extension started
-};
 
 class Node {
   public:

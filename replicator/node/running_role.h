@@ -14,7 +14,7 @@
 
 #include "replicator/config/node_file.h"
 #include "replicator/election/witness.h"
-#include "replicator/node/node.h"
+#include "replicator/node/node_options.h"
 #include "replicator/node/site.h"
 #include "replicator/primary/barrier_shipper.h"
 #include "replicator/primary/engine.h"
