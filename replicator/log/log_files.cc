@@ -239,6 +239,7 @@ void Log::State::trim_tail() {
     if (!deltas || segments.size() <= kReusedSegments || used > segments.back().file_bytes / 2 ||
         !tail.truncate(used).ok())
         return;
+    dirty = true;  // the archive gets the same length after a power cut
     std::lock_guard lock(mutex);
     segments.back().file_bytes = used;
 }

@@ -133,6 +133,9 @@ struct LogReader::State {
             decoded.resize(header.payload_bytes);
             TANIST_TRY(form.read_payload(from_segment, cached_at, *cached, 0, bytes));
             TANIST_TRY(deltas.decode(from_segment, cached_at, *cached, bytes, decoded));
+            // A caller that reads a part cannot check that, and a base may have come from the disk.
+            if (from != 0 && hash128(decoded) != header.payload_hash)
+                return Error{Errc::corrupt, "the payload does not fit its hash"};
         }
         decoded_at = cached_at;
         std::copy_n(&decoded[from], out.size(), out.begin());
