@@ -80,7 +80,7 @@ function(tanist_layer layer)
   add_library(${layer} STATIC)
   target_link_libraries(${layer} PUBLIC ${arg_USES})
   foreach(folder ${arg_FOLDERS})
-    file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
+    file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.cc)
     target_sources(${layer} PRIVATE ${sources})
     get_filename_component(name ${folder} NAME)
     add_library(tanist_${name} ALIAS ${layer})
@@ -112,7 +112,7 @@ tanist_layer(layer_system
   FOLDERS replicator/base replicator/os replicator/sqlite replicator/shm
   USES PkgConfig::XXHASH PkgConfig::SODIUM PkgConfig::SQLITE Threads::Threads)
 add_library(tanist_failover ALIAS layer_services)
-file(GLOB failover_core_sources CONFIGURE_DEPENDS failover/core/*.cc)
+file(GLOB_RECURSE failover_core_sources CONFIGURE_DEPENDS failover/core/*.cc)
 
 # Only this file calls SQLite by name. Other code goes through the SqliteApi table, and so runs with
 # the application's SQLite, too. The linker leaves this object out of tanist.so, and libsqlite3 with it.
@@ -128,13 +128,13 @@ file(GLOB_RECURSE tanist_sources CONFIGURE_DEPENDS failover/cli/*.cc)
 add_executable(tanist failover/tanist_main.cc ${tanist_sources})
 target_link_libraries(tanist PRIVATE layer_services layer_group)
 
-file(GLOB extension_sources CONFIGURE_DEPENDS extension/*.cc)
+file(GLOB_RECURSE extension_sources CONFIGURE_DEPENDS extension/*.cc)
 add_library(tanist_so MODULE ${extension_sources})
 set_target_properties(tanist_so PROPERTIES PREFIX "" OUTPUT_NAME tanist
-                      LINK_DEPENDS ${CMAKE_SOURCE_DIR}/extension/tanist.map)
+                      LINK_DEPENDS ${CMAKE_SOURCE_DIR}/extension/load/tanist.map)
 target_link_libraries(tanist_so PRIVATE layer_settings ${CMAKE_DL_LIBS})
 target_link_options(tanist_so PRIVATE -Wl,-z,nodelete -Wl,--exclude-libs,ALL
-                    -Wl,--version-script=${CMAKE_SOURCE_DIR}/extension/tanist.map)
+                    -Wl,--version-script=${CMAKE_SOURCE_DIR}/extension/load/tanist.map)
 # Whole shared libraries would take more memory in a program in C than the extension itself.
 if(NOT TANIST_SANITIZE)
   target_link_options(tanist_so PRIVATE -static-libstdc++ -static-libgcc)
@@ -142,7 +142,7 @@ if(NOT TANIST_SANITIZE)
   target_link_libraries(tanist_so PRIVATE layer_system $<$<BOOL:${XXHASH_STATIC}>:${XXHASH_STATIC}>)
 endif()
 include(CheckLinkerFlag)
-set(code_order -Wl,-T,${CMAKE_SOURCE_DIR}/extension/tanist.ld)
+set(code_order -Wl,-T,${CMAKE_SOURCE_DIR}/extension/load/tanist.ld)
 check_linker_flag(CXX ${code_order} TANIST_LINKER_ORDERS_CODE)
 target_link_options(tanist_so PRIVATE $<$<BOOL:${TANIST_LINKER_ORDERS_CODE}>:${code_order}>)
 # The extension finds the installed daemon by this path.

@@ -7,7 +7,7 @@
 #include "extension/status.h"
 #include "replicator/base/ids.h"
 #include "replicator/config/commit_settings.h"
-#include "replicator/config/primary_endpoint.h"
+#include "replicator/config/state/primary_endpoint.h"
 #include "replicator/os/owner.h"
 #include "replicator/sqlite/wal_index.h"
 

@@ -14,12 +14,12 @@
 #include "replicator/os/event.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
-#include "replicator/peer/write_hold.h"
+#include "replicator/peer/local/write_hold.h"
 #include "replicator/primary/engine.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/process/signals.h"
 #include "replicator/sqlite/sqlite_host.h"
-#include "replicator/wire/heap_guard.h"
+#include "replicator/wire/limits/heap_guard.h"
 
 namespace tanist {
 namespace {

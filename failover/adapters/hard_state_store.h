@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "failover/core/hard_state.h"
+#include "failover/core/values/hard_state.h"
 #include "replicator/os/file.h"
 
 namespace tanist::failover {

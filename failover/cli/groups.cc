@@ -4,13 +4,13 @@
 #include <cstdio>
 #include <filesystem>
 
-#include "replicator/base/printable.h"
-#include "replicator/base/utc_time.h"
+#include "replicator/base/text/printable.h"
+#include "replicator/base/text/utc_time.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/owner.h"
 #include "replicator/os/random.h"
-#include "replicator/peer/ship_lock.h"
+#include "replicator/peer/local/ship_lock.h"
 #include "replicator/process/unfinished_file.h"
 #include "replicator/sqlite/integrity.h"
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <functional>
 
-#include "replicator/base/json_text.h"
-#include "replicator/config/audit.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/settings.h"
+#include "replicator/config/state/audit.h"
 #include "replicator/os/file.h"
 #include "replicator/os/layout.h"
 #include "replicator/peer/call.h"

@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <map>
 
-#include "replicator/base/printable.h"
+#include "replicator/base/text/printable.h"
 
 namespace tanist {
 

@@ -6,7 +6,7 @@
 #include <ctime>
 
 #include "failover/cli/output.h"
-#include "replicator/base/printable.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/os/clock.h"
 
 namespace tanist {

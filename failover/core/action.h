@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "failover/core/authority_record.h"
-#include "failover/core/hard_state.h"
-#include "failover/core/message.h"
+#include "failover/core/values/hard_state.h"
+#include "failover/core/values/message.h"
 
 namespace tanist::failover {
 

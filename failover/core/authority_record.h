@@ -2,7 +2,7 @@
 // Pure. Format: docs/failover.md.
 #pragma once
 
-#include "failover/core/policy.h"
+#include "failover/core/values/policy.h"
 
 namespace tanist::failover {
 

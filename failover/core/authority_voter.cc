@@ -1,6 +1,6 @@
 #include "failover/core/authority_voter.h"
 
-#include "failover/core/mutation.h"
+#include "failover/core/values/mutation.h"
 
 namespace tanist::failover {
 namespace {

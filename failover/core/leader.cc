@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cassert>
 
-#include "failover/core/mutation.h"
+#include "failover/core/values/mutation.h"
 
 namespace tanist::failover {
 namespace {

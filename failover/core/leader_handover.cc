@@ -4,7 +4,7 @@
 // The order matters: stop, persist `released`, and only then send the certificate. After the stop
 // this node never ships, acknowledges or commits as leader of the epoch again (L4).
 #include "failover/core/leader.h"
-#include "failover/core/mutation.h"
+#include "failover/core/values/mutation.h"
 
 namespace tanist::failover {
 

@@ -12,7 +12,7 @@
 #include <cassert>
 
 #include "failover/core/leader.h"
-#include "failover/core/mutation.h"
+#include "failover/core/values/mutation.h"
 
 namespace tanist::failover {
 

@@ -1,8 +1,8 @@
 #include "failover/core/node.h"
 
 #include <cassert>
-#include "failover/core/epoch_parts.h"
-#include "failover/core/mutation.h"
+#include "failover/core/values/epoch_parts.h"
+#include "failover/core/values/mutation.h"
 
 namespace tanist::failover {
 

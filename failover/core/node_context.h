@@ -2,8 +2,8 @@
 // and the state of its log. Node owns it.
 #pragma once
 
-#include "failover/core/config.h"
-#include "failover/core/token.h"
+#include "failover/core/values/config.h"
+#include "failover/core/values/token.h"
 
 namespace tanist::failover {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cassert>
 
-#include "failover/core/epoch_parts.h"
-#include "failover/core/mutation.h"
+#include "failover/core/values/epoch_parts.h"
+#include "failover/core/values/mutation.h"
 
 namespace tanist::failover {
 namespace {

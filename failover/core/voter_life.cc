@@ -2,8 +2,8 @@
 // log.
 #include <algorithm>
 
-#include "failover/core/epoch_parts.h"
-#include "failover/core/mutation.h"
+#include "failover/core/values/epoch_parts.h"
+#include "failover/core/values/mutation.h"
 #include "failover/core/voter.h"
 
 namespace tanist::failover {

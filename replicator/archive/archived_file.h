@@ -11,7 +11,7 @@
 #include <string>
 
 #include "replicator/base/ids.h"
-#include "replicator/base/utc_time.h"
+#include "replicator/base/text/utc_time.h"
 
 namespace tanist {
 

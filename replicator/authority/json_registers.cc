@@ -2,8 +2,8 @@
 // Credentials are read anew when they are needed, because they are replaced while a daemon runs.
 #include "replicator/authority/base64.h"
 #include "replicator/authority/register.h"
-#include "replicator/base/json_text.h"
-#include "replicator/base/printable.h"
+#include "replicator/base/text/json_text.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/trust.h"
 #include "replicator/os/owner.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "failover/core/epoch_parts.h"
+#include "failover/core/values/epoch_parts.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"

@@ -13,7 +13,7 @@
 #include <optional>
 #include <vector>
 
-#include "failover/core/message.h"
+#include "failover/core/values/message.h"
 #include "replicator/election/voter_list.h"
 #include "replicator/members/member_list.h"
 #include "replicator/peer/peer_auth.h"

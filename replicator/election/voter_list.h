@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "failover/core/config.h"
+#include "failover/core/values/config.h"
 #include "replicator/config/settings.h"
 #include "replicator/members/member_list.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "replicator/base/json_text.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/members/node_address.h"
 
 namespace tanist {

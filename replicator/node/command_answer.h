@@ -5,7 +5,7 @@
 #include <string>
 
 #include "replicator/base/result.h"
-#include "replicator/config/audit.h"
+#include "replicator/config/state/audit.h"
 #include "replicator/members/operator_command.h"
 
 namespace tanist {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "replicator/config/hold.h"
-#include "replicator/config/primary_endpoint.h"
+#include "replicator/config/state/hold.h"
+#include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/node/command_answer.h"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "replicator/node/node_order.h"
-#include "replicator/node/running_role.h"
+#include "replicator/node/role/running_role.h"
 
 namespace tanist {
 

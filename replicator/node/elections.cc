@@ -3,10 +3,10 @@
 #include <map>
 
 #include "failover/adapters/hard_state_store.h"
-#include "replicator/config/audit.h"
+#include "replicator/config/state/audit.h"
 #include "replicator/election/promise_file.h"
 #include "replicator/members/setup.h"
-#include "replicator/node/own_voters.h"
+#include "replicator/node/role/own_voters.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/status_poll.h"
 

@@ -19,7 +19,7 @@
 #include "replicator/election/authority_change.h"
 #include "replicator/election/vote_link.h"
 #include "replicator/node/node_order.h"
-#include "replicator/node/running_role.h"
+#include "replicator/node/role/running_role.h"
 
 namespace tanist {
 

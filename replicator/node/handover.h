@@ -12,7 +12,7 @@
 #include "replicator/node/command_answer.h"
 #include "replicator/node/elections.h"
 #include "replicator/node/node_order.h"
-#include "replicator/node/role_change.h"
+#include "replicator/node/role/role_change.h"
 #include "replicator/peer/status_poll.h"
 
 namespace tanist {

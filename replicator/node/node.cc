@@ -2,21 +2,21 @@
 
 #include <future>
 
-#include "failover/core/message.h"
+#include "failover/core/values/message.h"
 #include "replicator/config/reachable.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/setup.h"
 #include "replicator/node/admin_commands.h"
 #include "replicator/node/copy_commands.h"
 #include "replicator/node/handover.h"
-#include "replicator/node/own_voters.h"
+#include "replicator/node/role/own_voters.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/find_newer_epoch.h"
-#include "replicator/peer/ship_lock.h"
+#include "replicator/peer/local/ship_lock.h"
 #include "replicator/status/status.h"
-#include "replicator/wire/heap_guard.h"
+#include "replicator/wire/limits/heap_guard.h"
 
 namespace tanist {
 namespace {

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "replicator/base/result.h"
-#include "replicator/node/node_options.h"
+#include "replicator/node/role/node_options.h"
 #include "replicator/os/clock.h"
 #include "replicator/sqlite/sqlite_api.h"
 

@@ -4,7 +4,7 @@
 #include <functional>
 #include <variant>
 
-#include "failover/core/token.h"
+#include "failover/core/values/token.h"
 #include "replicator/election/failover_host.h"
 #include "replicator/election/voter_list.h"
 #include "replicator/members/operator_command.h"

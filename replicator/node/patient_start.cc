@@ -4,7 +4,7 @@
 
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
-#include "replicator/peer/ship_lock.h"
+#include "replicator/peer/local/ship_lock.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/shm/control_block.h"
 

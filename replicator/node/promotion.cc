@@ -3,9 +3,9 @@
 // The plan asks every member. It refuses if one of them is a running primary, if one has more of
 // the history, or if too few answer. The plan only informs the operator: the votes make the change
 // safe.
-#include "failover/core/epoch_parts.h"
-#include "replicator/config/audit.h"
-#include "replicator/config/hold.h"
+#include "failover/core/values/epoch_parts.h"
+#include "replicator/config/state/audit.h"
+#include "replicator/config/state/hold.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
 #include "replicator/peer/status_poll.h"

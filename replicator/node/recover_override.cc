@@ -3,8 +3,8 @@
 // lost hard state is replaced by a promise that outranks all earlier promises (Voter::take_word).
 // This is refused while a primary serves. If an answering node has more of the history, this node's
 // log does not count.
-#include "failover/core/epoch_parts.h"
-#include "replicator/config/audit.h"
+#include "failover/core/values/epoch_parts.h"
+#include "replicator/config/state/audit.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
 #include "replicator/peer/status_poll.h"

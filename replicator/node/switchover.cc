@@ -1,9 +1,9 @@
 // A planned change of the primary without loss.
 //
 // This file checks that it can begin. The steps are in failover/core/leader_handover.cc.
-#include "failover/core/epoch_parts.h"
-#include "failover/core/message.h"
-#include "replicator/config/audit.h"
+#include "failover/core/values/epoch_parts.h"
+#include "failover/core/values/message.h"
+#include "replicator/config/state/audit.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"

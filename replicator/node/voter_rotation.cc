@@ -9,10 +9,10 @@
 //
 // Crash points of the node whose key changes: the list of voters is written first. If a start finds
 // the new key in the list and not the present one, it moves the hard state and the identity.
-#include "replicator/config/audit.h"
+#include "replicator/config/state/audit.h"
 #include "replicator/election/promise_file.h"
 #include "replicator/members/identity.h"
-#include "replicator/node/own_voters.h"
+#include "replicator/node/role/own_voters.h"
 #include "replicator/os/file.h"
 #include "replicator/peer/peer_auth.h"
 

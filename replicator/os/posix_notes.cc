@@ -6,7 +6,7 @@
 #include <atomic>
 #include <cstdio>
 
-#include "replicator/base/printable.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
 

@@ -1,9 +1,9 @@
 #include "replicator/peer/join_handler.h"
 
-#include "replicator/config/alarm.h"
-#include "replicator/config/audit.h"
 #include "replicator/config/host_name.h"
 #include "replicator/config/reachable.h"
+#include "replicator/config/state/alarm.h"
+#include "replicator/config/state/audit.h"
 #include "replicator/members/key_rotation.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "replicator/config/audit.h"
+#include "replicator/config/state/audit.h"
 #include "replicator/members/key_rotation.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"

@@ -1,12 +1,12 @@
 #include "replicator/peer/membership.h"
 
-#include "replicator/config/alarm.h"
-#include "replicator/config/audit.h"
+#include "replicator/config/state/alarm.h"
+#include "replicator/config/state/audit.h"
 #include "replicator/members/node_address.h"
 #include "replicator/members/setup.h"
 #include "replicator/peer/call.h"
+#include "replicator/peer/local/ship_lock.h"
 #include "replicator/peer/peer_auth.h"
-#include "replicator/peer/ship_lock.h"
 
 namespace tanist {
 namespace {

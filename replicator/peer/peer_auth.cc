@@ -1,8 +1,8 @@
 #include "replicator/peer/peer_auth.h"
 
 #include <utility>
-#include "replicator/config/alarm.h"
 #include "replicator/config/node_file.h"
+#include "replicator/config/state/alarm.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"

@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "failover/core/token.h"
+#include "failover/core/values/token.h"
 #include "replicator/config/settings.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/member_list.h"

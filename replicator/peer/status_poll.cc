@@ -4,8 +4,8 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "replicator/base/json_text.h"
 #include "replicator/base/peer_state.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/endpoint_probe.h"
 #include "replicator/wire/link.h"

@@ -1,6 +1,6 @@
 #include "replicator/primary/barrier_shipper.h"
 
-#include "replicator/peer/log_options.h"
+#include "replicator/peer/local/log_options.h"
 #include "replicator/primary/ship_loop.h"
 
 namespace tanist {

@@ -6,7 +6,7 @@
 #include "replicator/config/node_file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
-#include "replicator/peer/write_hold.h"
+#include "replicator/peer/local/write_hold.h"
 
 namespace tanist {
 namespace {

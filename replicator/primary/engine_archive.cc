@@ -3,7 +3,7 @@
 #include "replicator/config/commit_settings.h"
 #include "replicator/members/log_key.h"
 #include "replicator/os/notes.h"
-#include "replicator/primary/page_access.h"
+#include "replicator/primary/pages/page_access.h"
 
 namespace tanist {
 namespace {

@@ -17,10 +17,10 @@
 #include "replicator/peer/member_list_sender.h"
 #include "replicator/peer/role_host.h"
 #include "replicator/primary/capture_loop.h"
+#include "replicator/primary/pages/sync_worker.h"
 #include "replicator/primary/ship/gathering.h"
 #include "replicator/primary/ship/rearm.h"
 #include "replicator/primary/ship/replica_progress.h"
-#include "replicator/primary/sync_worker.h"
 #include "replicator/primary/witness_links.h"
 #include "replicator/wire/link.h"
 

@@ -29,8 +29,8 @@
 #include "replicator/os/mailbox.h"
 #include "replicator/primary/capture_loop.h"
 #include "replicator/primary/open_ask.h"
-#include "replicator/primary/page_access.h"
-#include "replicator/primary/page_changes.h"
+#include "replicator/primary/pages/page_access.h"
+#include "replicator/primary/pages/page_changes.h"
 #include "replicator/wire/message.h"
 
 namespace tanist {

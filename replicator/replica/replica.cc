@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "replicator/config/hold.h"
+#include "replicator/config/state/hold.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/event.h"

@@ -2,14 +2,14 @@
 
 #include <algorithm>
 
-#include "replicator/config/alarm.h"
-#include "replicator/config/primary_endpoint.h"
 #include "replicator/config/primary_synced.h"
+#include "replicator/config/state/alarm.h"
+#include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
-#include "replicator/peer/diverged_tail.h"
+#include "replicator/peer/local/diverged_tail.h"
 
 namespace tanist {
 namespace {

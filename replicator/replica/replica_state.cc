@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "replicator/peer/log_options.h"
+#include "replicator/peer/local/log_options.h"
 #include "replicator/replica/replica_archive.h"
 
 namespace tanist {

@@ -12,7 +12,7 @@
 #include "replicator/log/log.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/mailbox.h"
-#include "replicator/peer/log_options.h"
+#include "replicator/peer/local/log_options.h"
 #include "replicator/peer/role_host.h"
 #include "replicator/replica/receive/receiver.h"
 #include "replicator/shm/control_block.h"

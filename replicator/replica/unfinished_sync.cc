@@ -3,7 +3,7 @@
 #include "replicator/apply/intent.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
-#include "replicator/peer/log_options.h"
+#include "replicator/peer/local/log_options.h"
 #include "replicator/sync/install_plan.h"
 #include "replicator/sync/sync_log.h"
 #include "replicator/sync/sync_sink.h"

@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "replicator/base/hash.h"
-#include "replicator/config/alarm.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/node_file.h"
-#include "replicator/config/primary_endpoint.h"
 #include "replicator/config/primary_synced.h"
+#include "replicator/config/state/alarm.h"
+#include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/shm/control_block.h"

@@ -1,6 +1,6 @@
 #include "replicator/status/status_history.h"
 
-#include "replicator/base/json_text.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/status/fields.h"
 
 namespace tanist {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <pugixml.hpp>
 
-#include "replicator/base/printable.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/os/event.h"
 #include "replicator/store/sha256.h"
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "replicator/base/bytes.h"
-#include "replicator/base/utc_time.h"
+#include "replicator/base/text/utc_time.h"
 #include "replicator/config/location.h"
 
 namespace tanist {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "failover/core/hard_state.h"
+#include "failover/core/values/hard_state.h"
 #include "replicator/base/hash.h"
 
 using namespace tanist;

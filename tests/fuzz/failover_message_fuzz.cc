@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "failover/core/message.h"
+#include "failover/core/values/message.h"
 
 using namespace tanist;
 

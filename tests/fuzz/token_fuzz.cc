@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "failover/core/token.h"
+#include "failover/core/values/token.h"
 #include "replicator/base/hash.h"
 
 using namespace tanist;

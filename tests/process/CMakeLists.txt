@@ -1,6 +1,6 @@
 # Tests of whole processes: real daemons, real applications, SIGKILL. One binary per *_test.cc.
 add_compile_options(${TANIST_TEST_OPTIONS})
-file(GLOB process_tests CONFIGURE_DEPENDS *_test.cc)
+file(GLOB process_tests CONFIGURE_DEPENDS *_test.cc cluster/*_test.cc files/*_test.cc)
 foreach(source ${process_tests})
   get_filename_component(name ${source} NAME_WE)
   add_executable(process_${name} ${source})

@@ -2,7 +2,7 @@
 // changes as in replicator/node/voter_changes.cc.
 #include <algorithm>
 
-#include "failover/core/epoch_parts.h"
+#include "failover/core/values/epoch_parts.h"
 #include "tests/sim/world.h"
 
 namespace tanist::sim {

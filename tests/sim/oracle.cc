@@ -1,7 +1,7 @@
 #include "tests/sim/oracle.h"
 
 #include <algorithm>
-#include "failover/core/epoch_parts.h"
+#include "failover/core/values/epoch_parts.h"
 
 namespace tanist::sim {
 

@@ -16,7 +16,7 @@
 #include <map>
 #include <string>
 
-#include "failover/core/mutation.h"
+#include "failover/core/values/mutation.h"
 #include "tests/sim/world.h"
 
 namespace tanist::sim {

@@ -3,7 +3,7 @@
 #include <cassert>
 #include <functional>
 
-#include "failover/core/mutation.h"
+#include "failover/core/values/mutation.h"
 #include "tests/sim/world.h"
 
 namespace tanist::sim {

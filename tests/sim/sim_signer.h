@@ -2,7 +2,7 @@
 // anything; Ed25519 itself is tested with the adapter.
 #pragma once
 
-#include "failover/core/token.h"
+#include "failover/core/values/token.h"
 #include "replicator/base/hash.h"
 
 namespace tanist::sim {

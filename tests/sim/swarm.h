@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "failover/core/config.h"
 #include "failover/core/node_context.h"
+#include "failover/core/values/config.h"
 
 namespace tanist::sim {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "failover/core/mutation.h"
+#include "failover/core/values/mutation.h"
 
 namespace tanist::sim {
 

@@ -1,5 +1,6 @@
 #include "tests/tidy/rules.h"
 
+#include <algorithm>
 #include <map>
 #include <regex>
 #include <set>
@@ -10,6 +11,7 @@ namespace {
 constexpr size_t kFileLinesMax = 600;
 constexpr int kFunctionLinesMax = 70;
 constexpr size_t kColumnsMax = 100;
+constexpr size_t kFolderFilesMax = 25;
 
 // Which folders a folder may include, besides itself and those of may_use_always(); each only
 // folders that stand above it. docs/architecture.md explains the directions.
@@ -86,6 +88,11 @@ const std::map<std::string, std::set<std::string>> kAllowed = {
 
 bool starts(const std::string& text, const std::string& with) { return text.rfind(with, 0) == 0; }
 
+std::string parent_of(const std::string& path) {
+    const size_t slash = path.find_last_of('/');
+    return slash == std::string::npos ? "" : path.substr(0, slash);
+}
+
 bool is_product(const SourceFile& file) {
     return starts(file.folder, "replicator") || starts(file.folder, "extension") ||
            starts(file.folder, "failover");
@@ -108,21 +115,25 @@ bool may_use_always(const std::string& folder, const std::string& target) {
     return target == "replicator/base" || (target == "replicator/os" && !is_pure);
 }
 
+// A folder without a line of its own counts as its parent. check_folders() finds cycles between the
+// two.
+std::string listed(const std::string& folder) {
+    const std::string parent = parent_of(folder);
+    return kAllowed.contains(folder) || parent == "replicator" || parent == "failover" ? folder
+                                                                                       : parent;
+}
+
 void check_direction(const SourceFile& file, const Include& include, Breaches& out) {
     if (include.name.find("_main.") != std::string::npos) {
         out.push_back({"main", include.line, "nobody includes a main: " + include.name});
     }
     if (!is_product(file) || include.system) return;
-    const size_t slash = include.name.find_last_of('/');
-    const std::string target = slash == std::string::npos ? "" : include.name.substr(0, slash);
-    auto rule = kAllowed.find(file.folder);
-    // A folder without a line of its own may use its parent, and what that may use.
-    const std::string parent = file.folder.substr(0, file.folder.find_last_of('/'));
-    if (rule == kAllowed.end()) rule = kAllowed.find(parent);
+    const std::string target = listed(parent_of(include.name));
+    const auto rule = kAllowed.find(listed(file.folder));
     if (rule == kAllowed.end()) {
         out.push_back({"direction", include.line, "the table has no folder " + file.folder});
-    } else if (target != file.folder && target != rule->first &&
-               !may_use_always(file.folder, target) && rule->second.count(target) == 0) {
+    } else if (target != rule->first && !may_use_always(rule->first, target) &&
+               rule->second.count(target) == 0) {
         out.push_back(
             {"direction", include.line, file.folder + " may not include " + include.name});
     }
@@ -140,7 +151,7 @@ void check_owner(const SourceFile& file, const Include& include, Breaches& out) 
     if (starts(include.name, "sodium") && !starts(file.name, "sodium_")) {
         out.push_back({"sodium header", include.line, "only sodium_* may include " + include.name});
     }
-    const bool sqlite_owner = file.folder == "extension" ||
+    const bool sqlite_owner = starts(file.folder, "extension") ||
                               (file.folder == "replicator/sqlite" && starts(file.name, "sqlite_"));
     if (starts(include.name, "sqlite3") && !sqlite_owner) {
         out.push_back(
@@ -185,8 +196,9 @@ void check_name(const SourceFile& file, Breaches& out) {
 }  // namespace
 
 std::vector<std::string> rule_names() {
-    return {"direction",     "main",        "os header", "zmq header",      "sodium header",
-            "sqlite header", "file length", "columns",   "function length", "file name"};
+    return {"direction",       "main",          "os header",   "zmq header",
+            "sodium header",   "sqlite header", "file length", "columns",
+            "function length", "file name",     "cycle"};
 }
 
 std::vector<Breach> check(const SourceFile& file) {
@@ -197,6 +209,30 @@ std::vector<Breach> check(const SourceFile& file) {
     }
     check_size(file, breaches);
     check_name(file, breaches);
+    return breaches;
+}
+
+std::vector<Breach> check_folders(const std::vector<SourceFile>& files) {
+    Breaches breaches;
+    std::map<std::string, size_t> counts;
+    std::map<std::string, std::set<std::string>> uses;
+    for (const SourceFile& file : files) {
+        if (++counts[file.folder] == kFolderFilesMax + 1)
+            breaches.push_back({"folder size", 0, file.folder + " has more than 25 source files"});
+        for (const Include& include : file.includes) {
+            if (is_product(file) && !include.system && parent_of(include.name) != file.folder)
+                uses[file.folder].insert(parent_of(include.name));
+        }
+    }
+    // Removes each folder that uses none of the remaining ones. Cycles stay.
+    const auto is_lowest = [&](const auto& entry) {
+        return std::ranges::none_of(entry.second,
+                                    [&](const std::string& used) { return uses.contains(used); });
+    };
+    while (std::erase_if(uses, is_lowest) > 0) {
+    }
+    for (const auto& [folder, used] : uses)
+        breaches.push_back({"cycle", 0, "the includes of " + folder + " lead into a cycle"});
     return breaches;
 }
 

@@ -17,5 +17,7 @@ struct Breach {
 // Every rule's name.
 std::vector<std::string> rule_names();
 std::vector<Breach> check(const SourceFile& file);
+// The rules for the whole tree. Their breaches have no line.
+std::vector<Breach> check_folders(const std::vector<SourceFile>& files);
 
 }  // namespace tanist::tidy

@@ -40,13 +40,17 @@ int main(int argc, char** argv) {
     const std::vector<std::string> paths = sources(root);
     std::set<std::string> broken;
     size_t count = 0;
-    for (const std::string& path : paths) {
-        for (const auto& breach : tanist::tidy::check(tanist::tidy::read_source(root, path))) {
+    const auto report = [&](const std::string& path, const auto& breaches) {
+        for (const auto& breach : breaches) {
             std::printf("%s:%d: %s\n", path.c_str(), breach.line, breach.sentence.c_str());
             broken.insert(breach.rule);
             ++count;
         }
-    }
+    };
+    std::vector<tanist::tidy::SourceFile> files;
+    for (const std::string& path : paths)
+        report(path, check(files.emplace_back(tanist::tidy::read_source(root, path))));
+    report(root, check_folders(files));
     std::printf("%zu files, %zu breaches\n", paths.size(), count);
     if (!expect_all) return count == 0 && !paths.empty() ? 0 : 1;
     for (const std::string& rule : tanist::tidy::rule_names()) {

@@ -1,5 +1,5 @@
 // Reads what `tanist diverged` shows: the directories in which a node saved the commits that a
-// failover discarded. Layout: replicator/peer/diverged_tail.h.
+// failover discarded. Layout: replicator/peer/local/diverged_tail.h.
 #pragma once
 
 #include <string>

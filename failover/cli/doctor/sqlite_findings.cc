@@ -2,7 +2,7 @@
 
 #include "failover/cli/doctor/findings.h"
 #include "replicator/config/node_file.h"
-#include "replicator/peer/write_hold.h"
+#include "replicator/peer/local/write_hold.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/sqlite_api.h"
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "replicator/base/printable.h"
-#include "replicator/peer/ship_lock.h"
+#include "replicator/base/text/printable.h"
+#include "replicator/peer/local/ship_lock.h"
 #include "replicator/process/run_command.h"
 
 namespace tanist {

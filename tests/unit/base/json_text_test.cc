@@ -1,4 +1,4 @@
-#include "replicator/base/json_text.h"
+#include "replicator/base/text/json_text.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replicator/base/utc_time.h"
+#include "replicator/base/text/utc_time.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replicator/config/audit.h"
+#include "replicator/config/state/audit.h"
 
 #include <doctest/doctest.h>
 #include <sys/stat.h>
@@ -7,7 +7,7 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
-#include "replicator/config/alarm.h"
+#include "replicator/config/state/alarm.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/os/file.h"
 #include "tests/support/temp_dir.h"

@@ -3,7 +3,7 @@
 
 #include <doctest/doctest.h>
 
-#include "failover/core/epoch_parts.h"
+#include "failover/core/values/epoch_parts.h"
 #include "replicator/election/promise_file.h"
 #include "tests/support/temp_dir.h"
 

@@ -1,4 +1,4 @@
-#include "failover/core/config.h"
+#include "failover/core/values/config.h"
 
 #include <doctest/doctest.h>
 

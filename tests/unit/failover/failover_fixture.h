@@ -5,8 +5,8 @@
 #include <map>
 #include <memory>
 
-#include "failover/core/epoch_parts.h"
 #include "failover/core/node.h"
+#include "failover/core/values/epoch_parts.h"
 #include "tests/sim/sim_signer.h"
 
 namespace tanist::failover {

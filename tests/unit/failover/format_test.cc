@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "failover/core/hard_state.h"
+#include "failover/core/values/hard_state.h"
 #include "replicator/os/file.h"
 #include "tests/unit/failover/message_samples.h"
 

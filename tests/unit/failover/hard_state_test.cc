@@ -1,4 +1,4 @@
-#include "failover/core/hard_state.h"
+#include "failover/core/values/hard_state.h"
 
 #include <doctest/doctest.h>
 

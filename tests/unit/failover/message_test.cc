@@ -1,4 +1,4 @@
-#include "failover/core/message.h"
+#include "failover/core/values/message.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "failover/core/token.h"
+#include "failover/core/values/token.h"
 
 #include <doctest/doctest.h>
 

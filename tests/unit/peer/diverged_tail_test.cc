@@ -1,4 +1,4 @@
-#include "replicator/peer/diverged_tail.h"
+#include "replicator/peer/local/diverged_tail.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replicator/peer/log_syncer.h"
+#include "replicator/peer/local/log_syncer.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replicator/primary/page_changes.h"
+#include "replicator/primary/pages/page_changes.h"
 
 #include <doctest/doctest.h>
 

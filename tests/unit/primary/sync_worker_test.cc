@@ -1,8 +1,8 @@
-#include "replicator/primary/sync_worker.h"
+#include "replicator/primary/pages/sync_worker.h"
 
 #include <doctest/doctest.h>
 
-#include "replicator/peer/ship_lock.h"
+#include "replicator/peer/local/ship_lock.h"
 #include "tests/support/stock_sqlite.h"
 #include "tests/support/temp_dir.h"
 

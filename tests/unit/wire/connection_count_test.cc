@@ -1,4 +1,4 @@
-#include "replicator/wire/connection_count.h"
+#include "replicator/wire/limits/connection_count.h"
 
 #include <doctest/doctest.h>
 

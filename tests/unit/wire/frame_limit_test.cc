@@ -7,7 +7,7 @@
 #include <string>
 
 #include "replicator/base/limits.h"
-#include "replicator/wire/heap_guard.h"
+#include "replicator/wire/limits/heap_guard.h"
 #include "replicator/wire/link.h"
 #include "replicator/wire/message.h"
 #include "tests/support/eventually.h"

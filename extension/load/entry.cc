@@ -1,0 +1,150 @@
+// The one symbol that tanist.so exports.
+//
+// SQLite calls sqlite3_tanist_init for load_extension(). That registers the VFS for the whole
+// process, and connection_opened() for every connection opened later. The VFS must outlive the
+// connection that loaded it. So the library is linked with -z nodelete and returns
+// SQLITE_OK_LOAD_PERMANENTLY.
+#include <mutex>
+
+#include <atomic>
+#include <memory>
+#include "extension/database_file.h"
+#include "extension/host.h"
+#include "extension/load/entry.h"
+#include "extension/load/functions.h"
+#include "extension/vfs.h"
+#include "replicator/config/patterns.h"
+#include "replicator/os/file.h"
+#include "replicator/os/notes.h"
+
+// Function table of the host's SQLite; one per process, the same for every connection.
+const sqlite3_api_routines* sqlite3_api = nullptr;
+
+namespace tanist {
+namespace {
+
+// The first version with SQLITE_OK_LOAD_PERMANENTLY.
+constexpr int kOldestSqlite = 3014000;
+
+// Path of the main database if the connection can write it and it is not opened through our VFS,
+// else "".
+std::string plain_database(sqlite3* db) {
+    if (database_of(db, "main") != nullptr || sqlite3_db_readonly(db, "main") != 0) return "";
+    const char* name = sqlite3_db_filename(db, "main");
+    return name != nullptr ? name : "";
+}
+
+// Some drivers honour vfs= and drop the other parameters of a URI.
+Status check_plain(sqlite3* db) {
+    const std::string path = plain_database(db);
+    sqlite3_vfs* vfs = nullptr;
+    sqlite3_file_control(db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
+    if (path.empty() || !is_named_vfs(vfs)) return ok_status();
+    return Error{Errc::refused, path +
+                                    " was opened with vfs=tanist, but it is not set up and no "
+                                    "replicas= arrived here; run `tanist init " +
+                                    path + "` and `tanist members add " + path + " ENDPOINT` once"};
+}
+
+// A connection cannot change its VFS. If it was opened before, its writes would ignore role, lease
+// and ack rule.
+Status check_opened_before(sqlite3* db) {
+    const std::string path = plain_database(db);
+    if (path.empty() || !(path_exists(Layout(path).node()) || find_group(Layout(path))))
+        return ok_status();
+    return Error{Errc::refused, path +
+                                    " is replicated, and this connection opened it before Tanist "
+                                    "was loaded; load Tanist in a connection to \":memory:\", then "
+                                    "open the database"};
+}
+
+// SQLite calls this at the end of every sqlite3_open, before the application gets the connection.
+// An error makes the open fail with `sentence`.
+int connection_opened(sqlite3* db, char** sentence, const sqlite3_api_routines*) noexcept {
+    try {
+        const int rc = register_functions(db);
+        if (rc != SQLITE_OK) return rc;
+        DatabaseFile* file = database_of(db, "main");
+        const Status done = file == nullptr         ? check_plain(db)
+                            : file->refusal.empty() ? activate(db, *file)
+                                                    : Status(Error{Errc::refused, file->refusal});
+        if (done.ok()) return SQLITE_OK;
+        if (sentence != nullptr) {
+            *sentence = sqlite3_mprintf("%s", done.error().message.c_str());
+        }
+        return SQLITE_ERROR;
+    } catch (...) {
+        return SQLITE_NOMEM;
+    }
+}
+
+// A ring without a lock, because fork() may come at any moment. A new note replaces the oldest.
+using QueuedNote = std::pair<NoteLevel, std::string>;
+constexpr uint32_t kQueuedNotesMax = 64;
+std::atomic<QueuedNote*> queued_notes[kQueuedNotesMax];
+std::atomic<uint32_t> notes_queued{0};
+
+}  // namespace
+
+void note_to_sqlite(NoteLevel level, const std::string& line) {
+    const int code = level == NoteLevel::info ? SQLITE_NOTICE : SQLITE_WARNING;
+    sqlite3_log(code, "tanist: %s", line.c_str());
+}
+
+void queue_note(NoteLevel level, const std::string& line) {
+    delete queued_notes[notes_queued++ % kQueuedNotesMax].exchange(new QueuedNote(level, line));
+}
+
+void deliver_notes() {
+    const uint32_t oldest = notes_queued.load();
+    for (uint32_t i = 0; oldest != 0 && i < kQueuedNotesMax; ++i) {
+        std::atomic<QueuedNote*>& slot = queued_notes[(oldest + i) % kQueuedNotesMax];
+        if (slot.load() == nullptr) continue;
+        if (const std::unique_ptr<QueuedNote> next{slot.exchange(nullptr)})
+            note_to_sqlite(next->first, next->second);
+    }
+}
+
+int start_in_process(const sqlite3_api_routines* api) {
+    // Once: other threads may use the table while another connection loads the extension.
+    static std::once_flag first;
+    std::call_once(first, [&] {
+        sqlite3_api = api;
+        set_note_sink(note_to_sqlite);
+    });
+    if (sqlite3_api != api) return SQLITE_MISUSE;
+    const int rc = register_vfs();
+    if (rc != SQLITE_OK) return rc;
+    return sqlite3_auto_extension(reinterpret_cast<void (*)(void)>(connection_opened));
+}
+
+}  // namespace tanist
+
+extern "C" __attribute__((visibility("default"))) int sqlite3_tanist_init(
+    sqlite3* db, char** sentence, const sqlite3_api_routines* api) noexcept {
+    try {
+        if (api->libversion_number() < tanist::kOldestSqlite) {
+            if (sentence != nullptr) {
+                *sentence = api->mprintf("Tanist needs SQLite 3.14 or newer; this is %s",
+                                         api->libversion());
+            }
+            return SQLITE_ERROR;
+        }
+        const int rc = tanist::start_in_process(api);
+        if (rc == SQLITE_MISUSE && sentence != nullptr) {
+            *sentence = api->mprintf(
+                "Tanist serves another copy of SQLite in this process already; link the program "
+                "and its libraries with one (tanist doctor names both)");
+        }
+        if (rc != SQLITE_OK) return rc;
+        // The loading connection was opened earlier, without connection_opened().
+        const int functions = tanist::register_functions(db);
+        if (functions != SQLITE_OK) return functions;
+        const tanist::Status early = tanist::check_opened_before(db);
+        if (early.ok()) return SQLITE_OK_LOAD_PERMANENTLY;
+        if (sentence != nullptr) *sentence = api->mprintf("%s", early.error().message.c_str());
+        return SQLITE_ERROR;
+    } catch (...) {
+        return SQLITE_NOMEM;
+    }
+}

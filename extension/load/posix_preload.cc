@@ -1,0 +1,134 @@
+// LD_PRELOAD=tanist.so loads the extension and makes the VFS the default. It works in any program
+// that links libsqlite3 dynamically, at its start or later, and exports no symbol
+// (docs/decisions/0002-preload.md).
+//
+// An ELF constructor does this before the program runs. It initialises SQLite, opens a connection
+// in memory to get sqlite3_api, and registers the VFS. Then it shuts SQLite down, so that the
+// program may still configure it. The next start of SQLite registers "unix" as the default again.
+// So the allocation function of SQLite's mutex methods is replaced: its first call after a start
+// puts our VFS back in front of "unix". Nothing on a statement's path changes.
+#include <dlfcn.h>
+
+#include <atomic>
+#include <cstdlib>
+#include <cstring>
+#include <string>
+
+#include "extension/host.h"
+#include "extension/load/entry.h"
+
+namespace tanist {
+namespace {
+
+const sqlite3_api_routines* host_api = nullptr;
+sqlite3_mutex* (*allocate_mutex)(int) = nullptr;
+int (*end_mutexes)() = nullptr;
+std::atomic<bool> looked = false;  // since SQLite was last started
+
+int take_api(sqlite3*, char**, const sqlite3_api_routines* api) noexcept {
+    host_api = api;
+    return SQLITE_OK;
+}
+
+// The first request for SQLITE_MUTEX_STATIC_MAIN comes from sqlite3_initialize, with no lock held.
+// Later requests may come from a holder of that mutex, so only the first one may register.
+// start_in_process() first runs the initialisation to its end; the outer sqlite3_initialize then
+// finds it done.
+sqlite3_mutex* allocate_mutex_and_look(int id) noexcept {
+    if (id == SQLITE_MUTEX_STATIC_MASTER && !looked.exchange(true)) {
+        try {
+            start_in_process(host_api);
+        } catch (...) {  // the program goes on without replication
+        }
+    }
+    return allocate_mutex(id);
+}
+
+int end_mutexes_and_forget() noexcept {
+    looked = false;
+    return end_mutexes();
+}
+
+// True if LD_PRELOAD names tanist.so. A program with another LD_PRELOAD may also load tanist.so.
+bool preloaded() {
+    const char* list = std::getenv("LD_PRELOAD");
+    Dl_info own{};
+    if (list == nullptr || ::dladdr(reinterpret_cast<void*>(&preloaded), &own) == 0) return false;
+    const char* slash = std::strrchr(own.dli_fname, '/');
+    const std::string name = slash != nullptr ? slash + 1 : own.dli_fname;
+    const std::string words = list;
+    for (size_t at = 0; at < words.size();) {
+        const size_t end = std::min(words.find_first_of(" :", at), words.size());
+        const std::string word = words.substr(at, end - at);
+        if (word == name ||
+            (word.size() > name.size() &&
+             word.compare(word.size() - name.size() - 1, std::string::npos, "/" + name) == 0)) {
+            return true;
+        }
+        at = end + 1;
+    }
+    return false;
+}
+
+template <class Function>
+bool find(void* library, const char* name, Function& out) {
+    out = reinterpret_cast<Function>(::dlsym(library, name));
+    return out != nullptr;
+}
+
+// Functions that sqlite3_api does not have, or that are needed before it is known.
+struct Host {
+    int (*config)(int, ...);
+    int (*initialize)();
+    int (*shutdown)();
+    int (*open)(const char*, sqlite3**);
+    int (*close)(sqlite3*);
+    int (*auto_extension)(void (*)(void));
+
+    bool load() {
+        // The library that is loaded already, or that a later dlopen of the same name will find.
+        void* library = ::dlopen("libsqlite3.so.0", RTLD_LAZY | RTLD_LOCAL);
+        return library != nullptr && find(library, "sqlite3_config", config) &&
+               find(library, "sqlite3_initialize", initialize) &&
+               find(library, "sqlite3_shutdown", shutdown) && find(library, "sqlite3_open", open) &&
+               find(library, "sqlite3_close", close) &&
+               find(library, "sqlite3_auto_extension", auto_extension);
+    }
+};
+
+void learn_api(const Host& host) {
+    sqlite3* db = nullptr;
+    host.auto_extension(reinterpret_cast<void (*)(void)>(take_api));
+    host.open(":memory:", &db);
+    host.close(db);
+}
+
+void preload() {
+    Host host{};
+    if (!host.load()) return;
+    sqlite3_mutex_methods methods{};
+    // Refused if another constructor has started SQLite already. SQLite must then stay started: a
+    // shutdown is not allowed.
+    const bool fresh = host.config(SQLITE_CONFIG_GETMUTEX, &methods) == SQLITE_OK;
+    if (host.initialize() != SQLITE_OK) return;
+    learn_api(host);
+    if (host_api == nullptr || start_in_process(host_api) != SQLITE_OK || !fresh) return;
+    host.shutdown();
+    host.config(SQLITE_CONFIG_GETMUTEX, &methods);
+    if (methods.xMutexAlloc == nullptr) return;
+    allocate_mutex = methods.xMutexAlloc;
+    end_mutexes = methods.xMutexEnd;
+    methods.xMutexAlloc = allocate_mutex_and_look;
+    methods.xMutexEnd = end_mutexes_and_forget;
+    host.config(SQLITE_CONFIG_MUTEX, &methods);
+}
+
+__attribute__((constructor)) void at_load() {
+    try {
+        if (preloaded()) preload();
+    } catch (...) {  // the program goes on without replication
+    }
+}
+
+}  // namespace
+}  // namespace tanist

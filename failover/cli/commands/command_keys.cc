@@ -1,0 +1,211 @@
+#include <algorithm>
+
+#include "failover/cli/commands.h"
+#include "failover/cli/output.h"
+#include "failover/cli/which_database.h"
+#include "replicator/config/state/alarm.h"
+#include "replicator/config/state/audit.h"
+#include "replicator/members/key_rotation.h"
+#include "replicator/members/node_address.h"
+#include "replicator/members/setup.h"
+#include "replicator/os/file.h"
+#include "replicator/os/owner.h"
+#include "replicator/shm/control_block.h"
+
+namespace tanist {
+namespace {
+
+Result<std::string> database_of(const KeysOptions& options) {
+    if (!options.db.empty()) return options.db;
+    Result<std::string> only = only_database(Role::unknown);
+    if (only) TANIST_TRY(enter_place(*only));
+    return only;
+}
+
+Json rights_json(Rights rights) {
+    Json names = Json::array();
+    if (rights.has(Right::lead)) names.push_back("lead");
+    if (rights.has(Right::admit)) names.push_back("admit");
+    if (rights.has(Right::operate)) names.push_back("operate");
+    return names;
+}
+
+Json list_json(const MemberList& list) {
+    if (!list.has_keys()) return Json();
+    Json nodes = Json::array();
+    for (const Member& node : list.nodes) {
+        nodes.push_back(
+            {{"name", node.name},
+             {"endpoint", node.endpoint},
+             {"key", to_string(node.key)},
+             {"old_key", node.old_key.is_zero() ? Json() : Json(to_string(node.old_key))},
+             {"rights", rights_json(node.rights)}});
+    }
+    return {{"version", list.version}, {"signer", to_string(list.signer)}, {"nodes", nodes}};
+}
+
+std::vector<std::string> addresses_of(const Layout& layout, const NodeKey& key) {
+    std::vector<std::string> addresses;
+    Result<Settings> settings = read_settings(layout.settings());
+    if (!settings) return addresses;
+    for (const std::string& endpoint : settings->listen) {
+        if (!endpoint.starts_with("tcp://") || endpoint.ends_with(":*")) continue;
+        if (!settings->curve && is_local_endpoint(endpoint)) continue;
+        addresses.push_back(to_string(NodeAddress{key, endpoint, {}}));
+    }
+    return addresses;
+}
+
+void print_keys(const Json& keys) {
+    print_line(keys["database"].get<std::string>());
+    print_line("  key        " + keys["key"].get<std::string>());
+    if (!keys["next_key"].is_null()) {
+        print_line("  next key   " + keys["next_key"].get<std::string>() +
+                   " (used when every member knows it)");
+    }
+    for (const Json& address : keys["addresses"]) {
+        print_line("  address    " + address.get<std::string>());
+    }
+    if (std::string alarm = keys["alarm"]; !alarm.empty()) print_line("  alarm      " + alarm);
+    const Json& list = keys["list"];
+    if (list.is_null()) return print_line("  no signed member list: nobody is known by a key");
+    print_line("  list       version " + std::to_string(list["version"].get<uint64_t>()));
+    std::vector<std::vector<std::string>> rows = {{"  NODE", "RIGHTS", "KEY", "OLD KEY"}};
+    for (const Json& node : list["nodes"]) {
+        std::string rights;
+        for (const Json& right : node["rights"]) {
+            rights += (rights.empty() ? "" : ",") + right.get<std::string>();
+        }
+        rows.push_back({"  " + node["name"].get<std::string>(), rights.empty() ? "-" : rights,
+                        node["key"].get<std::string>(),
+                        node["old_key"].is_null() ? "" : node["old_key"].get<std::string>()});
+    }
+    print_line(table(rows));
+}
+
+// For a cluster without keys. The new identity is used from the next start on. A
+// primary also begins a new epoch: its replicas would otherwise take it for a second primary of the
+// old one.
+Status replace_identity(const Layout& layout, const Identity& fresh, NodeFile node) {
+    if (engine_lives(layout.ship_lock())) {
+        return Error{Errc::busy, "a tanistd or engine serves " + layout.named() +
+                                     " under the old key; stop it first"};
+    }
+    if (node.role == Role::primary) node.epoch = node.epoch.next();
+    TANIST_TRY(write_node_file(layout.node(), node));
+    return fresh.save(layout.identity());
+}
+
+// Returns the message for the operator.
+Result<std::string> rotate(const Layout& layout) {
+    Result<NodeFile> node = read_node_file(layout.node());
+    if (!node) return std::move(node).error();
+    Result<File> lock = lock_directory(layout.directory);
+    if (!lock) return std::move(lock).error();
+    Result<Identity> present = Identity::load(layout.identity());
+    if (!present) return std::move(present).error();
+    Result<MemberList> list = read_member_list(layout);
+    if (!list) return std::move(list).error();
+    if (path_exists(layout.next_identity())) {
+        return Error{Errc::refused,
+                     "a rotation is going on already: it ends when every member has answered; "
+                     "bring them up, or remove those that are gone (tanist members remove)"};
+    }
+    Result<Identity> fresh = Identity::create();
+    if (!fresh) return std::move(fresh).error();
+    if (!list->binds(present->key())) {
+        node->name = own_name(layout, present->key());  // by which it finds its entry again
+        TANIST_TRY(replace_identity(layout, *fresh, *node));
+        return "new key " + to_string(fresh->key());
+    }
+    TANIST_TRY(fresh->save(layout.next_identity()));
+    // A replica with the right to admit has no members to hand its list to. It asks like any other
+    // node.
+    const bool primary = node->role == Role::primary || node->role == Role::fenced;
+    if (primary && list->rights_of(present->key()).has(Right::admit)) {
+        list = draft_member_list(layout, [&](MemberList& next, const NodeKey& self) {
+            return begin_rotation(next, self, fresh->key());
+        });
+        Status begun = list ? write_member_list(layout, *list) : list.error();
+        if (!begun) {
+            (void)remove_path(layout.next_identity());
+            return std::move(begun).error();
+        }
+    }
+    return "new key " + to_string(fresh->key()) +
+           " is announced under the old one; it is used when the members know it";
+}
+
+}  // namespace
+
+int run_keys_show(const KeysOptions& options) {
+    Result<std::string> db = database_of(options);
+    if (!db) return print_error(db.error(), options.json, kExitUsage);
+    const Layout layout(*db);
+    if (options.clear_alarm) {
+        Status cleared = clear_alarm(layout);
+        audit_outcome(layout, "keys show --clear-alarm", layout.db, cleared);
+        if (!cleared) return print_error(cleared.error(), options.json);
+    }
+    Result<Identity> identity = Identity::load(layout.identity());
+    if (!identity) {
+        if (identity.error().code != Errc::not_found) {
+            return print_error(identity.error(), options.json);
+        }
+        return print_error(
+            {Errc::not_found, layout.named() + " has no identity yet; `tanist init` makes one, "
+                                               "and so does tanistd"},
+            options.json);
+    }
+    Result<MemberList> list = read_member_list(layout);
+    if (!list) return print_error(list.error(), options.json);
+    Json next;
+    if (path_exists(layout.next_identity())) {
+        Result<Identity> fresh = Identity::load(layout.next_identity());
+        if (fresh) next = to_string(fresh->key());
+    }
+    const Json keys{{"database", layout.named()},
+                    {"key", to_string(identity->key())},
+                    {"next_key", next},
+                    {"addresses", addresses_of(layout, identity->key())},
+                    {"alarm", read_alarm(layout)},
+                    {"list", list_json(*list)}};
+    options.json ? print_json(keys) : print_keys(keys);
+    return kExitDone;
+}
+
+// An operator's key: an identity like a node's, in a directory that nobody else can enter.
+int run_keys_make(const KeysOptions& options) {
+    const std::string path = options.directory + "/identity";
+    if (path_exists(path)) {
+        return print_error({Errc::refused, path + " is there already"}, options.json);
+    }
+    Status made = make_directory(options.directory);
+    Result<FileStat> stat = stat_path(options.directory);
+    if (made && stat && (stat->mode & 077) != 0) {
+        made =
+            Error{Errc::refused, options.directory + " can be entered by others; run: chmod 700 " +
+                                     options.directory};
+    }
+    Result<Identity> fresh = made ? Identity::create() : Result<Identity>(made.error());
+    if (fresh) made = fresh->save(path);
+    if (!fresh || !made) return print_error(made ? fresh.error() : made.error(), options.json);
+    const std::string key = to_string(fresh->key());
+    return print_done({{"directory", options.directory}, {"key", key}},
+                      key + "\n  Make it an operator's, on the primary: tanist members add " + key +
+                          " --operator --name NAME",
+                      options.json);
+}
+
+int run_keys_rotate(const KeysOptions& options) {
+    Result<std::string> db = database_of(options);
+    if (!db) return print_error(db.error(), options.json, kExitUsage);
+    const Layout layout(*db);
+    Result<std::string> done = rotate(layout);
+    audit_outcome(layout, "keys rotate", layout.db,
+                  done ? ok_status() : Status(Error(done.error())));
+    if (!done) return print_error(done.error(), options.json);
+    return print_done({{"database", layout.named()}, {"result", *done}}, *done, options.json);
+}
+
+}  // namespace tanist

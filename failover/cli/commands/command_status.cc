@@ -1,0 +1,378 @@
+#include <chrono>
+#include <cstdio>
+#include <thread>
+
+#include "failover/cli/commands.h"
+#include "failover/cli/node_command.h"
+#include "failover/cli/output.h"
+#include "failover/cli/status_screen.h"
+#include "failover/cli/way_on.h"
+#include "replicator/base/text/json_text.h"
+#include "replicator/config/node_file.h"
+#include "replicator/group/whole_group.h"
+#include "replicator/members/identity.h"
+#include "replicator/members/node_address.h"
+#include "replicator/os/file.h"
+#include "replicator/status/status.h"
+
+namespace tanist {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr auto kStatusPatience = 2s;
+constexpr auto kWatchEvery = 1s;
+
+// The answer of another version may lack a field. An absent field reads as zero or "".
+template <class T>
+T get(const Json& json, const char* key, T otherwise) {
+    auto found = json.is_object() ? json.find(key) : json.end();
+    if (found == json.end()) return otherwise;
+    const bool fits = std::is_same_v<T, std::string> ? found->is_string()
+                      : std::is_same_v<T, bool>      ? found->is_boolean()
+                      : std::is_same_v<T, uint64_t>  ? found->is_number_unsigned()
+                                                     : found->is_number();
+    return fits ? found->get<T>() : otherwise;
+}
+uint64_t number(const Json& json, const char* key) { return get<uint64_t>(json, key, 0); }
+Json child(const Json& json, const char* key) {
+    return json.is_object() && json.contains(key) ? json[key] : Json();
+}
+
+std::string say_lag(const Json& lag) {
+    if (lag.is_null()) return "unknown";
+    const uint64_t commits = number(lag, "transactions");
+    if (commits == 0) return "none";
+    return std::to_string(commits) + (commits == 1 ? " commit, " : " commits, ") +
+           say_bytes(number(lag, "bytes")) + ", " + say_seconds(get<double>(lag, "seconds", 0));
+}
+
+std::string say_heard(const Json& json, const char* key) {
+    const double ago = get<double>(json, key, -1);
+    return ago < 0 ? "never" : say_seconds(ago) + " ago";
+}
+
+std::string say_sync(const Json& json) {
+    const Json sync = child(json, "sync");
+    const uint64_t total = number(sync, "total_bytes");
+    if (total == 0) return "";
+    return say_bytes(number(sync, "done_bytes")) + " of " + say_bytes(total);
+}
+
+std::string say_engine(const Json& status) {
+    const Json engine = child(status, "engine");
+    if (!get(engine, "alive", false)) return "not running";
+    const uint64_t pid = number(engine, "pid");
+    if (pid == 0) return "starting";
+    const std::string process = "process " + std::to_string(pid);
+    if (get(engine, "answers", true)) return "running, " + process;
+    return "silent for " + say_seconds(get<double>(engine, "last_seen_seconds", 0)) + ", " +
+           process;
+}
+
+std::string render_replicas(const Json& status) {
+    const Json replicas = child(status, "replicas");
+    if (!replicas.is_array() || replicas.empty()) return "  replicas   none";
+    std::vector<std::vector<std::string>> rows = {
+        {"  REPLICA", "STATE", "DURABLE", "APPLIED", "BEHIND", "HEARD", ""}};
+    for (const Json& replica : replicas) {
+        std::string remark = text(replica, "reason");
+        if (remark.empty() && get(replica, "late", false)) remark = "lags on purpose";
+        if (std::string sync = say_sync(replica); !sync.empty()) remark += " " + sync;
+        rows.push_back({"  " + text(replica, "endpoint"), text(replica, "state"),
+                        std::to_string(number(replica, "durable")),
+                        std::to_string(number(replica, "applied")), say_lag(child(replica, "lag")),
+                        say_heard(replica, "heard_seconds_ago"), remark});
+    }
+    return table(rows);
+}
+
+std::string say_left(const Json& json, const char* key) {
+    const double left = get<double>(json, key, -1);
+    return left < 0 ? "none" : say_seconds(left);
+}
+
+std::string say_node(const Json& node) {
+    return text(node, "name") + " at " + text(node, "endpoint");
+}
+
+std::string render_members(const Json& status) {
+    const Json members = child(status, "members");
+    std::string out;
+    for (const Json& member : members.size() > 1 ? members : Json()) {
+        out += "  member     " +
+               (text(member, "endpoint").empty() ? text(member, "name") : say_node(member)) +
+               (text(member, "state") == "primary" ? " (primary)\n" : "\n");
+    }
+    return out;
+}
+
+std::string render_authority(const Json& authority) {
+    if (!authority.is_object()) return "";
+    const std::string address = text(authority, "address");
+    std::string out = "\n  authority  " + address.substr(0, address.find('?'));
+    if (!get(authority, "votes", false)) return out + ", without a vote";
+    out += ", heard " + say_heard(authority, "heard_seconds_ago");
+    if (const Json record = child(authority, "record"); record.is_object()) {
+        out += ", has epoch " + std::to_string(number(record, "epoch")) + " for " +
+               text(record, "holder");
+    }
+    if (text(authority, "answer").empty()) return out;
+    return out + "\n             last answer, after " +
+           say_seconds(get<double>(authority, "answer_seconds", 0)) + ": " +
+           text(authority, "answer");
+}
+
+// The state of the elections; only the members if an operator decides instead of voters.
+std::string render_failover(const Json& status) {
+    const Json failover = child(status, "failover");
+    if (!failover.is_object()) return render_members(status);
+    const Json leader = child(failover, "holder");
+    const Json policy = child(failover, "policy");
+    std::string out = "  failover   automatic, this node is " + text(failover, "role") + ", gate " +
+                      text(failover, "gate") + ", lease " + say_left(failover, "lease_seconds") +
+                      ", promise " + say_left(failover, "promise_seconds");
+    if (get(policy, "paused", false)) out += "; PAUSED: no election without an operator";
+    out += "\n  primary    " + (leader.is_object() ? say_node(leader) + ", elected for epoch " +
+                                                         std::to_string(number(failover, "epoch"))
+                                                   : std::string("none elected yet"));
+    for (const Json& voter : child(failover, "voters")) {
+        out += "\n  voter      " + say_node(voter) +
+               (get(voter, "witness", false) ? " (witness)" : "") +
+               (get(voter, "self", false) ? ", this node"
+                                          : ", heard " + say_heard(voter, "heard_seconds_ago"));
+    }
+    out += render_authority(child(failover, "authority"));
+    if (get<double>(failover, "withholds_seconds", -1) >= 0) {
+        out += "\n  withholds  its vote for " + say_left(failover, "withholds_seconds") +
+               ": an earlier promise of this node may still bind it";
+    }
+    if (std::string why = text(failover, "why_not"); !why.empty()) {
+        out += "\n  eligible   no: " + why;
+    }
+    for (const Json& refusal : child(failover, "refusals")) {
+        out += "\n  refused    by " + text(refusal, "name") + ": " + text(refusal, "reason");
+    }
+    const std::string note = text(failover, "note");
+    if (!text(status, "problem").ends_with(note)) out += "\n  note       " + note;
+    return out + "\n";
+}
+
+// The rule for commits, unless a connection chose otherwise. "": no engine has published it.
+std::string render_rule(const Json& status) {
+    const Json rule = child(status, "commit_rule");
+    if (!rule.is_object()) return "";
+    const std::string ack = text(rule, "ack");
+    std::string out = "  commits    " + (ack == "async" ? "async" : "wait for " + ack);
+    if (ack != "async") {
+        out += ", " + text(rule, "commit_mode") + ", on_timeout " + text(rule, "on_timeout") +
+               " after " + say_seconds(get<double>(rule, "ack_timeout_seconds", 0));
+    }
+    if (std::string lag = text(rule, "max_lag"); lag != "off") out += ", max_lag " + lag;
+    return out + "\n";
+}
+
+// "" if nothing is archived.
+std::string render_archive(const Json& status) {
+    const Json archive = child(status, "archive");
+    if (!archive.is_object()) return "";
+    std::string out = "  archive    through record " + std::to_string(number(archive, "through"));
+    if (archive.contains("base")) {
+        out += archive["base"].is_null() ? ", NO BASE KNOWN"
+                                         : ", base at " + std::to_string(number(archive, "base"));
+    }
+    if (const uint64_t lost = number(archive, "lost"); lost > 0) {
+        out += ", " + std::to_string(lost) + " records left the log before";
+    }
+    if (std::string why = text(archive, "failing"); !why.empty()) out += "; FAILING: " + why;
+    return out + "\n";
+}
+
+// "" if the replicas' databases were never compared with this one.
+std::string render_verified(const Json& status) {
+    const Json verified = child(status, "verified");
+    if (!verified.is_object()) return "";
+    const uint64_t pages = number(verified, "differing_pages");
+    return "  verified   " + say_heard(verified, "seconds_ago") + ", at " +
+           text(verified, "position") + ": " +
+           (pages == 0 ? "no page differs" : std::to_string(pages) + " pages differ") + "\n";
+}
+
+// "" unless the replica applies late on purpose.
+std::string render_late(const Json& status) {
+    const Json late = child(status, "late");
+    if (!late.is_object()) return "";
+    return "  late       " +
+           (get(late, "held", false)
+                ? std::string("held by an operator")
+                : say_seconds(get<double>(late, "delay_seconds", 0)) + " on purpose") +
+           ", commits that wait: " + std::to_string(number(late, "waiting")) + "\n";
+}
+
+// "" unless the node is a group.
+std::string render_databases(const Json& all) {
+    if (!all.is_object()) return "";
+    std::string out = "  databases  " + std::to_string(number(all, "count")) + ", pending " +
+                      std::to_string(number(all, "pending")) + ", with a problem " +
+                      std::to_string(number(all, "with_problem")) + "\n";
+    for (const Json& one : child(all, "problems"))
+        out += "  problem    " + text(one, "problem") + "\n";
+    const Json asked = child(all, "asked");
+    if (!asked.is_object()) return out;
+    return out + "  database   " + text(asked, "name") + ": " +
+           (text(asked, "problem").empty() ? "replicated, " + say_bytes(number(asked, "bytes"))
+                                           : text(asked, "problem")) +
+           "\n";
+}
+
+std::string render(const Json& status) {
+    const std::string role = text(status, "role");
+    const Json log = child(status, "log");
+    std::string out = text(status, "database") + "\n  " + role + ", epoch " +
+                      std::to_string(number(status, "epoch")) + ", position " +
+                      text(status, "position") + "\n";
+    out += std::string(role == "replica" || role == "witness" ? "  daemon     " : "  engine     ") +
+           say_engine(status) + "\n";
+    if (!log.is_null()) {
+        out += "  log        records " + std::to_string(number(log, "first")) + " to " +
+               std::to_string(number(log, "end")) + ", durable to " +
+               std::to_string(number(log, "durable")) + ", " + say_bytes(number(log, "bytes")) +
+               "\n";
+    }
+    if (std::string problem = text(status, "problem"); !problem.empty()) {
+        out += "  problem    " + problem + "\n";
+    }
+    if (const Json way = child(status, "way_on"); way.is_object()) {
+        out += "  way on     " + text(way, "why") + ":\n             on " + text(way, "on") + ": " +
+               text(way, "command") + "\n";
+    }
+    if (std::string alarm = text(status, "alarm"); !alarm.empty()) {
+        out += "  alarm      " + alarm + "\n";
+    }
+    if (std::string notice = text(status, "notice"); !notice.empty()) {
+        out += "  notice     " + notice + "\n";
+    }
+    if (const Json said = child(status, "application"); said.is_object()) {
+        out += "  said       " + text(said, "said") + " (" + text(said, "time") + ")\n";
+    }
+    out += render_databases(child(status, "databases")) + render_failover(status);
+    if (role == "witness") return out + "  state      a voter without data";
+    if (role == "replica") {
+        std::string state = text(status, "state");
+        if (std::string sync = say_sync(status); !sync.empty()) state += ", " + sync;
+        out += "  state      " + state + "\n";
+        out += "  behind     " + say_lag(child(status, "lag")) + "\n" + render_late(status);
+        out += "  primary    heard " + say_heard(status, "primary_heard_seconds_ago") +
+               ", its end is " + std::to_string(number(status, "primary_end"));
+        return out;
+    }
+    out += render_rule(status);
+    if (std::string rule = text(child(status, "commits_confirmed"), "degraded"); !rule.empty()) {
+        out += "  degraded   commits are not confirmed by " + rule + "\n";
+    }
+    out += render_archive(status) + render_verified(status);
+    out += "  at risk    " + say_lag(child(status, "data_at_risk")) + "\n";
+    return out + render_replicas(status);
+}
+
+// One line, for --watch without a terminal.
+std::string render_line(const Json& status) {
+    const Json engine = child(status, "engine");
+    std::string line = text(status, "role") + " " + text(status, "position") + " engine ";
+    line += !get(engine, "alive", false)   ? "stopped"
+            : get(engine, "answers", true) ? "running"
+                                           : "silent";
+    if (text(status, "role") == "replica") return line + " behind " + say_lag(child(status, "lag"));
+    line += " at risk " + say_lag(child(status, "data_at_risk"));
+    for (const Json& replica : child(status, "replicas")) {
+        line += " | " + text(replica, "endpoint") + " " + text(replica, "state") + " behind " +
+                say_lag(child(replica, "lag"));
+    }
+    return line;
+}
+
+Result<Json> parse_status(const std::string& from, const std::string& answer) {
+    Json json = parse_outside_json<Json>(answer);
+    if (json.is_discarded() || !json.is_object()) {
+        return Error{Errc::corrupt, from + " answered something that is no status"};
+    }
+    return json;
+}
+
+// Asks with the identity of `as`, or with a new key that no node knows.
+Result<Json> ask_node(const std::string& target, const std::string& as) {
+    Result<NodeAddress> address = parse_node_address(target);
+    if (!address) return std::move(address).error();
+    Result<Identity> self = as.empty() ? Identity::create() : identity_of(as);
+    if (!self) return std::move(self).error();
+    auto answer = ask_status(*address, &*self, kStatusPatience);
+    if (!answer) return std::move(answer).error();
+    return parse_status(address->endpoint, answer->json);
+}
+
+Result<Json> status_of(const StatusOptions& options) {
+    const std::string& target = options.target;
+    if (is_node_address(target)) return ask_node(target, options.as);
+    if (target.find("://") != std::string::npos) {
+        auto answer = ask_status({{}, target, {}}, nullptr, kStatusPatience);
+        if (!answer) return std::move(answer).error();
+        return parse_status(target, answer->json);
+    }
+    const Layout layout(target);
+    Result<NodeFile> node = read_node_file(layout.node());
+    if (!node) {
+        if (node.error().code != Errc::not_found) return std::move(node).error();
+        if (!path_exists(layout.db)) {
+            return Error{Errc::not_found, layout.named() + " does not exist"};
+        }
+        return Error{Errc::not_found,
+                     layout.named() + " is not set up for replication; run: tanist init " + target};
+    }
+    std::string said = status_json(layout);
+    if (const std::string& name = options.only; !name.empty())
+        said =
+            status_with_database(said, layout, name, packed_bytes(linked_sqlite(), layout, name));
+    Result<Json> status = parse_status(layout.db, said);
+    if (!status) return status;
+    (*status)["way_on"] = find_way_on(layout, *status);
+    return status;
+}
+
+int print_status(const StatusOptions& options) {
+    Result<Json> status = status_of(options);
+    if (!status) return print_error(status.error(), options.json);
+    if (options.json) {
+        print_json(*status);
+    } else if (options.watch) {
+        print_line(render_line(*status));
+    } else {
+        print_line(render(*status));
+    }
+    return kExitDone;
+}
+
+void redraw_status(const StatusOptions& options, StatusHistory& history) {
+    const Result<Json> status = status_of(options);
+    history.add(status ? status->dump() : "", boot_now());
+    draw_status_screen(
+        status ? render(*status) : options.target + "\n  problem    " + status.error().message,
+        history);
+}
+
+}  // namespace
+
+int run_status(const StatusOptions& options) {
+    if (!options.watch) return print_status(options);
+    const bool redraw = terminal() && !options.json;
+    for (StatusHistory history;;) {
+        if (redraw) {
+            redraw_status(options, history);
+        } else {
+            print_status(options);
+        }
+        if (std::ferror(stdout) != 0) return kExitFailed;
+        std::this_thread::sleep_for(kWatchEvery);
+    }
+}
+
+}  // namespace tanist

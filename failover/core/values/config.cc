@@ -1,0 +1,173 @@
+#include "failover/core/values/config.h"
+
+#include <algorithm>
+
+#include "replicator/base/hash.h"
+
+namespace tanist::failover {
+
+using namespace std::chrono_literals;
+
+Timing timing_of(TimingProfile profile) {
+    Timing timing;
+    timing.guard = 50ms;
+    timing.handover_window = 500ms;
+    timing.drain = 500ms;
+    timing.degrade_after = 3s;
+    switch (profile) {
+        case TimingProfile::standard:
+            timing.heartbeat = 250ms;
+            timing.lease = 2000ms;
+            timing.promise = 2600ms;
+            timing.drift_permille = 100;
+            timing.round = 20ms;
+            break;
+        case TimingProfile::lan:
+            timing.heartbeat = 100ms;
+            timing.lease = 600ms;
+            timing.promise = 700ms;
+            timing.drift_permille = 2;
+            timing.round = 20ms;
+            break;
+        case TimingProfile::wan:
+            timing.heartbeat = 1s;
+            timing.lease = 8s;
+            timing.promise = 10200ms;
+            timing.drift_permille = 100;
+            timing.round = 400ms;
+            timing.handover_window = 4s;
+            timing.drain = 4s;
+            timing.degrade_after = 10s;
+            break;
+    }
+    return timing;
+}
+
+Nanos promise_min(const Timing& timing) {
+    const int64_t drift = timing.drift_permille;
+    const int64_t needed = timing.lease.count() / 1000 * (1000 + drift) + timing.guard.count();
+    return Nanos(needed / (1000 - drift) * 1000 + 1000);
+}
+
+std::string why_invalid(const Timing& timing) {
+    if (timing.heartbeat <= 0ns || timing.lease <= 0ns || timing.round <= 0ns) {
+        return "heartbeat, lease and round must be longer than zero";
+    }
+    if (timing.lease > 1h || timing.promise > 2h || timing.drain > 1h ||
+        timing.handover_window > 1h || timing.degrade_after > 24h || timing.round > 1min) {
+        return "a time of the failover settings is unreasonably long";
+    }
+    if (timing.drift_permille >= 500) return "a clock drift of half is no clock";
+    if (timing.heartbeat > timing.lease / 4) {
+        return "the heartbeat must be at most a quarter of the lease, so that one lost message "
+               "does not cost the lease";
+    }
+    if (timing.handover_window < 0ns || timing.drain < 0ns || timing.degrade_after < 0ns) {
+        return "a time of the failover settings is less than zero";
+    }
+    // Divided, not multiplied: the values may come from another node and overflow.
+    if (timing.guard < 0ns || timing.guard > timing.lease / 4) {
+        return "the guard time must be at most a quarter of the lease";
+    }
+    if (timing.promise < promise_min(timing)) {
+        return "the promise is too short for this lease, guard and clock drift; it must be at "
+               "least " +
+               std::to_string(promise_min(timing) / 1ms + 1) + " ms";
+    }
+    return "";
+}
+
+namespace {
+
+bool contains(NodeSet nodes, const NodeKey& node) {
+    return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
+}
+
+std::string why_invalid_members(const Config& config) {
+    const std::vector<Member>& members = config.members;
+    if (members.size() > (config.manual() ? kManualMembersMax : kMembersMax))
+        return "a group has at most 32 members";
+    size_t syncing = 0;
+    for (size_t i = 0; i < members.size(); ++i) {
+        if (members[i].node.is_zero()) return "a member has no key";
+        if (i > 0 && !(members[i - 1].node < members[i].node))
+            return "members are not sorted by key";
+        if (is_authority(members[i].node) && (!members[i].witness || i + 1 != members.size())) {
+            return "a group has at most one authority, and that holds no data";
+        }
+        if (members[i].syncs()) ++syncing;
+    }
+    if (syncing == 0) return "a group needs a member that holds data and syncs";
+    if (config.sync_k >= syncing) {
+        return "commits wait for " + std::to_string(config.sync_k) +
+               " replicas, and there are only " + std::to_string(syncing - 1);
+    }
+    return "";
+}
+
+}  // namespace
+
+NodeKey authority_key(std::string_view place) {
+    NodeKey key;
+    key.bytes.fill(0xff);
+    const Hash128 hash = hash128(view_of(place));
+    std::copy_backward(hash.bytes.begin(), hash.bytes.end(), key.bytes.end());
+    return key;
+}
+
+bool is_authority(const NodeKey& node) {
+    return std::all_of(node.bytes.begin(), node.bytes.end() - sizeof(Hash128),
+                       [](uint8_t byte) { return byte == 0xff; });
+}
+
+// The authority's key sorts last.
+const Member* Config::authority() const {
+    return !members.empty() && is_authority(members.back().node) ? &members.back() : nullptr;
+}
+
+const Member* Config::find(const NodeKey& node) const {
+    const auto found = std::ranges::find(members, node, &Member::node);
+    return found == members.end() ? nullptr : &*found;
+}
+
+std::vector<NodeKey> Config::voters() const {
+    std::vector<NodeKey> all;
+    for (const Member& member : members) all.push_back(member.node);
+    return all;
+}
+
+std::string why_invalid(const Config& config) {
+    if (config.members.empty()) return "a group needs members";
+    if (std::string why = why_invalid_members(config); !why.empty()) return why;
+    if (config.operators.size() > kOperatorsMax) return "at most 8 operator keys";
+    if (config.lag_max_on_failover > 0 && config.sync_k > 0) {
+        return "max_lag_on_failover is for asynchronous groups: with synchronous commits an "
+               "election never loses what was acknowledged";
+    }
+    if (config.lease_mode == LeaseMode::writes_only && config.sync_k == 0) {
+        return "lease_mode writes_only needs synchronous commits: without them only the lease "
+               "protects writes";
+    }
+    return why_invalid(config.timing);
+}
+
+bool is_majority(const Config& config, NodeSet nodes) {
+    size_t count = 0;
+    for (const Member& member : config.members) count += contains(nodes, member.node);
+    return count > config.members.size() / 2;
+}
+
+bool meets_every_ack_set(const Config& config, NodeSet data_nodes, uint8_t k) {
+    size_t count = 0, missing = 0;
+    for (const Member& member : config.members) {
+        if (member.syncs()) ++(contains(data_nodes, member.node) ? count : missing);
+    }
+    return count > 0 && missing <= k;
+}
+
+uint8_t k_max(const Config& config) {
+    const size_t syncing = std::ranges::count_if(config.members, &Member::syncs);
+    return static_cast<uint8_t>(std::clamp<size_t>(syncing, 1, kMembersMax) - 1);
+}
+
+}  // namespace tanist::failover

@@ -1,0 +1,57 @@
+#include "failover/core/values/message.h"
+
+#include <algorithm>
+#include <array>
+
+namespace tanist::failover {
+namespace {
+
+constexpr std::array<const char*, std::variant_size_v<Message>> kNames = {
+    "renew",       "renew_ack",    "vote_ask",     "pre_grant",     "vote_grant",
+    "refuse",      "announce",     "policy_store", "policy_stored", "release",
+    "promise_ask", "promise_told", "end_ask",      "end_told"};
+
+}  // namespace
+
+const char* to_string(RefuseReason reason) {
+    switch (reason) {
+        case RefuseReason::not_electable:
+            return "not electable";
+        case RefuseReason::stale:
+            return "a higher or equal epoch is promised";
+        case RefuseReason::config:
+            return "the config is newer here";
+        case RefuseReason::lease:
+            return "a promise to another holder is alive";
+        case RefuseReason::restarted:
+            return "restarted a moment ago";
+        case RefuseReason::log:
+            return "its log goes further";
+        case RefuseReason::paused:
+            return "failover is paused";
+        case RefuseReason::lag:
+            return "too much would be lost";
+        case RefuseReason::need_token:
+            return "it has no token of that epoch";
+        case RefuseReason::lost_hard_state:
+            return "it lost its ballot";
+    }
+    return "?";
+}
+
+const char* name_of(const Message& message) { return kNames[message.index()]; }
+
+bool is_consistent(const Message& message) {
+    if (const auto* m = std::get_if<Renew>(&message))
+        return std::max({m->end.epoch, m->committed.epoch, m->policy.id.epoch}) <= m->epoch;
+    if (const auto* m = std::get_if<VoteAsk>(&message))
+        return m->terms.base.position.epoch <= m->terms.epoch;
+    if (const auto* m = std::get_if<PreGrant>(&message)) return m->policy.id.epoch <= m->epoch;
+    if (const auto* m = std::get_if<VoteGrant>(&message))
+        return m->grant.policy.id.epoch <= m->epoch;
+    if (const auto* m = std::get_if<PolicyStore>(&message)) return m->policy.id.epoch <= m->epoch;
+    const auto* told = std::get_if<PromiseTold>(&message);
+    return told == nullptr || told->policy.id.epoch <= told->promised;
+}
+
+}  // namespace tanist::failover

@@ -1,0 +1,32 @@
+// The durability policy in force: how many acknowledgements a commit needs, and whether automatic
+// failover is paused. A majority stores each change under the current epoch. Weaker: stored first,
+// then used. Stronger: used first, proved by a commit, then stored.
+//
+// Every epoch starts with the config's k, or with the stored k if that is larger. A smaller stored
+// k binds elections only.
+#pragma once
+
+#include "failover/core/values/config.h"
+
+namespace tanist::failover {
+
+struct PolicyId {
+    Epoch epoch;
+    uint32_t step = 0;
+    auto operator<=>(const PolicyId&) const = default;
+};
+
+struct Policy {
+    PolicyId id;
+    uint8_t k = 0;
+    AckLevel level = AckLevel::durable;
+    bool paused = false;  // only the last leader is elected without an operator
+    bool operator==(const Policy&) const = default;
+};
+
+// The config's own policy. Its id is zero, so it is older than every stored policy.
+inline Policy configured_policy(const Config& config) {
+    return {PolicyId{}, config.sync_k, config.level, false};
+}
+
+}  // namespace tanist::failover

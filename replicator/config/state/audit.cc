@@ -1,0 +1,70 @@
+#include "replicator/config/state/audit.h"
+
+#include <ctime>
+#include <nlohmann/json.hpp>
+
+#include "replicator/base/bytes.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/file.h"
+#include "replicator/os/notes.h"
+
+namespace tanist {
+
+// Defined in posix_audit.cc.
+Status append_line(const std::string& path, const std::string& line);
+
+namespace {
+
+std::string utc(int64_t unix_ns) {
+    const auto seconds = static_cast<std::time_t>(unix_ns / 1'000'000'000);
+    std::tm parts{};
+    char text[32] = "";
+    if (gmtime_r(&seconds, &parts) != nullptr) {
+        std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts);
+    }
+    return text;
+}
+
+// If two processes do this at the same time, one of the files stays short.
+Status turn_over(const std::string& path) {
+    for (int older = kAuditFilesMax; older > 1; --older) {
+        const std::string newer = path + "." + std::to_string(older - 1);
+        if (path_exists(newer)) TANIST_TRY(rename_path(newer, path + "." + std::to_string(older)));
+    }
+    return rename_path(path, path + ".1");
+}
+
+}  // namespace
+
+std::string audit_line(const AuditEntry& entry, int64_t unix_ns) {
+    nlohmann::ordered_json json{{"time", utc(unix_ns)},
+                                {"who", entry.who},
+                                {"what", entry.what},
+                                {"target", entry.target},
+                                {"result", entry.result}};
+    return json.dump(-1, ' ', true, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+}
+
+Status audit(const Layout& layout, const AuditEntry& entry) {
+    std::string path = layout.audit_log();
+    const Result<FileStat> commands = stat_path(path);
+    if (entry.by_peer && commands && commands->bytes >= kAuditBytesMax / 2) path += ".peers";
+    if (Result<FileStat> stat = stat_path(path); stat && stat->bytes >= kAuditBytesMax) {
+        TANIST_TRY(turn_over(path));
+    }
+    return append_line(path, audit_line(entry, unix_now_ns()));
+}
+
+void audit_outcome(const Layout& layout, const std::string& what, const std::string& target,
+                   const Status& outcome, const std::string& who) {
+    Status written = audit(layout, {.who = who,
+                                    .what = what,
+                                    .target = target,
+                                    .result = outcome ? "done" : outcome.error().message});
+    if (!written) {
+        note(NoteLevel::warning, "the audit log takes nothing",
+             {{"reason", written.error().message}});
+    }
+}
+
+}  // namespace tanist

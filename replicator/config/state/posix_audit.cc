@@ -1,0 +1,46 @@
+#include <fcntl.h>
+#include <pwd.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+
+#include "replicator/config/state/audit.h"
+#include "replicator/os/file.h"
+#include "replicator/os/owner.h"
+
+namespace tanist {
+
+Status append_line(const std::string& path, const std::string& line);
+
+Status append_line(const std::string& path, const std::string& line) {
+    Result<File> file = File::open(path, File::Mode::append);
+    if (!file) return std::move(file).error();
+    // The owner may have put a pipe to a collector there. If that is full, no line is dropped.
+    ::fcntl(file->fd(), F_SETFL, O_APPEND);
+    if (::write(file->fd(), line.data(), line.size()) != std::ssize(line)) {
+        return Error{Errc::io, "cannot append to " + path + ": " + std::strerror(errno)};
+    }
+    // Records about an attack must survive a power failure.
+    return file->sync_data();
+}
+
+std::string local_user() {
+    const uid_t uid = started_by();
+    std::string who = "uid " + std::to_string(uid);
+    passwd entry{};
+    passwd* found = nullptr;
+    std::array<char, 4096> room;
+    if (::getpwuid_r(uid, &entry, room.data(), room.size(), &found) == 0 && found != nullptr) {
+        who += std::string(" (") + entry.pw_name + ")";
+    }
+    // sudo sets this variable, but any user can: it is a hint, not a proof.
+    if (const char* sudo = std::getenv("SUDO_USER"); uid == 0 && sudo != nullptr) {
+        who += std::string(", sudo of ") + sudo;
+    }
+    return who;
+}
+
+}  // namespace tanist

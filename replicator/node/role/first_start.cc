@@ -1,0 +1,60 @@
+#include "replicator/node/role/first_start.h"
+
+#include "replicator/archive/restore.h"
+#include "replicator/group/whole_group.h"
+#include "replicator/members/setup.h"
+#include "replicator/peer/local/write_hold.h"
+
+namespace tanist {
+namespace {
+
+constexpr Nanos kFirstMarkPatience = std::chrono::seconds(10);
+
+bool holds_replica(const std::string& db) {
+    const Result<FileStat> file = stat_path(db);
+    if (!file || file->bytes == 0) return false;
+    const Result<bool> marked = is_marked_read_only(linked_sqlite(), db);
+    return marked && *marked;
+}
+
+// Without the mark, the file would take writes that its first sync then undoes.
+Result<NodeFile> follow_with_restored(const Layout& layout) {
+    Result<NodeFile> node = set_up_replica(layout, true);
+    if (!node) return node;
+    note(NoteLevel::info, "a restored database waits for its primary",
+         {{"otherwise", "to begin a new cluster, stop this, remove " + layout.directory +
+                            " and run: tanist init " + layout.db}});
+    TANIST_TRY(mark_read_only(linked_sqlite(), layout.db, kFirstMarkPatience));
+    return node;
+}
+
+}  // namespace
+
+Result<NodeFile> become_new_replica(const Layout& layout, bool replace) {
+    if (read_restored_mark(layout.db).unchanged) return follow_with_restored(layout);
+    if (layout.is_group() && !replace && !holds_replica(layout.db))
+        TANIST_TRY(refuse_databases(layout));
+    return set_up_replica(layout, replace || holds_replica(layout.db));
+}
+
+Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
+                                    const Settings& settings) {
+    if (layout.is_group() && !path_exists(layout.db) && node.role != Role::replica)
+        TANIST_TRY(refuse_databases(layout));
+    if (node.role == Role::primary || (node.role == Role::unknown && settings.listen.empty())) {
+        TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary, [&](const auto& copy) {
+            return layout.is_group() ? extract_restored(linked_sqlite(), copy, layout)
+                                     : ok_status();
+        }));
+        Result<NodeFile> primary = set_up_primary(layout);
+        if (primary && layout.is_group()) TANIST_TRY(make_pack(linked_sqlite(), layout));
+        return primary;
+    }
+    if (node.role != Role::unknown) return node;
+    const Result<Missing> found = restore_missing(layout, settings, RestoreFor::replica);
+    if (!found)
+        note(NoteLevel::warning, "nothing is restored", {{"reason", found.error().message}});
+    return found && *found == Missing::restored ? follow_with_restored(layout) : node;
+}
+
+}  // namespace tanist

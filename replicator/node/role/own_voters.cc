@@ -1,0 +1,100 @@
+#include "replicator/node/role/own_voters.h"
+
+#include "failover/adapters/hard_state_store.h"
+#include "replicator/members/setup.h"
+#include "replicator/os/notes.h"
+#include "replicator/peer/peer_auth.h"
+
+namespace tanist {
+namespace {
+
+// Returns the config of this node's hard state; nothing: it never had automatic failover.
+// The first hard state
+// does not count, because it precedes the list of voters. If the hard state is lost, a token file
+// proves that the node has voted; any list is then new enough.
+Result<std::optional<failover::Config>> config_voted_under(const Layout& layout,
+                                                           const NodeKey& self) {
+    auto store = failover::HardStateStore::open(layout.directory, self, true, Epoch(0));
+    if (!store) return std::move(store).error();
+    const auto& hard_state = store->found().hard_state.hard_state;
+    if (hard_state ? hard_state->config.manual() : !path_exists(layout.promise()))
+        return std::optional<failover::Config>();
+    if (hard_state && hard_state->serial > 1) return std::optional(hard_state->config);
+    if (path_exists(layout.directory + "/token")) return std::optional(failover::Config{});
+    return std::optional<failover::Config>();
+}
+
+}  // namespace
+
+Result<OwnVoters> find_own_voters(const Layout& layout, const NodeKey& self) {
+    const Result<MemberList> list = read_member_list(layout);
+    const Result<failover::Config> config = list ? config_of(*list) : list.error();
+    const auto voted = config_voted_under(layout, self);
+    if (!config || !voted) return config ? voted.error() : config.error();
+    if (!*voted && !config->votes(self)) return OwnVoters{};
+    // A forced promotion writes the hard state first, and may have crashed there.
+    const failover::Config& newest = *voted && (*voted)->id > config->id ? **voted : *config;
+    const bool known = std::all_of(newest.members.begin(), newest.members.end(),
+                                   [&](const auto& voter) { return config->votes(voter.node); });
+    if (known && !list->voters.empty()) {
+        if (newest.id > config->id) TANIST_TRY(store_voters(layout, newest));
+        return OwnVoters{.votes = true, .id = newest.id, .missing = {}, .at_least = {}};
+    }
+    const char* what = list->version == 0 ? " is gone" : " is older than the ballot";
+    return OwnVoters{
+        .votes = true,
+        .id = {},
+        .missing = layout.members() + what +
+                   ", so this node decides nothing until another voter hands it the list; if none "
+                   "does, copy that file from another voter and start this one again",
+        .at_least = *voted ? (*voted)->id : failover::ConfigId{}};
+}
+
+Status prepare_member_list(const Layout& layout, const Settings& settings, Role role) {
+    const Status converted = convert_member_list(layout);
+    const bool damaged = !converted && (converted.error().code == Errc::corrupt ||
+                                        converted.error().code == Errc::invalid);
+    const bool plain = !settings.curve && std::all_of(settings.listen.begin(),
+                                                      settings.listen.end(), is_local_endpoint);
+    if (!damaged || !plain || (role != Role::replica && !has_voters(layout))) return converted;
+    note(NoteLevel::warning, "the member list is set aside",
+         {{"reason", converted.error().message}});
+    TANIST_TRY(rename_path(layout.members(), layout.members() + ".damaged"));
+    return convert_member_list(layout);
+}
+
+Status store_voters(const Layout& layout, const failover::Config& config) {
+    return change_member_list(layout, [&](MemberList& list, const NodeKey&) {
+        list.voters = failover::encode(config);
+        return ok_status();
+    });
+}
+
+Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self) {
+    const auto store = failover::HardStateStore::open(layout.directory, self, false, Epoch(0));
+    if (!store) return store.error();
+    const failover::LoadedHardState& found = store->found().hard_state;
+    if (found.hard_state && found.hard_state->config.manual()) return found.hard_state->promised;
+    if (found.condition != failover::HardStateCondition::fresh)
+        TANIST_TRY(remove_hard_state(layout));
+    return Epoch(0);
+}
+
+Result<bool> amend_hard_state(const Layout& layout, const NodeKey& self, Epoch log_epoch,
+                              const std::function<void(failover::HardState&)>& amend) {
+    auto store = failover::HardStateStore::open(layout.directory, self, true, log_epoch);
+    if (!store) return store.error();
+    std::optional<failover::HardState> hard_state = store->found().hard_state.hard_state;
+    if (!hard_state) return false;
+    ++hard_state->serial;
+    amend(*hard_state);
+    TANIST_TRY(store->write(*hard_state, std::nullopt));
+    return true;
+}
+
+Status remove_hard_state(const Layout& layout) {
+    TANIST_TRY(remove_path(layout.directory + "/token"));
+    return remove_path(layout.directory + "/ballot");
+}
+
+}  // namespace tanist

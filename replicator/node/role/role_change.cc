@@ -1,0 +1,473 @@
+#include "replicator/node/role/role_change.h"
+
+#include "failover/core/values/epoch_parts.h"
+#include "replicator/apply/intent.h"
+#include "replicator/config/state/alarm.h"
+#include "replicator/config/state/audit.h"
+#include "replicator/group/whole_group.h"
+#include "replicator/os/event.h"
+#include "replicator/os/file.h"
+#include "replicator/os/notes.h"
+#include "replicator/peer/find_newer_epoch.h"
+#include "replicator/peer/local/diverged_tail.h"
+#include "replicator/peer/local/log_options.h"
+
+namespace tanist {
+namespace {
+
+using namespace std::chrono_literals;
+constexpr Nanos kRoleChangePatience = 10s;
+constexpr Nanos kOpeningPatience = 5s;
+constexpr Nanos kCapturePatience = 500ms;
+constexpr uint64_t kRoomForRole = 256u << 10;  // node file, intent, audit, the mark on page 1
+constexpr Nanos kRoleChangeLook = 1ms;
+
+Error replica_has_no_fence(const Layout& layout) {
+    return {Errc::refused,
+            layout.db + " is a replica, so writes are refused here already; fence its primary"};
+}
+
+}  // namespace
+
+// -- the start
+
+Status RoleChange::start() {
+    if (role_.file().role == Role::replica) return role_.start_replica(false);
+    if (role_.file().role == Role::witness) return role_.start_witness();
+    Position furthest;
+    // If this node votes, the elections decide whether it leads. Else another node may have been
+    // promoted meanwhile.
+    if (!site_.host.epoch_guard().votes() && role_.file().superseded_by.value == 0 &&
+        !role_.file().boot.empty()) {
+        auto news = find_newer_epoch(site_.layout, site_.settings, role_.file(), &furthest);
+        if (!news) return std::move(news).error();
+        if (*news) return demote(**news);
+    }
+    if (role_.file().superseded_by.value != 0) {
+        TANIST_TRY(become_replica(std::nullopt));
+        role_.run_hook(HookEvent::demote, "", "superseded", 0);
+        return ok_status();
+    }
+    if (role_.file().role == Role::primary && role_.file().mark_pending) return finish_opening();
+    TANIST_TRY(role_.start_engine(false, false, furthest));
+    if (role_.file().role == Role::fenced && !mark_fenced(0s)) mark_pending_ = true;
+    return ok_status();
+}
+
+void RoleChange::maintain() {
+    if (!site_.host.epoch_guard().votes() && role_.engine())
+        supersede({site_.host.epoch_guard().promised(), "a vote of this node"});
+    if (role_.shipper()) role_.shipper()->beat();
+    if (mark_pending_ && mark_fenced(0s)) mark_pending_ = false;
+    if (demotion_due_ && role_.engine()) give_way("it is no longer the holder of its epoch");
+}
+
+// Completes an interrupted promotion whose node file already says "primary". If the database is
+// still marked as a replica's, no process wrote to it since it reached its log's end. Then WRITE is
+// held until the engine watches, as in a promotion.
+Status RoleChange::finish_opening() {
+    {
+        auto hold = site_.hold_writers(kOpeningPatience);
+        if (!hold) return std::move(hold).error();
+        auto untouched = is_untouched(*hold);
+        if (!untouched) return std::move(untouched).error();
+        TANIST_TRY(hold->set_writable(true));
+        if (*untouched) TANIST_TRY(role_.start_engine(true, false));
+    }
+    if (!role_.engine()) TANIST_TRY(role_.start_engine(false, false));
+    return open_gate();
+}
+
+Status RoleChange::open_gate() {
+    NodeFile next = role_.file();
+    next.mark_pending = false;
+    TANIST_TRY(role_.write(next));
+    role_.show(Role::primary);
+    return ok_status();
+}
+
+Result<bool> RoleChange::is_untouched(WriteHold& hold) const {
+    if (!role_.was_cut_short()) return false;
+    auto writable = hold.is_writable();
+    if (!writable) return std::move(writable).error();
+    return !*writable;
+}
+
+// -- fence
+
+Status RoleChange::mark_fenced(Nanos patience) {
+    if (Engine* engine = role_.engine()) {
+        // What this misses stays in the files, until the fence ends or they are saved as diverged.
+        if (patience > 0s) static_cast<void>(engine->drain_files(kCapturePatience));
+        const Instant give_up = boot_now() + patience;
+        Status marked = engine->set_files_writable(false);
+        engine->resume_files();
+        for (; !marked && boot_now() < give_up; pause_for(kRoleChangeLook))
+            marked = engine->set_files_writable(false);
+        TANIST_TRY(marked);
+    }
+    return mark_read_only(site_.api, site_.layout.db, patience);
+}
+
+Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
+    if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
+    Fenced done{.already = role_.file().role == Role::fenced, .still_write = {}};
+    if (!done.already) {
+        TANIST_TRY(audit(site_.layout, {who, "fence", site_.layout.db, "begun"}));
+    }
+    // Processes with the extension obey the control block at once, so set it first.
+    role_.show(Role::fenced);
+    NodeFile next = role_.file();
+    next.role = Role::fenced;
+    TANIST_TRY(role_.write(next));
+    if (auto marked = mark_fenced(kRoleChangePatience); !marked) {
+        mark_pending_ = true;
+        done.still_write = "not fenced yet: " + marked.error().message;
+    }
+    note(NoteLevel::warning, "fenced: writes are refused until `tanist unfence`",
+         {{"database", site_.layout.db}, {"by", who}});
+    if (!done.already) role_.run_hook(HookEvent::fence, "", "operator", 0);
+    return done;
+}
+
+Result<bool> RoleChange::unfence(const std::string& who) {
+    if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
+    if (role_.file().role == Role::primary) return true;
+    auto news = find_newer_epoch(site_.layout, site_.settings, role_.file());
+    if (!news) return std::move(news).error();
+    if (*news) {
+        site_.host.superseded(**news);
+        return Error{Errc::refused, (*news)->by + " knows a primary of epoch " +
+                                        std::to_string((*news)->epoch.value) +
+                                        "; this node becomes its replica"};
+    }
+    TANIST_TRY(audit(site_.layout, {who, "unfence", site_.layout.db, "begun"}));
+    // The replicas know the next positions of this epoch with other contents.
+    if (role_.file().behind) TANIST_TRY(remain_primary(role_.file().epoch.next()));
+    auto hold = site_.hold_writers(kRoleChangePatience);
+    if (!hold) return std::move(hold).error();
+    TANIST_TRY(hold->set_writable(true));
+    NodeFile next = role_.file();
+    next.role = Role::primary;
+    if (auto written = role_.write(next); !written) {
+        mark_pending_ = true;  // the node stays fenced, so the mark must be written again
+        return std::move(written).error();
+    }
+    // The status reports a file that keeps its mark.
+    if (role_.engine()) static_cast<void>(role_.engine()->set_files_writable(true));
+    mark_pending_ = false;
+    role_.show(Role::primary);
+    note(NoteLevel::info, "unfenced", {{"database", site_.layout.db}, {"by", who}});
+    return false;
+}
+
+// -- to a replica
+
+void RoleChange::supersede(const Superseded& news) {
+    NodeFile next = role_.file();
+    if (news.behind && role_.engine() && news.epoch == next.epoch && !next.behind) {
+        note(NoteLevel::error, kPrimaryIsBehind, {{"replica", news.by}});
+        next.behind = true;
+        if (fence("tanistd")) next.role = Role::fenced;
+        // After a failure the engine reports the replica again.
+        if (next.role == Role::fenced) static_cast<void>(role_.write(next));
+    }
+    if (role_.file().role == Role::replica || news.epoch <= role_.file().epoch) return;
+    drained_.reset();
+    if (const Status demoted = demote(news); !demoted) cannot_follow("superseded", demoted.error());
+}
+
+// A primary with a higher epoch exists: stops all writes and becomes a replica. After a crash the
+// next start continues here.
+Status RoleChange::demote(const Superseded& news) {
+    // After a reboot no process writes yet, and the engine first compares the database with its
+    // log.
+    const auto shown = static_cast<Role>(site_.control->role.load());
+    if (role_.engine() || shown == Role::primary) role_.show(Role::fenced);
+    note(NoteLevel::warning, "superseded: this node becomes a replica",
+         {{"database", site_.layout.db},
+          {"epoch", std::to_string(role_.file().epoch.value)},
+          {"newer", std::to_string(news.epoch.value)},
+          {"by", news.by}});
+    TANIST_TRY(give_up(news.epoch));
+    if (shown == Role::primary) role_.run_hook(HookEvent::fence, news.by, "superseded", 0);
+    TANIST_TRY(become_replica(std::nullopt));
+    role_.run_hook(HookEvent::demote, news.by, "superseded", 0);
+    return ok_status();
+}
+
+Status RoleChange::give_up(Epoch successor) {
+    NodeFile next = role_.file();
+    next.role = Role::fenced;
+    next.superseded_by = successor;
+    return role_.write(next);
+}
+
+void RoleChange::give_way(const std::string& why, const std::string& successor) {
+    std::optional<WriteHold> hold = std::exchange(drained_, std::nullopt);
+    end_shipping_barrier();
+    if (!role_.engine()) return;
+    role_.show(Role::fenced);
+    demotion_due_ = false;
+    Status done = become_replica(std::move(hold));
+    if (done)
+        return role_.run_hook(HookEvent::demote, successor,
+                              successor.empty() ? "elected" : "switchover", 0);
+    demotion_due_ = role_.engine() != nullptr;
+    cannot_follow(why, done.error());
+}
+
+void RoleChange::cannot_follow(const std::string& why, const Error& error) {
+    if (std::exchange(demotion_told_, error.message) != error.message) {
+        note(NoteLevel::error, "cannot become a replica yet", {{"reason", error.message}});
+    }
+    site_.control.set_problem("it is to become a replica (" + why + "), but " + error.message);
+    role_.end_daemon_without_role(error);
+}
+
+bool RoleChange::drain(Nanos patience) {
+    if (!role_.engine()) return false;
+    const Status files = role_.engine()->drain_files(patience);
+    auto held = files ? site_.hold_writers(patience) : files.error();
+    if (!held) {
+        note(NoteLevel::warning, "writers did not rest", {{"reason", held.error().message}});
+        return false;
+    }
+    drained_ = std::move(held).value();
+    return all_is_captured(*drained_) && role_.engine()->sync_log();
+}
+
+void RoleChange::resume() {
+    drained_.reset();
+    if (role_.engine()) role_.engine()->keep_open(false);
+    if (role_.engine()) role_.engine()->resume_files();
+}
+
+// Waits until the log has all visible commits and no others. A visible commit that is missing in
+// the log could not be saved as diverged, and its pages would stay in the database. An invisible
+// commit in the log would count as applied.
+Status RoleChange::all_is_captured(WriteHold& hold) {
+    role_.engine()->keep_open(true);
+    const Instant give_up = boot_now() + kCapturePatience;
+    for (;;) {
+        // The commit of a writer that died while it was held back is taken back here.
+        const bool settled = role_.engine()->settle_under_write_lock().ok();
+        const Result<uint32_t> visible = hold.visible_change();
+        if (!visible) return visible.error();
+        const CapturedPoint captured = site_.control.captured();
+        if (settled && captured.change == *visible &&
+            role_.engine()->log_end().position == captured.position)
+            return ok_status();
+        if (boot_now() >= give_up) {
+            const std::string problem = site_.control.problem();
+            return Error{Errc::busy, "what was committed last is not in its log yet" +
+                                         (problem.empty() ? "" : ": " + problem)};
+        }
+        site_.control.wake_engine(true);
+        pause_for(kRoleChangeLook);
+    }
+}
+
+// After this check there is no way back to the engine, so the next steps must find room on the
+// disk.
+Status RoleChange::has_room() const {
+    auto left = free_bytes(site_.layout.directory);
+    if (!left) return std::move(left).error();
+    if (*left >= kRoomForRole) return ok_status();
+    return Error{Errc::no_space, "the disk of " + site_.layout.directory + " is full"};
+}
+
+Status RoleChange::become_replica(std::optional<WriteHold> hold) {
+    if (!role_.engine()) {
+        bool untouched = false;
+        if (role_.was_cut_short()) {
+            auto before = site_.hold_writers(kRoleChangePatience);
+            if (!before) return std::move(before).error();
+            auto found = is_untouched(*before);
+            if (!found) return std::move(found).error();
+            untouched = *found;
+        }
+        TANIST_TRY(role_.start_engine(untouched, false));
+    }
+    if (!hold) {
+        // The replica saves every file of a group that has more than the pack.
+        static_cast<void>(role_.engine()->drain_files(kCapturePatience));
+        auto taken = site_.hold_writers(kRoleChangePatience);
+        if (!taken) return std::move(taken).error();
+        hold = std::move(taken).value();
+    }
+    const std::string what = "epoch " + std::to_string(role_.file().epoch.value) + " ";
+    TANIST_TRY(audit(
+        site_.layout,
+        {"tanistd", "demote", site_.layout.db,
+         what + (role_.file().superseded_by.value == 0
+                     ? "was given up"
+                     : "was superseded by " + std::to_string(role_.file().superseded_by.value))}));
+    // While the write lock is held, no further commit can follow the last captured one.
+    TANIST_TRY(all_is_captured(*hold));
+    TANIST_TRY(has_room());
+    role_.stop(Nanos(0));
+    TANIST_TRY(hold->set_writable(false));
+    TANIST_TRY(hold->sync());
+    LogPoint end;
+    {
+        auto log = open_log();
+        if (!log) return std::move(log).error();
+        end = (*log)->end();
+    }
+    auto intent = IntentFile::open(site_.layout.intent());
+    if (!intent) return std::move(intent).error();
+    intent->speaks_of(site_.layout.db);
+    TANIST_TRY(intent->write({.done = end, .target = end, .durable = end}, true));
+    NodeFile next = role_.file();
+    next.role = Role::replica;
+    next.epoch = std::max(next.epoch, next.superseded_by);
+    next.superseded_by = {};
+    next.behind = false;
+    TANIST_TRY(role_.write(next));
+    role_.show(Role::replica);
+    return role_.start_replica(false);
+}
+
+// -- to a primary
+
+Status RoleChange::ship_barrier(Epoch next_epoch) {
+    role_.stop(Nanos(0));
+    const auto start = [&]() -> Status {
+        TANIST_TRY(nothing_higher_is_kept(next_epoch));
+        NodeFile next = role_.file();
+        next.epoch = next_epoch;
+        TANIST_TRY(role_.write(next));
+        return role_.start_shipper();
+    };
+    Status done = start();
+    if (done) return done;
+    if (auto served = role_.start_replica(false); !served) role_.end_daemon(served.error());
+    return done;
+}
+
+void RoleChange::end_shipping_barrier() {
+    if (!role_.shipper()) return;
+    role_.stop(Nanos(0));
+    if (auto served = role_.start_replica(false); !served) role_.end_daemon(served.error());
+}
+
+// No process may write between the end of apply and the start of capture. The database stays marked
+// as a replica's until SQLite's write lock is held, and the lock until the engine watches.
+Status RoleChange::become_primary(Epoch next) {
+    demotion_due_ = false;
+    Status done = role_.finish_replica();
+    if (done) done = nothing_higher_is_kept(next);
+    if (done) done = open_as_primary(next);
+    if (done || role_.engine()) return done;
+    // Serve the role in the node file: normally still replica.
+    const bool is_replica = role_.file().role == Role::replica;
+    Status served = is_replica ? role_.start_replica(false) : finish_opening();
+    if (!served) role_.end_daemon(served.error());
+    return served && role_.file().role == Role::primary ? served : done;
+}
+
+// As a replica this node may have kept another operator's epoch. Requires: the replica has stopped.
+Status RoleChange::nothing_higher_is_kept(Epoch next) {
+    TANIST_TRY(role_.read_again());
+    if (role_.file().epoch <= next) return ok_status();
+    return Error{Errc::refused, "a primary of epoch " + std::to_string(role_.file().epoch.value) +
+                                    " has been here meanwhile"};
+}
+
+Status RoleChange::open_as_primary(Epoch next_epoch) {
+    auto hold = site_.hold_writers(kRoleChangePatience);
+    if (!hold) return std::move(hold).error();
+    NodeFile next = role_.file();
+    next.role = Role::primary;
+    next.epoch = next_epoch;
+    next.mark_pending = true;
+    next.boot = to_string(boot_id());
+    TANIST_TRY(role_.write(next));
+    TANIST_TRY(hold->set_writable(true));
+    TANIST_TRY(role_.start_engine(true, true));
+    TANIST_TRY(open_gate());
+    note(NoteLevel::warning, "promoted: this node is the primary",
+         {{"database", site_.layout.db}, {"epoch", std::to_string(next_epoch.value)}});
+    return ok_status();
+}
+
+Status RoleChange::remain_primary(Epoch next_epoch) {
+    demotion_due_ = false;
+    auto taken = site_.hold_writers(kRoleChangePatience);
+    if (!taken) return std::move(taken).error();
+    std::optional<WriteHold> hold = std::move(taken).value();
+    const bool even = all_is_captured(*hold).ok();
+    role_.stop(0s);
+    NodeFile next = role_.file();
+    if (next.role == Role::primary) {
+        TANIST_TRY(hold->set_writable(true));
+        next.mark_pending = false;
+    }
+    next.epoch = next_epoch;
+    next.superseded_by = {};
+    next.behind = false;
+    next.boot = to_string(boot_id());
+    TANIST_TRY(role_.write(next));
+    // If not everything was captured, the engine finds its position by itself, as after a crash.
+    if (!even) hold.reset();
+    TANIST_TRY(role_.start_engine(even, true));
+    role_.show(role_.file().role);
+    return ok_status();
+}
+
+// -- diverged commits
+
+void RoleChange::save_diverged(const Divergence& found) {
+    if (!role_.replica()) return;
+    const auto saved = save_tail(found);
+    // A log that was cut back to a proved common record lacks no acknowledged record that still
+    // counts. Without such a record it may.
+    auto started = role_.start_replica(saved && found.proved);
+    if (!started) role_.end_daemon_without_role(started.error());
+    if (saved) return;
+    note(NoteLevel::error, "diverged commits are not saved, so nothing is replaced",
+         {{"reason", saved.error().message}});
+    site_.control.set_problem("diverged commits cannot be saved: " + saved.error().message);
+}
+
+Result<std::unique_ptr<Log>> RoleChange::open_log() const {
+    auto wanted = log_options(site_.layout, site_.settings);
+    if (!wanted) return std::move(wanted).error();
+    return Log::open(site_.layout.log(), role_.file().group, *wanted);
+}
+
+// The log keeps the records until they are saved. The reset prevents a second save after a crash.
+Status RoleChange::save_tail(const Divergence& found) {
+    role_.stop(Nanos(0));
+    auto log = open_log();
+    if (!log) return std::move(log).error();
+    DivergedTail tail;
+    tail.common = found.common;
+    tail.proved = found.proved;
+    tail.primary_epoch = found.primary_epoch;
+    tail.primary = found.primary;
+    auto saved =
+        save_diverged_tail(site_.api, site_.layout, site_.settings, **log, std::move(tail));
+    if (!saved) return std::move(saved).error();
+    if (site_.layout.is_group() && check_pack(site_.api, site_.layout.db)) {
+        TANIST_TRY(save_changed_files(site_.api, site_.layout,
+                                      saved->has_all_commits ? saved->commits : INT64_MAX));
+    }
+    note(NoteLevel::warning, "diverged commits were saved; see `tanist diverged list`",
+         {{"name", saved->name},
+          {"commits", std::to_string(saved->commits)},
+          {"common", to_string(found.common.position)}});
+    TANIST_TRY(audit(site_.layout, {"tanistd", "save diverged commits", saved->name,
+                                    std::to_string(saved->commits) + " commits saved"}));
+    const auto own = failover::parts_of((*log)->end().position.epoch);
+    const auto theirs = failover::parts_of(found.primary_epoch);
+    if (own.generation == theirs.generation && own.forced_nonce != theirs.forced_nonce) {
+        raise_alarm(site_.layout, "tanistd",
+                    "two promotions did not know of each other, and that of " + found.primary +
+                        " counts; see: tanist diverged list");
+    }
+    return (*log)->reset(found.common);
+}
+
+}  // namespace tanist

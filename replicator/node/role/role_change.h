@@ -1,0 +1,82 @@
+// The steps by which one role ends and the next one begins. node.h draws the changes, and says what
+// a crash leaves. Thread rule: as RunningRole.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "replicator/election/voter_list.h"
+#include "replicator/node/role/running_role.h"
+#include "replicator/node/role/site.h"
+#include "replicator/peer/local/write_hold.h"
+
+namespace tanist {
+
+class RoleChange {
+  public:
+    // Both references must outlive this object.
+    RoleChange(const Site& site, RunningRole& role) : site_(site), role_(role) {}
+
+    // Begins the role in the node file, or its successor if another node was promoted meanwhile.
+    Status start();
+    // Repeats what could not be done earlier.
+    void maintain();
+
+    struct Fenced {
+        bool already = false;
+        std::string still_write;  // why stock processes can still write; "": they cannot
+    };
+    // `who`: the operator who orders it, for the audit log.
+    Result<Fenced> fence(const std::string& who);
+    Result<bool> unfence(const std::string& who);  // true: it was not fenced
+
+    // A node of this cluster has a higher epoch. Becomes a replica.
+    void supersede(const Superseded& news);
+    // Saves this replica's records that the primary lacks, and drops them from the log.
+    void save_diverged(const Divergence& found);
+
+    // Makes the replica the primary of `next`.
+    Status become_primary(Epoch next);
+    // Ships the barrier of `next` in place of the replica (primary/barrier_shipper.h).
+    Status ship_barrier(Epoch next);
+    // If the barrier is being shipped, the replica runs again. Without it the daemon ends.
+    void end_shipping_barrier();
+    // The same node leads again: its engine continues under the new epoch.
+    Status remain_primary(Epoch next);
+    // On return, all visible commits are in the log and the database is at the log's end. Records
+    // that the new primary lacks are found when it connects.
+    Status become_replica(std::optional<WriteHold> hold);
+    // Becomes a replica because the elections have ended this node's epoch. Repeated by maintain()
+    // until it succeeds.
+    void give_way(const std::string& why, const std::string& successor = "");
+    // Notes durably that this node leads no more. After an error it still does.
+    Status give_up(Epoch successor);
+
+    // Stops new writers until resume() or give_way(). True: every visible commit is in the log and
+    // synced.
+    bool drain(Nanos patience);
+    void resume();
+
+  private:
+    void cannot_follow(const std::string& why, const Error& error);
+    Status mark_fenced(Nanos patience);
+    Status demote(const Superseded& news);
+    Status finish_opening();
+    Status open_gate();
+    Result<bool> is_untouched(WriteHold& hold) const;
+    Status nothing_higher_is_kept(Epoch next);
+    Status open_as_primary(Epoch next);
+    Status all_is_captured(WriteHold& hold);
+    Status has_room() const;
+    Result<std::unique_ptr<Log>> open_log() const;
+    Status save_tail(const Divergence& found);
+
+    const Site& site_;
+    RunningRole& role_;
+    bool mark_pending_ = false;         // fenced, but stock processes are not blocked yet
+    std::optional<WriteHold> drained_;  // blocks writers while the elections hand the epoch over
+    bool demotion_due_ = false;
+    std::string demotion_told_;  // why the demotion is still due
+};
+
+}  // namespace tanist

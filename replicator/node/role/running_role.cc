@@ -1,0 +1,200 @@
+#include "replicator/node/role/running_role.h"
+
+#include "replicator/config/state/primary_endpoint.h"
+#include "replicator/election/voter_list.h"
+#include "replicator/node/role/own_voters.h"
+#include "replicator/os/notes.h"
+
+namespace tanist {
+
+// -- the node file
+
+Status RunningRole::write(NodeFile next) {
+    TANIST_TRY(write_node_file(site_.layout.node(), next));
+    file_ = std::move(next);
+    epoch_.store(file_.epoch.value);
+    return ok_status();
+}
+
+void RunningRole::show(Role next) {
+    site_.control->epoch.store(file_.epoch.value, std::memory_order_release);
+    site_.control->role.store(static_cast<uint32_t>(next), std::memory_order_release);
+    role_.store(next);
+}
+
+Status RunningRole::read_again() {
+    auto now = read_node_file(site_.layout.node());
+    if (!now) return std::move(now).error();
+    file_ = std::move(now).value();
+    epoch_.store(file_.epoch.value);
+    role_.store(file_.role);
+    return ok_status();
+}
+
+bool RunningRole::was_cut_short() const {
+    return file_.role == Role::primary && file_.mark_pending && file_.boot == to_string(boot_id());
+}
+
+// -- begin and end
+
+Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch, Position furthest) {
+    const bool votes = site_.host.epoch_guard().votes();
+    EngineOptions start;
+    start.db_path = site_.layout.db;
+    start.settings = site_.settings;
+    PeerAuth& keys = site_.host.peer_auth();  // no network thread runs between two roles
+    keys.reload(site_.host.link());
+    if (const auto config = config_of(keys.list()); config && !keys.list().voters.empty())
+        start.settings.commit = commit_policy_of(*config, start.settings.commit);
+    start.leave_when_idle = options_.leave_when_idle && !votes;
+    start.host = &site_.host;
+    start.database_is_at_log_end = database_is_at_log_end;
+    start.database_has_log = was_cut_short();
+    // A superseded primary only captures what is left. It must not begin an epoch, or ship.
+    start.elected = votes || file_.superseded_by.value != 0;
+    start.holds_epoch = holds_epoch || !start.elected;
+    start.furthest = furthest;
+    start.log = std::move(finished_log_);
+    auto started = Engine::start(site_.api, std::move(start));
+    if (!started) return std::move(started).error();
+    // The engine begins a new epoch after a reboot.
+    if (auto now = read_node_file(site_.layout.node())) file_ = *now;
+    epoch_.store(file_.epoch.value);
+    if (file_.role == Role::primary) {
+        keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
+    }
+    std::lock_guard lock(mutex_);
+    engine_ = std::move(started).value();
+    log_was_short_ = log_was_short_ || engine_->log_was_short();
+    role_.store(file_.role);
+    return ok_status();
+}
+
+Status RunningRole::start_replica(bool log_is_whole) {
+    finished_log_.reset();
+    ReplicaOptions start;
+    start.db_path = site_.layout.db;
+    start.settings = site_.settings;
+    start.replace = options_.replace;
+    start.host = &site_.host;
+    auto started = Replica::start(site_.api, std::move(start));
+    if (!started) return std::move(started).error();
+    std::lock_guard lock(mutex_);
+    replica_ = std::move(started).value();
+    log_was_short_ = log_was_short_ || (!log_is_whole && replica_->log_was_short());
+    role_.store(Role::replica);
+    return ok_status();
+}
+
+Status RunningRole::start_shipper() {
+    auto started = std::make_unique<BarrierShipper>(site_.control, site_.host);
+    TANIST_TRY(started->start(site_.api, site_.layout, site_.settings, file_));
+    std::lock_guard lock(mutex_);
+    shipper_ = std::move(started);
+    return ok_status();
+}
+
+Status RunningRole::start_witness() {
+    auto started = std::make_unique<Witness>(site_.layout, site_.host);
+    TANIST_TRY(started->start(file_.cluster));
+    std::lock_guard lock(mutex_);
+    witness_ = std::move(started);
+    role_.store(Role::witness);
+    return ok_status();
+}
+
+// Both functions hide the role before they stop it: the elections look at the log again only when
+// the last records are in it.
+Status RunningRole::finish_replica() {
+    std::unique_ptr<Replica> old;
+    {
+        std::lock_guard lock(mutex_);
+        old = std::move(replica_);
+    }
+    auto log = old->finish();
+    if (!log) return log.error();
+    finished_log_ = std::move(log).value();
+    return ok_status();
+}
+
+void RunningRole::stop(Nanos patience) {
+    std::unique_ptr<Engine> engine;
+    std::unique_ptr<Replica> replica;
+    std::unique_ptr<BarrierShipper> shipper;
+    std::unique_ptr<Witness> witness;
+    {
+        std::lock_guard lock(mutex_);
+        engine = std::move(engine_);
+        replica = std::move(replica_);
+        shipper = std::move(shipper_);
+        witness = std::move(witness_);
+    }
+    if (engine) engine->stop(patience);
+    if (replica) replica->stop(patience);
+}
+
+void RunningRole::end_daemon(const Error& why) {
+    std::lock_guard lock(mutex_);
+    broken_ = why.message;
+}
+
+void RunningRole::end_daemon_without_role(const Error& why) {
+    if (!engine_ && !replica_ && !shipper_ && !witness_) end_daemon(why);
+}
+
+// -- others
+
+Status RunningRole::suspect_short_log(const NodeKey& voter) {
+    if (replica_ && replica_->had_all()) log_was_short_ = false;
+    if (!log_was_short_) return ok_status();
+    const auto log = log_state();
+    TANIST_TRY(amend_hard_state(site_.layout, voter, log ? log->end.position.epoch : Epoch(0),
+                                [](auto& state) { state.suspect = true; }));
+    log_was_short_ = false;
+    note(NoteLevel::error, "the log has lost records; until it has them again, it decides nothing",
+         {{"database", site_.layout.db}});
+    return ok_status();
+}
+
+void RunningRole::run_hook(HookEvent event, const std::string& primary, const std::string& reason,
+                           uint64_t lost_commits) {
+    hooks_.tell({.event = event,
+                 .database = site_.layout.db,
+                 .epoch = file_.epoch,
+                 .position = site_.control.captured().position,
+                 .endpoint = site_.host.own_endpoint(),
+                 .primary = primary,
+                 .reason = reason,
+                 .lost_commits = lost_commits});
+}
+
+// -- any thread
+
+std::optional<failover::LogState> RunningRole::log_state() const {
+    std::lock_guard lock(mutex_);
+    if (engine_) return engine_->log_state();
+    if (replica_) return replica_->log_state();
+    if (shipper_) return shipper_->log_state();
+    if (witness_) return failover::LogState{};
+    return std::nullopt;
+}
+
+bool RunningRole::finished(std::string* reason) const {
+    std::lock_guard lock(mutex_);
+    if (!broken_.empty()) {
+        *reason = broken_;
+        return true;
+    }
+    if (replica_ && replica_->lost_sync()) {
+        *reason = "its log or control file was removed, or a sync of the log failed";
+        return true;
+    }
+    return engine_ && engine_->finished(reason);
+}
+
+bool RunningRole::lost_sync() const {
+    std::lock_guard lock(mutex_);
+    return (engine_ && engine_->lost_sync()) || (replica_ && replica_->lost_sync());
+}
+
+}  // namespace tanist

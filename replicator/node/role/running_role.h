@@ -1,0 +1,93 @@
+// The role that this node has now: the node file, and the engine, replica or witness that runs.
+// RoleChange (role_change.h) decides in which order roles end and begin.
+//
+// Thread rule: only the node thread calls these functions, unless stated otherwise. Before it runs,
+// the thread that starts the node does.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "replicator/config/node_file.h"
+#include "replicator/election/witness.h"
+#include "replicator/node/role/node_options.h"
+#include "replicator/node/role/site.h"
+#include "replicator/primary/barrier_shipper.h"
+#include "replicator/primary/engine.h"
+#include "replicator/process/hook_runner.h"
+#include "replicator/replica/replica.h"
+
+namespace tanist {
+
+class RunningRole {
+  public:
+    // All references must outlive this object.
+    RunningRole(const Site& site, const NodeOptions& options, HookRunner& hooks)
+        : site_(site), options_(options), hooks_(hooks) {}
+
+    const NodeFile& file() const { return file_; }
+    // Writes the node file before other threads can read the new epoch.
+    Status write(NodeFile next);
+    // Shows the role to applications, which obey it at once, and to other threads.
+    void show(Role next);
+    // A replica's network thread writes new cluster ids and epochs to the node file. After an error
+    // file() is unchanged.
+    Status read_again();
+    // True if the node file has a promotion that was interrupted in this boot. After a power
+    // failure unsynced pages may be lost.
+    bool was_cut_short() const;
+
+    Engine* engine() const { return engine_.get(); }            // null: no primary runs
+    Replica* replica() const { return replica_.get(); }         // null: no replica runs
+    BarrierShipper* shipper() const { return shipper_.get(); }  // runs in place of the replica
+    // `database_is_at_log_end`: see EngineOptions. `holds_epoch`: the engine may ship at once;
+    // always true for a primary with manual failover.
+    Status start_engine(bool database_is_at_log_end, bool holds_epoch, Position furthest = {});
+    // `log_is_whole`: records that the log lacks do not count any more.
+    Status start_replica(bool log_is_whole);
+    Status start_shipper();
+    Status start_witness();
+    // Applies all records and ends the replica.
+    Status finish_replica();
+    void stop(Nanos patience);
+    // Ends the daemon. Its next start continues from the state on the disk.
+    void end_daemon(const Error& why);
+    void end_daemon_without_role(const Error& why);  // only if no role runs
+
+    // Marks the hard state as suspect if this node's log may lack records that it acknowledged. Its
+    // vote must not help a candidate that lacks them, too. Call this before the node votes.
+    Status suspect_short_log(const NodeKey& voter);
+    // Runs the operator's hook with this node's present state.
+    void run_hook(HookEvent event, const std::string& primary, const std::string& reason,
+                  uint64_t lost_commits);
+
+    // -- any thread
+    Role role() const { return role_.load(); }
+    Epoch epoch() const { return Epoch{epoch_.load()}; }
+    // Nothing: a role is ending or beginning.
+    std::optional<failover::LogState> log_state() const;
+    bool finished(std::string* reason) const;  // see Node
+    bool lost_sync() const;                    // see Node
+
+  private:
+    const Site& site_;
+    const NodeOptions& options_;
+    HookRunner& hooks_;
+    NodeFile file_;                      // equal to the file on the disk
+    std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
+    std::atomic<uint64_t> epoch_{0};
+    std::atomic<Role> role_{Role::unknown};
+    bool log_was_short_ = false;  // the log may lack acknowledged records
+    mutable std::mutex mutex_;    // guards the fields below; only the node thread changes them
+    std::unique_ptr<Engine> engine_;
+    std::unique_ptr<Replica> replica_;
+    std::unique_ptr<BarrierShipper> shipper_;
+    std::unique_ptr<Witness> witness_;
+    std::string broken_;  // why no role could be started
+};
+
+}  // namespace tanist

@@ -1,0 +1,149 @@
+#include "replicator/peer/local/backup.h"
+
+#include <algorithm>
+
+#include "replicator/apply/intent.h"
+#include "replicator/config/node_file.h"
+#include "replicator/config/trust.h"
+#include "replicator/os/disk.h"
+#include "replicator/os/owner.h"
+#include "replicator/process/unfinished_file.h"
+#include "replicator/shm/control_block.h"
+#include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/integrity.h"
+#include "replicator/sync/page_reader.h"
+
+namespace tanist {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr size_t kBytesTogether = 1u << 20;
+constexpr Nanos kPositionPatience = 2s;
+constexpr Nanos kPositionLook = 50ms;
+constexpr uint8_t kWal = 2;
+
+// The database as it is at one moment.
+struct Moment {
+    std::unique_ptr<SqliteHandle> database;
+    std::optional<PageReader> pages;
+    std::optional<Position> position;
+
+    Status begin() {
+        TANIST_TRY(database->run("BEGIN; SELECT count(*) FROM sqlite_schema"));
+        Result<PageReader> reader = PageReader::open(*database);
+        if (!reader) return std::move(reader).error();
+        pages = std::move(reader).value();
+        return pages->freeze();
+    }
+};
+
+// Nothing: a commit is in progress, or the note is from before a power failure.
+std::optional<Position> noted_position(const IntentFile& intent) {
+    const std::optional<Intent> last = intent.read();
+    if (!last || last->syncing || last->done != last->target || last->boot != boot_id()) return {};
+    return last->done.position;
+}
+
+// If the replica commits between the two looks at its note, another moment is taken.
+Status begin_on_replica(const Layout& layout, Moment& moment) {
+    Result<IntentFile> intent = IntentFile::open(layout.intent());
+    if (!intent) return std::move(intent).error();
+    for (const Instant give_up = boot_now() + kPositionPatience;;) {
+        const std::optional<Position> before = noted_position(*intent);
+        TANIST_TRY(moment.begin());
+        if (before && before == noted_position(*intent)) moment.position = before;
+        if (moment.position || boot_now() >= give_up) return ok_status();
+        TANIST_TRY(moment.database->run("ROLLBACK"));
+    }
+}
+
+// The position of the commit at which the WAL stood. Capture may be about to log it.
+std::optional<Position> captured_position(const Layout& layout, const WalIndexHeader& at) {
+    Result<Control> control = Control::open(layout.control(), false, false);
+    if (!control) return {};
+    const WalMoment commit{at.change, at.salt.salt1, at.salt.salt2, at.max_frame};
+    const bool lives = engine_lives(layout.ship_lock());
+    for (const Instant give_up = boot_now() + (lives ? kPositionPatience : Nanos(0));;) {
+        const uint32_t tick = (*control)->captured_tick.load();
+        const CapturedPoint now = control->captured();
+        const bool there = now.salt1 == commit.salt1 && now.salt2 == commit.salt2 &&
+                           now.frame == commit.frame && now.position.lsn.value != 0;
+        if (there) return now.position;
+        if (const std::optional<Lsn> lsn = control->find_commit_lsn(commit)) {
+            return Position{now.position.epoch, *lsn};
+        }
+        if (boot_now() >= give_up) return {};
+        control->wake_engine(true);
+        control->wait_captured(tick, kPositionLook);
+    }
+}
+
+Status begin(const SqliteApi& api, const Layout& layout, Moment& moment) {
+    const ActingAsOwner owner(layout.db);
+    TANIST_TRY(check_directory(layout.db, layout.directory));
+    const bool had_wal = path_exists(layout.db + "-wal");
+    Result<std::unique_ptr<SqliteHandle>> database = SqliteHandle::open(api, layout.db, {});
+    if (!database) return std::move(database).error();
+    moment.database = std::move(database).value();
+    if (!had_wal) moment.database->leave_no_wal();
+    const Result<NodeFile> node = read_node_file(layout.node());
+    if (!node || is_copy(layout, *node)) return moment.begin();
+    if (node->role == Role::replica) return begin_on_replica(layout, moment);
+    TANIST_TRY(moment.begin());
+    moment.position = captured_position(layout, moment.pages->shows());
+    return ok_status();
+}
+
+Status has_room(const std::string& out, uint64_t bytes) {
+    const Result<uint64_t> room = free_bytes(directory_of(out));
+    if (!room || *room >= bytes) return ok_status();
+    return Error{Errc::no_space, "the backup needs " + size_text(bytes) + ", and " +
+                                     size_text(*room) + " are free on the disk of " + out};
+}
+
+Result<uint64_t> copy_pages(PageReader& pages, File& out) {
+    const size_t page_bytes = pages.page_bytes();
+    const auto together = static_cast<uint32_t>(kBytesTogether / page_bytes);
+    const uint32_t count = pages.db_pages();
+    TANIST_TRY(has_room(out.path(), uint64_t{count} * page_bytes));
+    Bytes images;
+    for (uint32_t done = 0; done < count;) {
+        const uint32_t part = std::min(together, count - done);
+        images.resize(part * page_bytes);
+        TANIST_TRY(pages.read(done + 1, images));
+        TANIST_TRY(out.write_at(uint64_t{done} * page_bytes, images));
+        done += part;
+    }
+    return uint64_t{count} * page_bytes;
+}
+
+Status check_copy(const SqliteApi& api, const File& copy) {
+    Result<std::string> damage = find_damage_in_copy(api, copy.path());
+    if (!damage) return std::move(damage).error();
+    if (!damage->empty()) return Error{Errc::corrupt, "integrity_check: " + *damage};
+    return ok_status();
+}
+
+}  // namespace
+
+Result<Backup> back_up(const SqliteApi& api, const Layout& layout, const BackupAsk& ask) {
+    const Result<std::unique_ptr<UnfinishedFile>> unfinished = UnfinishedFile::create(ask.out);
+    if (!unfinished) return unfinished.error();
+    File& copy = (*unfinished)->file();
+    Moment moment;
+    TANIST_TRY(begin(api, layout, moment));
+    const Result<uint64_t> bytes = copy_pages(*moment.pages, copy);
+    if (!bytes) return bytes.error();
+    const Backup done{*bytes, moment.position};
+    {
+        const ActingAsOwner owner(layout.db);
+        moment = {};  // SQLite may start the WAL anew, or remove it
+    }
+    TANIST_TRY(copy.write_at(kWriteVersionAt, ByteView(&kWal, 1)));
+    if (ask.check) TANIST_TRY(check_copy(api, copy));
+    TANIST_TRY((*unfinished)->finish());
+    return done;
+}
+
+}  // namespace tanist

@@ -1,0 +1,216 @@
+#include "replicator/peer/local/diverged_tail.h"
+
+#include <algorithm>
+#include <unordered_set>
+
+#include "replicator/apply/intent.h"
+#include "replicator/config/toml_text.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
+#include "replicator/os/file.h"
+#include "replicator/peer/local/log_options.h"
+#include "replicator/sqlite/sqlite_handle.h"
+#include "replicator/sync/page_reader.h"
+
+namespace tanist {
+namespace {
+
+constexpr size_t kCopyBytes = 1u << 20;
+constexpr size_t kFactsBytesMax = 4096;
+
+Status copy_record(LogReader& from, const RecordHeader& record, Log& to) {
+    TANIST_TRY(to.begin(record.payload_bytes));
+    Bytes part;
+    for (uint64_t done = 0; done < record.payload_bytes; done += part.size()) {
+        part.resize(std::min<uint64_t>(kCopyBytes, record.payload_bytes - done));
+        TANIST_TRY(from.read(record.lsn, kRecordHeaderBytes + done, part));
+        TANIST_TRY(to.write(part));
+    }
+    return to.finish_received(record);
+}
+
+// The pages whose newest images are in the records after the last GAP of `log`.
+Result<std::unordered_set<uint32_t>> pages_in(Log& log) {
+    std::unordered_set<uint32_t> found;
+    const std::unique_ptr<LogReader> reader = log.reader();
+    for (Lsn lsn = log.base().position.lsn.next(); lsn <= log.end().position.lsn;
+         lsn = lsn.next()) {
+        auto record = reader->header_of(lsn);
+        if (!record) return std::move(record).error();
+        if (record->kind == RecordKind::gap) found.clear();
+        if (record->kind != RecordKind::commit) continue;
+        auto aborted = reader->is_aborted(*record);
+        if (!aborted) return std::move(aborted).error();
+        if (*aborted) continue;
+        Bytes numbers(size_t{record->page_count} * 4);
+        TANIST_TRY(reader->read(lsn, kRecordHeaderBytes, numbers));
+        auto pages = decode_page_list(*record, numbers);
+        if (!pages) return std::move(pages).error();
+        for (const Pgno pgno : *pages) found.insert(pgno.value);
+    }
+    return found;
+}
+
+// A file that somebody removed or replaced has none of this node's commits.
+Result<bool> has_own_database(const Layout& layout) {
+    auto intent = IntentFile::open(layout.intent());
+    if (!intent) return std::move(intent).error();
+    const std::optional<Intent> last = intent->read();
+    return path_exists(layout.db) && last && !last->syncing;
+}
+
+Status has_room_for_pages(const Layout& layout, uint64_t bytes) {
+    const Result<uint64_t> room = free_bytes(layout.diverged());
+    if (!room || *room >= bytes) return ok_status();
+    return Error{Errc::no_space, "they need " + size_text(bytes) + "; make room, or move " +
+                                     layout.db + " to another disk while its tanistd is stopped"};
+}
+
+// Appends the database as one commit. Pages that `to` has are left out: a replica's database may
+// have older images of them.
+Status append_database(const SqliteApi& api, const Layout& layout, Log& to) {
+    auto logged = pages_in(to);
+    if (!logged) return std::move(logged).error();
+    auto handle = SqliteHandle::open(api, layout.db, {});
+    if (!handle) return std::move(handle).error();
+    auto pages = PageReader::open(**handle);
+    if (!pages) return std::move(pages).error();
+    std::vector<uint32_t> wanted;
+    for (uint32_t pgno = 1; pgno <= pages->db_pages(); ++pgno) {
+        if (!logged->contains(pgno)) wanted.push_back(pgno);
+    }
+    if (wanted.empty()) return ok_status();
+    const auto count = static_cast<uint32_t>(wanted.size());
+    const uint32_t page_bytes = pages->page_bytes();
+    TANIST_TRY(has_room_for_pages(layout, raw_payload_bytes(count, page_bytes)));
+    Bytes part;
+    ByteWriter numbers(part);
+    for (const uint32_t pgno : wanted) numbers.u32(pgno);
+    part.resize(page_image_offset(count, page_bytes, 0));
+    TANIST_TRY(to.begin(raw_payload_bytes(count, page_bytes)));
+    TANIST_TRY(to.write(part));
+    part.resize(page_bytes);
+    for (const uint32_t pgno : wanted) {
+        TANIST_TRY(pages->read(pgno, part));
+        TANIST_TRY(to.write(part));
+    }
+    RecordHeader record;
+    record.epoch = to.last() ? to.last()->epoch : to.base().position.epoch;
+    record.commit_time_ns = unix_now_ns();
+    record.page_bytes = page_bytes;
+    record.db_pages = pages->db_pages();
+    record.page_count = count;
+    auto finished = to.finish(record);
+    if (!finished) return std::move(finished).error();
+    return to.publish();
+}
+
+// Writes the log of a tail that has no `facts` yet.
+Status write_tail(const SqliteApi& api, const Layout& layout, Log& log, const DivergedTail& tail,
+                  Log& to) {
+    TANIST_TRY(to.reset(tail.common));
+    const std::unique_ptr<LogReader> reader = log.reader();
+    bool complete = tail.proved;
+    for (Lsn lsn = tail.common.position.lsn.next(); lsn <= tail.end.position.lsn;
+         lsn = lsn.next()) {
+        auto record = reader->header_of(lsn);
+        if (!record) return std::move(record).error();
+        if (record->kind == RecordKind::gap) complete = false;
+        TANIST_TRY(copy_record(*reader, *record, to));
+    }
+    TANIST_TRY(to.publish());
+    auto own = has_own_database(layout);
+    if (!own) return std::move(own).error();
+    if (!complete && *own) TANIST_TRY(append_database(api, layout, to));
+    auto synced = to.sync();
+    if (!synced) return std::move(synced).error();
+    return ok_status();
+}
+
+std::string facts_path(const Layout& layout, const std::string& name) {
+    return layout.diverged() + "/" + name + "/facts";
+}
+
+std::string common_lines(const LogPoint& common, bool proved) {
+    return "common = " + toml_quote(to_string(common.position)) +
+           "\ncommon_chain = " + toml_quote(to_string(common.chain)) +
+           "\ncommon_proved = " + (proved ? "true" : "false") + "\n";
+}
+
+// The lines of `facts` that tell one tail from another.
+std::string range_lines(const DivergedTail& tail) {
+    return common_lines(tail.common, tail.proved) +
+           "end = " + toml_quote(to_string(tail.end.position)) +
+           "\nend_chain = " + toml_quote(to_string(tail.end.chain)) + "\n";
+}
+
+bool facts_have(const Layout& layout, const std::string& name, const std::string& lines) {
+    const Result<Bytes> facts = read_file(facts_path(layout, name), kFactsBytesMax);
+    return facts && std::string(facts->begin(), facts->end()).find(lines) != std::string::npos;
+}
+
+// Two histories may end at the same position, and a history may be cut twice.
+std::string name_for(const Layout& layout, const DivergedTail& tail) {
+    const std::string first = std::to_string(tail.end.position.epoch.value) + "-" +
+                              std::to_string(tail.end.position.lsn.value);
+    for (int number = 1;; ++number) {
+        const std::string name = number == 1 ? first : first + "-" + std::to_string(number);
+        const bool free = !path_exists(facts_path(layout, name));
+        if (free || facts_have(layout, name, range_lines(tail))) return name;
+    }
+}
+
+}  // namespace
+
+std::string facts_text(const DivergedTail& tail) {
+    std::string text =
+        "# Commits of this node that its cluster does not have. See `tanist diverged`.\n";
+    text += "version = 1\n";
+    text += range_lines(tail);
+    text += "commits = " + std::to_string(tail.commits) + "\n";
+    text += "bytes = " + std::to_string(tail.bytes) + "\n";
+    text += "saved_unix_ns = " + std::to_string(tail.saved_unix_ns) + "\n";
+    text += "primary_epoch = " + std::to_string(tail.primary_epoch.value) + "\n";
+    text += "primary = " + toml_quote(tail.primary) + "\n";
+    return text;
+}
+
+Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layout,
+                                        const Settings& settings, Log& log, DivergedTail tail) {
+    tail.end = log.end();
+    tail.has_all_commits = tail.proved;
+    tail.name = name_for(layout, tail);
+    tail.saved_unix_ns = unix_now_ns();
+    const std::string directory = layout.diverged() + "/" + tail.name;
+    const std::string facts = facts_path(layout, tail.name);
+    const bool saved_before = path_exists(facts);
+    TANIST_TRY(make_directory(layout.diverged()));
+    TANIST_TRY(make_directory(directory));
+    auto wanted = log_options(layout, settings);
+    if (!wanted) return std::move(wanted).error();
+    auto copy = Log::open(directory + "/log", log.group(), *wanted);
+    if (!copy) return std::move(copy).error();
+    if (!saved_before) TANIST_TRY(write_tail(api, layout, log, tail, **copy));
+    const std::unique_ptr<LogReader> reader = (*copy)->reader();
+    const Lsn end = (*copy)->end().position.lsn;
+    for (Lsn lsn = tail.common.position.lsn.next(); lsn <= end; lsn = lsn.next()) {
+        auto record = reader->header_of(lsn);
+        if (!record) return std::move(record).error();
+        tail.commits += record->kind == RecordKind::commit;
+        tail.has_all_commits &= record->kind != RecordKind::gap;
+        tail.bytes += record->record_bytes();
+    }
+    if (saved_before) return tail;
+    TANIST_TRY(replace_file(facts, view_of(facts_text(tail))));
+    TANIST_TRY(sync_directory(layout.diverged()));
+    return tail;
+}
+
+bool is_database_saved(const Layout& layout, const LogPoint& base) {
+    const Result<std::vector<std::string>> names = list_directory(layout.diverged());
+    return names && std::any_of(names->begin(), names->end(), [&](const std::string& name) {
+               return facts_have(layout, name, common_lines(base, false));
+           });
+}
+
+}  // namespace tanist

@@ -1,0 +1,82 @@
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <climits>
+#include <cstring>
+
+#include "replicator/peer/local/ship_lock.h"
+#include "replicator/process/signals.h"
+
+namespace tanist {
+
+Result<ShipLock> ShipLock::take(const std::string& path) {
+    ShipLock lock;
+    auto file = File::open(path, File::Mode::create);
+    if (!file) return std::move(file).error();
+    lock.file_ = std::move(file).value();
+    // engine_lives() holds a shared lock for an instant, so retry for 200 ms.
+    auto got = lock.file_.try_lock(true);
+    for (int i = 0; i < 40 && got && !*got; ++i) {
+        ::poll(nullptr, 0, 5);
+        got = lock.file_.try_lock(true);
+    }
+    if (!got) return std::move(got).error();
+    if (!*got) {
+        std::string leader = "unknown";
+        if (auto text = read_file(path, 32)) leader.assign(text->begin(), text->end());
+        while (!leader.empty() && leader.back() == '\n') leader.pop_back();
+        return Error{Errc::refused,
+                     "another process (pid " + leader +
+                         ") serves this database already; stop it first, or let it work"};
+    }
+    close_in_forked_child(lock.file_.fd());
+    lock.pid_ = static_cast<uint32_t>(::getpid());
+    TANIST_TRY(lock.file_.truncate(0));
+    TANIST_TRY(lock.file_.write_at(0, view_of(std::to_string(lock.pid_) + "\n")));
+    return lock;
+}
+
+bool ShipLock::is_in_place() const { return file_.is_in_place(); }
+
+std::string ShipLock::present_path() const {
+    struct stat found {};
+    std::array<char, PATH_MAX> path{};
+    const std::string link = "/proc/self/fd/" + std::to_string(file_.fd());
+    const ssize_t bytes = ::readlink(link.c_str(), path.data(), path.size());
+    const bool exists = ::fstat(file_.fd(), &found) == 0 && found.st_nlink > 0 && bytes > 0;
+    return exists ? std::string(path.data(), static_cast<size_t>(bytes)) : std::string();
+}
+
+void ShipLock::release() {
+    if (!file_.is_open()) return;
+    keep_in_forked_child(file_.fd());
+    file_.close();
+}
+
+Result<std::optional<PlaceInLine>> PlaceInLine::take(const std::string& path) {
+    auto file = File::open(path, File::Mode::create);
+    if (!file) return std::move(file).error();
+    struct flock lock = {};
+    lock.l_type = F_WRLCK;
+    lock.l_whence = SEEK_SET;
+    lock.l_len = 1;
+    if (::fcntl(file->fd(), F_OFD_SETLK, &lock) != 0) {
+        if (errno == EAGAIN || errno == EACCES) return std::optional<PlaceInLine>();
+        return Error{Errc::io, path + ": cannot be locked: " + std::strerror(errno)};
+    }
+    PlaceInLine place;
+    place.file_ = std::move(file).value();
+    return std::optional<PlaceInLine>(std::move(place));
+}
+
+bool wait_readable(int fd, Nanos timeout) {
+    pollfd item{.fd = fd, .events = POLLIN, .revents = 0};
+    auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count();
+    return ::poll(&item, 1, static_cast<int>(ms)) > 0;
+}
+
+}  // namespace tanist

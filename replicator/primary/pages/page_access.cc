@@ -1,0 +1,37 @@
+#include "replicator/primary/pages/page_access.h"
+
+namespace tanist {
+
+Result<SyncPageSource*> PageAccess::open() {
+    if (is_stale()) return Error{Errc::busy, db_path_ + " was replaced while it was read"};
+    if (!is_open()) TANIST_TRY(open_source());
+    return source_.get();
+}
+
+Status PageAccess::open_source() {
+    file_ = use_.replaced.load();
+    use_.readers.fetch_add(1);
+    const auto open = [&]() -> Status {
+        auto handle = SqliteHandle::open(api_, db_path_, {});
+        if (!handle) return std::move(handle).error();
+        auto source = SyncPageSource::open(std::move(handle).value());
+        if (!source) return std::move(source).error();
+        source_ = std::move(source).value();
+        return ok_status();
+    };
+    Status opened = open();
+    if (!opened) {
+        use_.readers.fetch_sub(1);
+        use_.reader_has_closed();
+    }
+    return opened;
+}
+
+void PageAccess::close() {
+    if (!is_open()) return;
+    source_.reset();
+    use_.readers.fetch_sub(1);
+    use_.reader_has_closed();
+}
+
+}  // namespace tanist

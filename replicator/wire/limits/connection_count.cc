@@ -1,0 +1,30 @@
+#include "replicator/wire/limits/connection_count.h"
+
+#include <algorithm>
+
+namespace tanist {
+
+std::vector<PeerNetwork> crowds(std::vector<PeerNetwork> connections, size_t most) {
+    std::sort(connections.begin(), connections.end());
+    struct ConnectionCount {
+        PeerNetwork network;
+        size_t count = 0;
+    };
+    std::vector<ConnectionCount> found;
+    for (auto at = connections.begin(); at != connections.end();) {
+        const auto end = std::upper_bound(at, connections.end(), *at);
+        const auto count = static_cast<size_t>(end - at);
+        if (count > most) found.push_back({*at, count});
+        at = end;
+    }
+    std::stable_sort(
+        found.begin(), found.end(),
+        [](const ConnectionCount& a, const ConnectionCount& b) { return a.count > b.count; });
+    if (found.size() > kBarredMax) found.resize(kBarredMax);
+    std::vector<PeerNetwork> networks;
+    for (const ConnectionCount& connection_count : found)
+        networks.push_back(connection_count.network);
+    return networks;
+}
+
+}  // namespace tanist

@@ -1,0 +1,1 @@
+#include "replicator/log/inner/up.h"

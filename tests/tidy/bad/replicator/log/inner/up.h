@@ -1,0 +1,1 @@
+#include "replicator/log/down.h"
