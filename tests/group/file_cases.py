@@ -588,15 +588,3 @@ def a_pack_cannot_name_a_file_outside_its_directory(lab):
         eventually(lambda: f'"{name}" cannot name' in lab.must('status', 'b')['problem'])
         assert 'cannot name' in str(lab.tanist('backup', 'b', 'copy'))
     assert not glob.glob('out.db') + glob.glob('copy*')
-
-
-@case
-def the_extension_starts_the_engine_of_a_group(lab):
-    lab.cluster(engine_idle_exit='1s')
-    lab.kill('a')
-    subprocess.run(['sqlite3', '-cmd', f'.load {lab.build}/tanist', '-cmd', '.open a/x.db', ':memory:',
-                    'CREATE TABLE t(v); INSERT INTO t VALUES(1)'], check=True,
-                   env=dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd'))
-    shows('b/x.db', 1)
-    with contextlib.suppress(ProcessLookupError):
-        os.kill(lab.must('status', 'a')['engine']['pid'], signal.SIGKILL)

@@ -1,6 +1,7 @@
 """The gate, changes of role, and moves."""
 import pathlib
 import shutil
+import signal
 import types
 
 from groups import *
@@ -254,3 +255,15 @@ def a_move_loses_no_commit_and_ends_writes_to_the_old_file(lab):
         lab.must('move', f'a/{name}.db', '--to', 'c')
         shows(f'd/{name}.db', *writer.result()[0])
     eventually(lambda: not any(map(values, glob.glob('[ab]/*.db'))))
+
+
+@case
+def the_extension_starts_the_engine_of_a_group(lab):
+    lab.cluster(engine_idle_exit='1s')
+    lab.kill('a')
+    subprocess.run(['sqlite3', '-cmd', f'.load {lab.build}/tanist', '-cmd', '.open a/x.db', ':memory:',
+                    'CREATE TABLE t(v); INSERT INTO t VALUES(1)'], check=True,
+                   env=dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd'))
+    shows('b/x.db', 1)
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(lab.must('status', 'a')['engine']['pid'], signal.SIGKILL)
