@@ -357,7 +357,9 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
         (!uri("archive") && names_archive(from_environment("TANIST_ARCHIVE")));
     const Result<uint32_t> user = acting_user() == 0 ? owner_of(path) : Result<uint32_t>(0);
     if (!user && user.error().code == Errc::refused) {
-        if (in_uri || in_environment || path_exists(file->layout.directory)) return user.error();
+        if (in_uri || in_environment || path_exists(file->layout.directory) ||
+            find_group(file->layout))
+            return user.error();
         return std::unique_ptr<DatabaseFile>();
     }
     const ActingAsOwner owner(path);

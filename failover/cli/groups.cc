@@ -6,6 +6,7 @@
 
 #include "replicator/base/text/printable.h"
 #include "replicator/base/text/utc_time.h"
+#include "replicator/group/directory.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/owner.h"
@@ -39,6 +40,7 @@ Status extract_copy(const GroupCopy& copy, const std::string& directory) {
 
 std::string name_its_group(std::string& target) {
     if (target.empty() || target.find("://") != std::string::npos) return "";
+    if (acting_user() == 0 && !owner_of(target)) return "";  // become_owner_of() says why
     const ActingAsOwner owner(target);
     const std::optional<GroupFile> found = find_group(Layout(target));
     if (found) target = found->group.root();
@@ -57,6 +59,7 @@ Status set_up_group(const Layout& layout, const InitOptions& options) {
     const std::vector<std::string>& patterns = options.patterns;
     const Result<Patterns> wanted = Patterns::of(patterns);
     if (!wanted) return wanted.error();
+    TANIST_TRY(check_group_directory(layout.root()));
     TANIST_TRY(set_up_primary(layout));
     const Result<Patterns> present = Patterns::read(layout);
     if (path_exists(layout.db) && (patterns.empty() || (present && *present == *wanted)))
@@ -135,6 +138,8 @@ Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&
 }
 
 int run_move(const MoveOptions& options) {
+    if (const auto owner = owner_of(options.to); started_by() == 0 && !owner)
+        return print_error(owner.error(), options.json);
     const Layout old(options.db);
     Layout next(options.to);
     if (next.is_group()) next = Layout(next.root() + old.db.substr(old.db.rfind('/')));

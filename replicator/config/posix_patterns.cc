@@ -13,6 +13,8 @@
 namespace tanist {
 namespace {
 
+constexpr const char* kPatternsTooLong = "the patterns of a group exceed 64 KiB; use wildcards";
+
 constexpr size_t kPatternsBytesMax = 64u << 10;
 constexpr size_t kNamesBytesMax = 1u << 30;
 
@@ -86,10 +88,13 @@ Result<Patterns> Patterns::of(std::vector<std::string> patterns) {
     Patterns made;
     made.patterns_ = std::move(patterns);
     if (made.lines().size() <= kPatternsBytesMax) return made;
-    return invalid("the patterns of a group exceed 64 KiB; use wildcards");
+    return invalid(kPatternsTooLong);
 }
 
-Result<Patterns> Patterns::parse(const std::string& lines) { return of(split_lines(lines)); }
+Result<Patterns> Patterns::parse(const std::string& lines) {
+    if (lines.size() > kPatternsBytesMax) return invalid(kPatternsTooLong);
+    return of(split_lines(lines));
+}
 
 Result<Patterns> Patterns::read(const Layout& group) {
     const std::string of_copy = group.root() + kOfCopy;
@@ -131,13 +136,18 @@ std::optional<GroupFile> find_group(const Layout& file) {
          end = path.rfind('/', end - 1)) {
         const std::string pack = path.substr(0, end) + Layout::kPack;
         if (!path_exists(pack + "-tanist")) continue;
-        GroupFile found{Layout(pack), path.substr(end + 1)};
+        GroupFile found{Layout(path.substr(0, end)), path.substr(end + 1)};
         if (!found.group.is_group() ||
             judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign)
             continue;
         // A process that cannot read the patterns must not write past the group's gate.
         const Result<Patterns> patterns = Patterns::read(found.group);
-        if (patterns ? patterns->match(found.name) : end == path.rfind('/')) return found;
+        const auto has_one_owner = [&] {
+            const Result<FileStat> here = stat_path(directory_of(path)),
+                                   group = stat_path(found.group.directory);
+            return end == path.rfind('/') || (here && group && here->owner == group->owner);
+        };
+        if (patterns ? patterns->match(found.name) : has_one_owner()) return found;
     }
     return {};
 }

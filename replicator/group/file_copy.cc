@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include <filesystem>
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
@@ -154,9 +155,20 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     TANIST_TRY(make_parents(layout_.root(), name_));
     if (const Status alone = refuse_own_node(path_); !alone)
         return *found ? alone.error() : Result<bool>(true);
+    if (*found && known_.tag == 0) TANIST_TRY(check_unknown_file());
     if (*found) return repair(pack, **found, bytes_max);
     TANIST_TRY(remove(pack));
     return true;
+}
+
+// A file that was here before is about to get the primary's data.
+Status FileCopy::check_unknown_file() const {
+    std::error_code absent;
+    const auto kind = std::filesystem::symlink_status(path_, absent);
+    if (is_directory(kind) ||
+        (is_regular_file(kind) && std::filesystem::hard_link_count(path_, absent) > 1))
+        return invalid(path_ + " is a directory, or has a second name; move it away");
+    return ok_status();
 }
 
 // Returns whether the file has the mark. It gets the mark only after it was saved, so that a crash
@@ -200,6 +212,11 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     const bool is_equal = differing->empty() && view.pages() == packed.pages;
     if (saves && !is_equal)
         TANIST_TRY(save(view, doubted_ ? layout_.diverged_files() : layout_.removed()));
+    // Another database lay here, whose mode says nothing about this one.
+    for (const char* end : {"", "-wal", "-shm"}) {
+        if (known_.life != packed.life && !is_equal && path_exists(path_ + end))
+            TANIST_TRY(make_private(path_ + end));
+    }
     known_.life = packed.life;
     FilePlace place = view.place();
     if (!*looked) TANIST_TRY(view.set_mark(true, place));
@@ -294,6 +311,7 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
         if (!try_lock(*early, kDatabaseLocks, LockKind::exclusive) || !is_empty())
             return Error{Errc::busy, path_ + " is empty and locked; let its program close it"};
         TANIST_TRY(remove_wal_of(path_));
+        TANIST_TRY(make_private(path_));
         const Status filled = fill_from_pack(pack, packed, true, *early);
         if (!filled) TANIST_TRY(early->truncate(0));
         TANIST_TRY(filled);

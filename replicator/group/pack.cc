@@ -300,7 +300,7 @@ Result<int64_t> Pack::add_change(const Change& change, const PackedFile& before,
     if (transaction_ == 0) {
         const auto last = integer("SELECT txn FROM changes ORDER BY number DESC LIMIT 1");
         if (!last) return last;
-        transaction_ = *last + 1;
+        transaction_ = *last % INT64_MAX + 1;
     }
     TANIST_TRY(sql_.run("INSERT INTO changes VALUES(NULL, ?, ?, ?, ?, ?, ?)",
                         {transaction_, view_of(change.name), view_of(change.old_name),

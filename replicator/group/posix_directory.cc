@@ -9,6 +9,8 @@
 #include <cstring>
 
 #include "replicator/group/directory.h"
+#include "replicator/os/layout.h"
+#include "replicator/os/owner.h"
 
 namespace tanist {
 namespace {
@@ -33,14 +35,6 @@ int control_lock(const File& file, int command, short type, ByteRange range) {
 
 bool is_journal(const std::string& name) {
     return name.ends_with("-wal") || name.ends_with("-journal");
-}
-
-// The extension finds a group by a file's real path.
-Status refuse_link(const std::string& directory) {
-    if (real_path(directory) == directory) return ok_status();
-    return Error{Errc::refused, directory +
-                                    " is a link, which a group does not follow; mount the "
-                                    "directory there instead"};
 }
 
 }  // namespace
@@ -130,11 +124,30 @@ uint64_t allow_many_descriptors() {
     return ::setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : limit.rlim_cur;
 }
 
+Status check_group_directory(const std::string& directory) {
+    // The extension finds a group by a file's real path.
+    if (real_path(directory) != directory)
+        return Error{
+            Errc::refused,
+            directory +
+                " is a link, which a group does not follow; mount the directory there instead"};
+    const Result<FileStat> found = stat_path(directory);
+    if (!found || (is_trusted_user(found->owner) && (found->mode & S_IWOTH) == 0))
+        return ok_status();
+    return Error{
+        Errc::refused,
+        "another user can put files into " + directory +
+            "; give the group a directory of its owner, without write permission for others"};
+}
+
 Status make_parents(const std::string& root, const std::string& name) {
+    TANIST_TRY(check_group_directory(real_path(root)));
     for (size_t end = name.find('/'); end != std::string::npos; end = name.find('/', end + 1)) {
         const std::string directory = root + "/" + name.substr(0, end);
         TANIST_TRY(make_directory(directory));
-        TANIST_TRY(refuse_link(directory));
+        TANIST_TRY(check_group_directory(directory));
+        if (path_exists(directory + Layout::kPack + "-tanist/node"))
+            return invalid(directory + " is another group; leave it out of the patterns");
     }
     return ok_status();
 }
@@ -153,7 +166,7 @@ Status DirectoryWatch::list(const std::string& directory, const std::string& suf
                             std::vector<std::string>& names) {
     std::string path = root_ + "/" + directory;
     path.pop_back();
-    TANIST_TRY(refuse_link(path));
+    TANIST_TRY(check_group_directory(path));
     if (fd_ < 0) fd_ = ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
     const uint32_t events = IN_CREATE | IN_DELETE | IN_MOVE | IN_CLOSE_WRITE | IN_ATTRIB |
                             IN_MOVE_SELF | (commits_ ? IN_MODIFY : 0);

@@ -6,6 +6,7 @@
 #include "replicator/group/pack_job.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
+#include "replicator/os/owner.h"
 
 namespace tanist {
 namespace {
@@ -37,6 +38,7 @@ Result<std::vector<std::string>> list_files(const Layout& layout) {
     if (!patterns) return patterns.error();
     std::vector<std::string> names;
     for (const std::string& directory : patterns->directories()) {
+        TANIST_TRY(check_group_directory(real_path(layout.path_of(directory))));
         const auto files = list_directory(layout.path_of(directory));
         if (!files) return files.error();
         for (const std::string& file : *files) {
@@ -163,6 +165,11 @@ Status make_pack(const SqliteApi& api, const Layout& layout) {
 Status check_pack(const SqliteApi& api, const std::string& path) {
     if (!path_exists(path))
         return invalid(path + " is missing; make it anew: tanist init " + directory_of(path));
+    TANIST_TRY(check_group_directory(directory_of(path)));
+    const Result<FileStat> found = stat_path(path);
+    if (real_path(path) != path ||
+        (found && (!is_trusted_user(found->owner) || (found->mode & 077) != 0)))
+        TANIST_TRY(make_private(path));
     TANIST_TRY(open_to_read(api, path));
     return ok_status();
 }

@@ -135,28 +135,6 @@ def a_moved_database_does_not_return_by_a_failover_or_an_open(lab):
 
 
 @case
-def root_serves_the_group_of_another_user(lab):
-    if os.getuid() != 0:
-        return
-    create('a/x.db')
-    shutil.copy(lab.build + '/tanist.so', '.')
-    subprocess.run(['chown', '-R', 'nobody:', '.'], check=True)
-    os.chmod('.', 0o755)
-    lab.cluster(ack='applied:1')
-    write = lambda user, path: subprocess.run(
-        ['sqlite3', '-bail', '-cmd', '.load ./tanist', '-cmd', '.open ' + path, '-cmd', '.timeout 9000', ':memory:',
-         'CREATE TABLE IF NOT EXISTS t(v); INSERT INTO t VALUES(1)'], user=user, capture_output=True).returncode == 0
-    assert write('nobody', 'a/x.db') and write('root', 'a/y.db') and values('b/y.db') == [1]
-    os.chmod('a/x.db', 0o666)
-    write('daemon', 'a/x.db')
-    lab.must('switchover', 'a', '--to', 'b')
-    lab.streams('b')
-    lab.must('backup', 'b', 'copy')
-    assert write('nobody', 'b/y.db') and values('b/x.db') == [1]
-    assert not subprocess.check_output('find a b copy ! -user nobody'.split())
-
-
-@case
 def exclusive_mode_does_not_pass_the_gate(lab):
     create('a/x.db')
     lab.cluster()
