@@ -57,7 +57,7 @@ TEST_CASE("sqlite_handle: a file that is no database is refused") {
     REQUIRE(replace_file(dir.path("a.db"), view_of(text)).ok());
     auto refused = open(dir.path("a.db"));
     REQUIRE_FALSE(refused.ok());
-    CHECK(refused.error().code == Errc::invalid);
+    CHECK(refused.error().code == Errc::corrupt);
 }
 
 TEST_CASE("sqlite_handle: a database in EXCLUSIVE mode is busy") {
