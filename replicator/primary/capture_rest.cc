@@ -18,6 +18,7 @@ constexpr Nanos kRestAgainAfter = 1s;
 constexpr Nanos kMayComeBack = 300ms;
 // A file that is being copied into place changes all the time.
 constexpr Nanos kFileSettles = 200ms;
+constexpr Nanos kIndexPatience = 100ms;
 constexpr int kBusyTimeoutMs = 500;
 
 bool same_file_state(const FileStat& a, const FileStat& b) {
@@ -36,6 +37,16 @@ bool is_never_checkpointed(const std::string& db) {
     const Result<File> index = File::open_unchecked(db + "-shm", File::Mode::read);
     return index && index->read_exactly_at(0, start) &&
            read_checkpoint_info(start.data()).backfill_attempted == 0;
+}
+
+// The first connection builds the wal-index. Meanwhile a second one without a busy timeout gets
+// SQLITE_BUSY, so the engine comes second.
+void let_program_build_index(const std::string& db, const SharedLock& file) {
+    for (const Instant give_up = boot_now() + kIndexPatience; file.others() && boot_now() < give_up;
+         pause_for(50us)) {
+        const Result<FileStat> index = stat_path(db + "-shm");
+        if (index && index->bytes >= kWalIndexRegionBytes) return;
+    }
 }
 
 }  // namespace
@@ -272,6 +283,7 @@ void CaptureLoop::attach_if_wanted() {
     maintain();
     if (control_->durable_lsn.load() < log_.end().position.lsn.value) begin_sync();
     if (!is_wanted()) return;
+    let_program_build_index(options_.layout.db, file_lock_);
     Status attached = attach({.switch_to_wal = true, .busy_timeout_ms = kBusyTimeoutMs});
     if (!attached) detach();
     publish_problem(attached ? "" : attached.error().message);

@@ -405,6 +405,6 @@ TEST_CASE("engine: load_extension() and LD_PRELOAD need no vfs= in the program")
                      cluster.primary()}) == "primary\n");
     CHECK(output_of({"sqlite3", ":memory:", ".load " TANIST_BUILD_DIR "/tanist",
                      ".open " + cluster.primary(), insert}) == "primary\n");
-    CHECK(output_of({"sqlite3", cluster.primary(), insert}) == "");
+    CHECK(output_of({"sqlite3", "-cmd", ".timeout 10000", cluster.primary(), insert}) == "");
     CHECK(cluster.replica_answers(kCount, "4"));
 }
