@@ -114,6 +114,30 @@ void await_last_close(Control& control, uint32_t mine, Nanos patience) {
     }
 }
 
+// The environment overrides the settings file, and the URI overrides both.
+Status apply_choices(DatabaseFile& file, const UriSource& uri) {
+    TANIST_TRY(apply_environment(file.settings));
+    const auto apply_uri = [&](const char* name) {
+        const auto value = uri(name);
+        return value ? apply_setting(file.settings, name, *value) : ok_status();
+    };
+    for (const char* name : {"replicas", "ship", "restore_if_missing"}) TANIST_TRY(apply_uri(name));
+    for (const char* name : kArchiveSettings) {
+        TANIST_TRY(apply_uri(name));
+        file.sets_archive |= uri(name) || from_environment(environment_name(name));
+    }
+    if (file.settings.archive.location && (uri("archive") || from_environment("TANIST_ARCHIVE")))
+        file.own_archive = to_string(file.settings.archive.location_for(file.layout.db));
+    for (const char* name : kCommitSettings) {
+        if (const auto said = from_environment(environment_name(name))) file.chosen[name] = *said;
+        if (const auto value = uri(name)) file.chosen[name] = *value;
+        if (file.chosen.contains(name)) {
+            TANIST_TRY(apply_setting(file.settings, name, file.chosen[name]));
+        }
+    }
+    return ok_status();
+}
+
 }  // namespace
 
 void log_line(DatabaseFile& file, const std::string& sentence) {
@@ -395,25 +419,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
         if (!settings.ok()) return explain(file->layout, std::move(settings).error());
         file->settings = std::move(*settings);
     }
-    TANIST_TRY(apply_environment(file->settings));
-    const auto apply_uri = [&](const char* name) {
-        const auto value = uri(name);
-        return value ? apply_setting(file->settings, name, *value) : ok_status();
-    };
-    for (const char* name : {"replicas", "ship", "restore_if_missing"}) TANIST_TRY(apply_uri(name));
-    for (const char* name : kArchiveSettings) {
-        TANIST_TRY(apply_uri(name));
-        file->sets_archive |= uri(name) || from_environment(environment_name(name));
-    }
-    if (file->settings.archive.location && (uri("archive") || from_environment("TANIST_ARCHIVE")))
-        file->own_archive = to_string(file->settings.archive.location_for(file->layout.db));
-    for (const char* name : kCommitSettings) {
-        if (const auto said = from_environment(environment_name(name))) file->chosen[name] = *said;
-        if (const auto value = uri(name)) file->chosen[name] = *value;
-        if (file->chosen.contains(name)) {
-            TANIST_TRY(apply_setting(file->settings, name, file->chosen[name]));
-        }
-    }
+    TANIST_TRY(apply_choices(*file, uri));
     TANIST_TRY(check_commit_mode(file->layout, file->settings.commit));
     TANIST_TRY(restore_if_missing(*file));
     return file;
