@@ -1,4 +1,4 @@
-// What the commands do in addition if their target is a group.
+// The further steps of the commands if their target is a group.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// What a group needs of the operating system: the stamps and locks of files, and the changes in
+// A group's calls to the operating system: the stamps and locks of files, and the changes in
 // its directories.
 #pragma once
 

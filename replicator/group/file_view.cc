@@ -383,7 +383,7 @@ void FileView::unpin() {
     unlock(index_, kRestartLock);
 }
 
-// What it fails to write stays in the WAL.
+// Pages that it fails to write stay in the WAL.
 void FileView::begin_write_back() {
     unpin();
     if (!connection_ || !file_.is_in_place()) return;

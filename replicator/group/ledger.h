@@ -1,4 +1,4 @@
-// What one node knows of its group's files: which state of the pack each one had, and which ones
+// One node's record of its group's files: which state of the pack each one had, and which ones
 // have a problem.
 //
 // The saved states only spare work. They are compared with file and pack before they are believed,

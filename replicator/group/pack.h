@@ -39,7 +39,7 @@ struct PackedFile {
     bool merging = false;  // its staged pages are published, and hide the others
     // Random, and new if the file was replaced or went back. A replica then keeps what it had.
     int64_t life = 0;
-    // What the primary read. Unlike the ledger, these survive a kill and a boot.
+    // The primary's reads. Unlike the ledger, these survive a kill and a boot.
     int64_t identity = 0;     // of its FileStamp
     int64_t modified_ns = 0;  // of the file, if only the WAL had some of the commits; else 0
     int64_t wal_end = 0;      // salt-1 << 32 | last frame

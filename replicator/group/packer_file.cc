@@ -224,7 +224,7 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     if (!work.view.is_kept() || error.code != Errc::busy) work.view.close();
     if (work.failing_since.ns == 0) work.failing_since = boot_now();
     work.failure = error;
-    // What never was a database has no commits at risk.
+    // A file that never was a database has no commits at risk.
     if (error.code == Errc::invalid && ledger_.get(name).tag == 0) work.pending_since = {};
     work.changed = true;
     work.due = next_look(work.failing_since);

@@ -24,7 +24,7 @@
 namespace tanist {
 
 constexpr uint32_t kWireMagic = 0x5057'4E54;  // "TNWP"
-// What the HELLO of a group's primary names as its range, so that only a group's replica accepts
+// The HELLO of a group's primary names this as its range, so that only a group's replica accepts
 // it.
 constexpr uint16_t kGroupWireVersion = 257;
 constexpr uint16_t kWireVersion = 1;  // the version we speak; HELLO carries the range

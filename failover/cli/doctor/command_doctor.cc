@@ -56,7 +56,7 @@ int run_doctor(const DoctorOptions& options) {
     const auto of_place = std::ssize(findings);
     findings.insert(findings.end(), processes.begin(), processes.end());
     find_database(layout, findings);
-    // What is right with the pack says nothing about the databases.
+    // A sound pack says nothing about the databases.
     const auto misleads = [&](const Finding& one) {
         return layout.is_group() && one.level == FindingLevel::ok;
     };

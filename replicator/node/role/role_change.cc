@@ -97,7 +97,7 @@ Result<bool> RoleChange::is_untouched(WriteHold& hold) const {
 
 Status RoleChange::mark_fenced(Nanos patience) {
     if (Engine* engine = role_.engine()) {
-        // What this misses stays in the files, until the fence ends or they are saved as diverged.
+        // Missed commits stay in the files, until the fence ends or they are saved as diverged.
         if (patience > 0s) static_cast<void>(engine->drain_files(kCapturePatience));
         const Instant give_up = boot_now() + patience;
         Status marked = engine->set_files_writable(false);
