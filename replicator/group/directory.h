@@ -56,7 +56,7 @@ Status sync_file_system(const std::string& path);
 uint64_t allow_many_descriptors();
 // Creates the directories in which `name` lies. refused: one of them is a link.
 Status make_parents(const std::string& root, const std::string& name);
-// refused: a link, another user's directory, or one that everybody may write. It may be absent.
+// refused: a link, or as check_trusted_directory(). The directory may be absent.
 Status check_group_directory(const std::string& directory);
 
 // The directories of a group, with one inotify instance. One thread at a time.

@@ -8,9 +8,9 @@
 #include <csignal>
 #include <cstring>
 
+#include "replicator/config/trust.h"
 #include "replicator/group/directory.h"
 #include "replicator/os/layout.h"
-#include "replicator/os/owner.h"
 
 namespace tanist {
 namespace {
@@ -131,13 +131,7 @@ Status check_group_directory(const std::string& directory) {
             Errc::refused,
             directory +
                 " is a link, which a group does not follow; mount the directory there instead"};
-    const Result<FileStat> found = stat_path(directory);
-    if (!found || (is_trusted_user(found->owner) && (found->mode & S_IWOTH) == 0))
-        return ok_status();
-    return Error{
-        Errc::refused,
-        "another user can put files into " + directory +
-            "; give the group a directory of its owner, without write permission for others"};
+    return check_trusted_directory(directory);
 }
 
 Status make_parents(const std::string& root, const std::string& name) {

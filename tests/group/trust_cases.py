@@ -39,7 +39,7 @@ def a_directory_that_others_can_write_is_refused(lab):
     for directory in 'a', 'a/eu':
         os.chmod(directory, 0o1777)
         said = subprocess.run([lab.build + '/tanist', 'init', 'a', '--pattern', 'eu/*.db'], capture_output=True, text=True)
-        assert said.returncode == 3 and 'another user can put files' in said.stderr, said
+        assert said.returncode == 3 and os.path.abspath(directory) in said.stderr, said
         os.chmod(directory, 0o755)
 
 
