@@ -293,11 +293,11 @@ void DatabaseFile::wait_for_engine_to_watch() {
     }
 }
 
-void DatabaseFile::wait_for_file_check() {
+void DatabaseFile::wait_for_file_check(bool is_in_wal_mode) {
     if (std::exchange(file_is_checked, true) || node_role != Role::primary || is_copy || in_group())
         return;
     const Result<FileStat> left = stat_path(layout.db + "-wal");
-    if (!left || left->bytes == 0) return;
+    if (is_in_wal_mode && (!left || left->bytes == 0)) return;
     const ActingAsOwner owner(layout.db);
     Result<Control> opened = Control::open(layout.control(), false, true);
     if (!opened) return;

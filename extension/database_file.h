@@ -111,8 +111,8 @@ struct DatabaseFile {
     void wait_for_engine_to_watch();
     // Call before the first lock. The last program may have left a WAL, and a restore may have
     // followed. So the first connection reports a last close, and waits for at most 2 s until the
-    // engine has checked the file.
-    void wait_for_file_check();
+    // engine has checked the file. The engine also switches a restored file to WAL mode.
+    void wait_for_file_check(bool is_in_wal_mode);
     bool file_is_checked = false;
     // The last close deletes the WAL, and with it the list of changed pages. So for a large
     // database of a group it waits briefly until the engine has looked.

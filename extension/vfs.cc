@@ -166,10 +166,8 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     if (db.gate.region() != nullptr) {
         if (level == SQLITE_LOCK_EXCLUSIVE && !db.in_group()) return SQLITE_BUSY;
     } else if (level == SQLITE_LOCK_SHARED && db.lock_level == SQLITE_LOCK_NONE) {
-        db.without_wal = guarded(kUnreplicated, [&] {
-            db.wait_for_file_check();
-            return turn_to_wal(db, real_of(file), root_vfs()->zName);
-        });
+        db.without_wal = guarded(kUnreplicated,
+                                 [&] { return turn_to_wal(db, real_of(file), root_vfs()->zName); });
     } else if (level == SQLITE_LOCK_RESERVED) {
         return guarded(kUnreplicated, [&] { return begin_without_wal(db, real_of(file)); });
     }

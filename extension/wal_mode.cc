@@ -10,12 +10,10 @@
 namespace tanist {
 namespace {
 
-constexpr unsigned char kWalVersion = 2;
-
 bool is_in_wal_mode(sqlite3_file* real) {
     unsigned char version = 0;
     const int rc = real->pMethods->xRead(real, &version, 1, int64_t{kReadVersionAt});
-    return rc == SQLITE_OK && version == kWalVersion;
+    return rc == SQLITE_OK && version == kWalModeVersion;
 }
 
 bool is_new_in_group(const DatabaseFile& file, sqlite3_file* real) {
@@ -59,6 +57,7 @@ int keeps_journal(DatabaseFile& file, int code, const std::string& why) {
 }  // namespace
 
 int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath) {
+    file.wait_for_file_check(is_in_wal_mode(real));
     if (is_in_wal_mode(real)) return SQLITE_BUSY;
     if (!file.writable || file.role() == Role::replica) return kUnreplicated;
     if (file.group_pauses() || is_new_in_group(file, real)) return SQLITE_BUSY;

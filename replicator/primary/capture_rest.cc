@@ -299,6 +299,8 @@ bool CaptureLoop::is_wanted() {
     if (!follow_path()) return false;
     find_stale_wal_at_rest();
     if (!wal_is_of_file()) return false;
+    // With a rollback journal the lock keeps no WAL. It only fails commits and the switch to WAL.
+    if (!file_lock_.is_in_wal_mode()) file_lock_.release();
     const uint32_t closes = control_->last_closes.load();
     const bool in_use = has_company();
     auto found = stat_path(db);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "replicator/os/file.h"
+#include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/shared_lock.h"
 
 namespace tanist {
@@ -117,6 +118,11 @@ bool SharedLock::is_open_for_writing() const {
     const bool is_open = refused && (errno == EAGAIN || errno == EWOULDBLOCK);
     if (!refused) ::fcntl(fd_, F_SETLEASE, F_UNLCK);
     return is_open;
+}
+
+bool SharedLock::is_in_wal_mode() const {
+    unsigned char version = 0;
+    return ::pread(fd_, &version, 1, kReadVersionAt) == 1 && version == kWalModeVersion;
 }
 
 // The lock belongs to the open file description, not to the process. So SQLite's own locks in this

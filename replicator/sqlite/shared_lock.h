@@ -36,6 +36,7 @@ class SharedLock {
     // True if any process, including this one, has the file open for writing. False also if the
     // file system cannot tell.
     bool is_open_for_writing() const;
+    bool is_in_wal_mode() const;  // by the file's header
     // While the lock is taken, SQLite does not treat a closing connection as the last one.
     Status take();
     void release();

@@ -119,3 +119,17 @@ TEST_CASE("file: a backup keeps its WAL, also if that is copied first") {
     cluster.signal_engine(SIGCONT);
     CHECK(cluster.replica_answers(kShowBoth, "restored,in the WAL"));
 }
+
+TEST_CASE("file: a restored database with a rollback journal takes the first write at once") {
+    for (const std::string command : {"cp $0 $1", "mv $0 $1", ": > $1", "rm $1"}) {
+        CAPTURE(command);
+        Cluster cluster;
+        cluster.shell("CREATE TABLE t(x)");
+        stock(cluster.path("backup.db"), "CREATE TABLE t(x)");
+        freeze_engine_at_rest(cluster);
+        restore_backup(cluster, command);
+        std::jthread waker = wake_engine_when_asked(cluster);
+        cluster.shell("CREATE TABLE u AS SELECT 'new' x");
+        CHECK(cluster.replica_answers("SELECT x FROM u", "new"));
+    }
+}

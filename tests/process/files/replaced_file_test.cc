@@ -57,9 +57,7 @@ TEST_CASE("file: one that takes the place of the closed database reaches the rep
         cluster.kill_engine();
         copy_over(another(cluster), cluster.primary());
     }
-    // Known fault: the first write may get SQLITE_BUSY, also with a busy timeout.
-    REQUIRE(eventually(
-        [&] { return cluster.shell("INSERT INTO t VALUES('new'); SELECT 1") == "1\n"; }));
+    cluster.shell("INSERT INTO t VALUES('new')");
     CHECK(stock(cluster.primary(), kShow) == "restored,new\n");
     CHECK(cluster.replica_answers(kShow, "restored,new"));
     CHECK(cluster.on_replica("PRAGMA integrity_check") == "ok");
