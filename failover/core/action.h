@@ -1,5 +1,4 @@
-// Actions: what the pure code asks the adapter to do, in order. The adapter performs them and holds
-// no rule.
+// The pure code returns actions. The adapter performs them in order and decides nothing.
 //
 // If an action must wait for a hard state on disk, its type says so. SendAfterPersist leaves only
 // when the hard state with that serial (or a later one) is durable. Persists may be merged: only

@@ -22,7 +22,7 @@ struct AuthorityRecord {
 
 // One line of ASCII, which an operator can read in the authority's own tools.
 std::string to_string(const AuthorityRecord& record);
-// Nothing: to_string() of this version did not make the text.
+// Returns nothing unless to_string() of this version made the text.
 std::optional<AuthorityRecord> parse_authority_record(const std::string& text);
 
 }  // namespace tanist::failover

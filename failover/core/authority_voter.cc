@@ -37,7 +37,7 @@ AuthorityVoter::AuthorityVoter(const NodeContext& node_context, const Voter& vot
 
 bool AuthorityVoter::is_lost() const { return !record_ || is_older(*record_, newest_); }
 
-// Not a safety rule: a write would break the series of a node that lives.
+// Not a safety rule: a write would break the series of a live node.
 bool AuthorityVoter::serves_another(Instant now) const {
     return record_ && record_->in_use && record_->writer != writer_ &&
            now < foreign_at_ + timing().lease;
@@ -123,7 +123,7 @@ bool AuthorityVoter::needs_vote(Instant now) {
     return now < needed_until_;
 }
 
-// Rule 5. A leader goes before candidates.
+// Rule 5. A leader has priority over candidates.
 bool AuthorityVoter::may_write(Instant now) const {
     if (!current_ || (leads() && newest_.promised > leader_.epoch())) return false;
     if (has_lease(now)) return true;

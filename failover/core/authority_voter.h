@@ -46,14 +46,14 @@ class AuthorityVoter {
     static constexpr Instant kLongAgo{INT64_MIN / 2};
     struct Request {
         std::optional<AuthorityRecord> write;
-        std::vector<Message> replies;  // what the write grants
+        std::vector<Message> replies;  // the replies that the write grants
         std::optional<PromiseAsk> promise_ask;
     };
     struct Series {
         Instant counts_from{0};  // writes that are sent from then on give the authority's vote
         Instant last_sent{0};    // of the last write that succeeded
         uint64_t last_serial = 0;
-        std::vector<Message> unconfirmed;  // what that write grants
+        std::vector<Message> unconfirmed;  // the replies that the last write grants
     };
 
     const Timing& timing() const { return node_context_.config.timing; }
@@ -102,7 +102,7 @@ class AuthorityVoter {
     std::optional<Request> request_;
     Instant sent_ = kLongAgo;
     uint64_t failures_ = 0;       // in a row
-    uint64_t failed_writes_ = 0;  // the same, whatever the reads between them gave
+    uint64_t failed_writes_ = 0;  // in a row; successful reads do not reset it
     Instant due_{0};
 };
 

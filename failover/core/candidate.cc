@@ -56,7 +56,7 @@ bool Candidate::may_campaign(Instant now) const {
            now < node_context_.progress + node_context_.config.timing.lease;
 }
 
-// A manual hand-over asks nobody, so hearsay must neither raise its epoch nor prevent it.
+// A manual handover has no vote, so an unproven epoch must neither raise its epoch nor block it.
 Epoch Candidate::newest_epoch() const {
     if (node_context_.config.manual() && !ask_.order) return voter_.promised();
     return std::max(voter_.promised(), voter_.highest_seen());
@@ -137,8 +137,8 @@ void Candidate::on_tick(Instant now, Actions& out) {
     }
 }
 
-// With manual failover a leader and its successors count on without a quorum. So an election must
-// begin a generation.
+// With manual failover a leader and its successors increment the epoch without a quorum. So an
+// election must begin a new generation.
 std::optional<Epoch> Candidate::wanted_epoch() const {
     const Epoch newest = newest_epoch();
     if (!node_context_.config.manual() || !ask_.order || mutant(Mutation::same_generation))
@@ -229,7 +229,7 @@ bool Candidate::would_win_with(const Grant& grant) const {
     return has_quorum(token, node_context_.config);
 }
 
-// A voter that voted for another candidate in this epoch is lost; all others may still grant.
+// A voter that voted for another candidate in this epoch cannot grant; all others may still grant.
 bool Candidate::can_still_win() const {
     Token token = token_;
     for (const NodeKey& voter : node_context_.config.voters()) {

@@ -39,8 +39,8 @@ struct FollowDecision {
     Lsn matched;  // take: up to here both histories are equal, once `records` are appended
 };
 
-// The last LSN that must not be cut. The watermark came from the leader of `watermark.epoch`. It
-// binds no more if a later epoch accepted a loss.
+// The last LSN that must not be cut. The watermark came from the leader of `watermark.epoch`. It no
+// longer applies if a later epoch accepted a loss.
 inline Lsn binding(Position watermark, Epoch loss_epoch) {
     return watermark.epoch < loss_epoch ? Lsn(0) : watermark.lsn;
 }

@@ -44,7 +44,7 @@ void Leader::send_to_all(const Message& message, Actions& out) {
     }
 }
 
-// ---- beginning and end of a primacy
+// ---- beginning and end of a term
 
 // Every epoch begins with the configured policy. If an earlier epoch stored a weaker one, that
 // binds elections (N - k by the newest policy) and nothing else, until this epoch stores it again.
@@ -64,8 +64,8 @@ void Leader::begin(const Token& token, Instant now, Actions& out) {
     policy_ = configured_policy(node_context_.config);
     policy_.id = {token.epoch(), policy_step_ = 0};
     // If the config asks for less than the stored policy, the weaker one must be stored first here,
-    // too. A forced config may lack the members for that. A commit on all its members meets every
-    // election.
+    // too. A forced config may lack the members for that. A commit on all its members intersects
+    // every election quorum.
     policy_.k = std::max(policy_.k, std::min(stored_.k, k_max(node_context_.config)));
     policy_.level = std::max(policy_.level, stored_.level);
     policy_.paused = stored_.paused;
@@ -81,7 +81,8 @@ void Leader::begin(const Token& token, Instant now, Actions& out) {
     out.push_back(action::BeginEpoch{token});
 }
 
-// Requires: this is the first primacy since the start. The epoch's next record serves as barrier.
+// Requires: this is this node's first term since the start. The epoch's next record serves as
+// barrier.
 void Leader::resume(Epoch epoch, Instant now, Actions& out) {
     phase_ = LeaderPhase::open;
     epoch_ = epoch;
@@ -110,8 +111,9 @@ void Leader::step_down(const std::string& reason, Actions& out) {
     token_.reset();
 }
 
-// A member that may not lead must not depose a leader that works. If its promise is real, the
-// candidate has it, too. If that one is gone and the member is needed, the leader stands still.
+// A member that may not lead must not depose a working leader. If its promise is real, the
+// candidate reports that promise, too. If the candidate is gone and the member is needed, the
+// leader stalls; only then is the member believed.
 bool Leader::believes(const NodeKey& voter, Instant now) const {
     const Config& config = node_context_.config;
     const Member* member = config.find(voter);
@@ -130,7 +132,7 @@ void Leader::renew(Instant now, Actions& out) {
     const Timing& timing = node_context_.config.timing;
     next_renew_ = now + timing.heartbeat;
     if (node_context_.config.manual()) return;
-    // L6: a node that cannot write its log must not keep the primacy.
+    // L6: a node that cannot write its log must not stay primary.
     if (now >= node_context_.progress + timing.lease) {
         release({}, "the log's disk makes no progress", out);
         return;

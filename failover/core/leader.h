@@ -55,7 +55,8 @@ class Leader {
     void on_app_gone(Actions& out);
     Status set_paused(bool paused, Instant now, Actions& out);
 
-    // Whether the bare word of `voter`, that it promised a higher epoch, ends this primacy.
+    // Whether this leader steps down if `voter` claims, without proof, to have promised a higher
+    // epoch.
     bool believes(const NodeKey& voter, Instant now) const;
 
     bool active() const { return phase_ != LeaderPhase::none; }

@@ -1,6 +1,6 @@
 // The leader's durability policy. A majority of all voters stores each change, under the leader's
 // epoch. That is enough: every grant reports its voter's newest policy, and any electing majority
-// meets this one.
+// intersects this one.
 //
 //   weaker     store, then use      storing_weaker --majority--> in force
 //   stronger   use, prove, store    proving --a barrier commits--> storing --majority--> stored

@@ -143,7 +143,7 @@ bool Node::deliver_to_self() {
     return heard;
 }
 
-// The same for the authority. It needs none of the messages that wait for a hard state.
+// Delivers the messages to the authority. It needs none of those that wait for a hard state.
 bool Node::deliver_to_authority() {
     if (!authority_) return false;
     for (Action& action : std::exchange(out_, {})) {
@@ -332,8 +332,8 @@ void Node::take(const NodeKey& from, const Release& m) {
     if (!known || known->epoch != m.cert.epoch || known->epoch != voter_.promised()) return;
     const bool own = known->leader == node_context_.self();
     if (config().manual() && own) release_again_ = now_ + config().timing.round;
-    // A primary with a member list of format 1 knows no key of a plain successor, and tells it
-    // alone.
+    // A primary with a member list of format 1 knows no key of a plain successor, and sends the
+    // release only to that node.
     const bool unnamed = config().manual() && known->successor.is_zero() && from == known->leader;
     const bool mine = known->successor == node_context_.self() || unnamed;
     if (mine && !won_ && !leader_.active()) candidate_.take_over(now_, out_);
@@ -353,7 +353,7 @@ void Node::take(const NodeKey& from, const EndAsk& m) {
 
 void Node::take(const NodeKey& from, const EndTold& m) { voter_.on_end_told(from, m, out_); }
 
-// ---- questions
+// ---- queries
 
 Instant Node::deadline() const {
     if (stopped_) return Instant{INT64_MAX};

@@ -58,7 +58,7 @@ struct MayStand {
     bool may = true;
 };
 // Manual failover: a node that may lead ships in this epoch. It shows no token: the founder has
-// none, and after a reboot a leader counts its epoch on.
+// none, and after a reboot a leader increments its epoch.
 struct Greeted {
     Epoch epoch;
     NodeKey leader;
@@ -116,7 +116,7 @@ struct NodeStart {
     LogState log;
     uint64_t seed = 0;
     // Manual failover: the epoch in which this node is the primary; zero: none. The adapter keeps
-    // it from BeginEpoch on, and adds one after a reboot, which may have taken shipped records.
+    // it from BeginEpoch on, and adds one after a reboot, which may have lost shipped records.
     // After StepDown it clears it durably, before it gives the next event::Persisted.
     Epoch leads = {};
 };

@@ -121,8 +121,8 @@ bool Voter::log_forbids(const LogPoint& base) const {
     return base.position < node_context_.log.end.position;  // epoch first, then LSN
 }
 
-// Candidates count on from the epochs that they hear of, so one false word could use all epochs up.
-// A node that has really missed more learns the epoch from a token.
+// Candidates increment the highest epoch that they hear of, so one false claim could use up all
+// epochs. A node that has really missed more learns the epoch from a token.
 bool Voter::is_plausible(Epoch epoch) const {
     constexpr uint64_t kGenerationsAhead = 256;
     constexpr uint64_t kElectionsAhead = 1u << 20;
@@ -162,8 +162,8 @@ CandidateRank candidate_rank_in(const VoteAsk& ask, const Config& config) {
 }  // namespace
 
 // Not a safety rule. A candidate that just got a vote, or just became leader, gets time to be
-// heard. Otherwise candidates could overtake each other for ever. A candidate that a pre-vote only
-// encouraged makes way for a better one. So exactly one of two simultaneous candidates goes on.
+// heard. Otherwise candidates could overtake each other for ever. A candidate that only got a
+// pre-vote yields to a better one. So exactly one of two simultaneous candidates goes on.
 bool Voter::is_in_turn(const VoteAsk& ask, Instant now) const {
     if (now >= patience_until_ || ask.terms.candidate == patience_for_) return true;
     return encouraged_ && candidate_rank_in(ask, node_context_.config).goes_before(*encouraged_);

@@ -39,7 +39,7 @@ struct VoterStart {
     std::optional<Promise> promise;  // of the promise file, if it was written in this boot
 };
 
-// An operator's statement in place of what this voter can no longer learn.
+// An operator's override. It replaces the facts that this voter can no longer learn.
 struct OperatorWord {
     Epoch seen;          // highest epoch known to any node that answers
     uint16_t nonce = 0;  // lost hard state: nonce of the new generation that is promised
@@ -61,7 +61,7 @@ class Voter {
     void on_end_told(const NodeKey& from, const EndTold& told, Actions& out);
     void on_greeted(Epoch epoch, const NodeKey& leader, Actions& out);  // see event::Greeted
     void on_persisted(uint64_t serial);
-    // Gives a new token's leader time for its first renewal: nobody else is encouraged meanwhile.
+    // Gives a new leader time for its first renewal. No other node gets a pre-vote meanwhile.
     void expect_leader(const NodeKey& leader, Instant now) {
         be_patient(leader, now + node_context_.config.timing.promise);
     }
@@ -162,9 +162,9 @@ class Voter {
     Epoch highest_seen_;  // in any authenticated message
     std::optional<Promise> promise_;
     Instant withhold_until_{0};
-    NodeKey patience_for_;  // until patience_until_ nobody else is encouraged
+    NodeKey patience_for_;  // until patience_until_ no other node gets a pre-vote
     Instant patience_until_{0};
-    std::optional<CandidateRank> encouraged_;    // rank of the candidate that a pre-vote encouraged
+    std::optional<CandidateRank> encouraged_;    // rank of the candidate that got the pre-vote
     std::map<NodeKey, uint64_t> encouraged_at_;  // nonce of each candidate's last candidacy
     std::optional<ReleaseCert> release_;
     Instant released_at_{0};

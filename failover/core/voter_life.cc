@@ -39,7 +39,7 @@ Voter::Voter(NodeContext& node_context, VoterStart start, Instant now, uint64_t 
         // G5: the promise file of this boot tells what was promised. Without that file, any promise
         // is possible.
         if (node_context.config.manual()) {
-            token_.reset();  // its leader may have counted on, and will greet
+            token_.reset();  // its leader may be in a later epoch; see event::Greeted
         } else if (start.promise && !rebooted) {
             promise_ = start.promise;
             heard_leader_ = now;
@@ -193,8 +193,7 @@ void Voter::on_end_told(const NodeKey& from, const EndTold& told, Actions& out) 
 }
 
 // This log ends in the leader's epoch, so it is a prefix of the leader's log. It is synced as far
-// as the leader's log went after this voter's start, so it has everything again that a reboot had
-// taken.
+// as the leader's log went after this voter's start, so it again has all records lost in a reboot.
 void Voter::clear_suspect(Actions& out) {
     const LogState& log = node_context_.log;
     const bool whole = told_end_.epoch == hard_state_.promised && told_end_.epoch > Epoch(0) &&
@@ -205,7 +204,7 @@ void Voter::clear_suspect(Actions& out) {
     persist(std::nullopt, out);
 }
 
-// ---- questions
+// ---- queries
 
 bool Voter::electable() const {
     const Member* me = node_context_.me();
@@ -213,7 +212,7 @@ bool Voter::electable() const {
            !hard_state_.lost && !pause_excludes(node_context_.self());
 }
 
-// A pause keeps the role where it is, or where its leader has sent it.
+// During a pause only the last leader or its named successor is elected.
 bool Voter::pause_excludes(const NodeKey& candidate) const {
     if (!hard_state_.policy.paused) return false;
     if (!token_) return true;

@@ -3,7 +3,7 @@
 //
 // There are two quorums. An epoch needs a majority of all voters (data members and witnesses), so
 // that it is granted once. A loss-free token needs N - k of the N data members that count for
-// synchronous commits, so that it meets every set of k acknowledgements.
+// synchronous commits, so that it intersects every set of k acknowledgements.
 #pragma once
 
 #include <span>
@@ -77,7 +77,7 @@ struct Config {
     GroupId group;
     ConfigId id;
     std::vector<Member> members;     // sorted by node
-    std::vector<NodeKey> operators;  // who may sign an OperatorCert
+    std::vector<NodeKey> operators;  // keys that may sign an OperatorCert
     uint8_t sync_k = 1;  // acknowledgements beside the primary's own log; 0: asynchronous
     AckLevel level = AckLevel::durable;
     OnUnavailable on_unavailable = OnUnavailable::block;

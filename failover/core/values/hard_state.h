@@ -20,7 +20,7 @@ struct BootTag;
 
 namespace tanist::failover {
 
-using BootId = Id128<BootTag>;  // boot_id() of base/file.h
+using BootId = Id128<BootTag>;  // boot_id() of os/file.h
 
 struct Vote {  // this node's only vote in the epoch
     Epoch epoch;
@@ -51,7 +51,7 @@ constexpr size_t kHardStateFileBytes = 2 * kHardStateSlotBytes;
 
 // One whole slot. Requires: why_invalid(hard_state) is empty.
 Bytes encode_slot(const HardState& hard_state);
-// corrupt; or version, which names both numbers.
+// Errors: corrupt; version, whose message names both versions.
 Result<HardState> decode_slot(ByteView bytes);
 std::string why_invalid(const HardState& hard_state);
 

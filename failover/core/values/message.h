@@ -113,7 +113,7 @@ struct PromiseTold {
 };
 
 // A suspect voter -> the leader, and back: where does the leader's log end now? The nonce belongs
-// to this start of the voter: records that the reboot took may be newer than any older answer.
+// to this start of the voter: records that the reboot lost may be newer than any older answer.
 struct EndAsk {
     Epoch epoch;
     uint64_t nonce = 0;
@@ -133,7 +133,7 @@ using Message =
 const char* name_of(const Message& message);
 
 // False if the message has a position or a policy of an epoch after its own. Its receiver would
-// keep these, and no honest one could replace them. decode_message() refuses such a message.
+// keep these, and no honest message could replace them. decode_message() refuses such a message.
 bool is_consistent(const Message& message);
 Bytes encode(const Message& message);
 // version: the message names both versions. corrupt: anything else.

@@ -63,7 +63,7 @@ struct GrantTerms {
     LogPoint base;  // the candidate's log end, where the epoch continues the history
     VoteKind kind = VoteKind::automatic;
     // The newest epoch of this history, before this one, that began without the data rule. A
-    // watermark from before that epoch binds no more (S8): its commits may have been given up.
+    // watermark from before that epoch no longer applies (S8): its commits may have been given up.
     Epoch loss_epoch;
     bool operator==(const GrantTerms&) const = default;
 };
