@@ -7,7 +7,7 @@
 
 namespace tanist {
 
-// False: the command is another one, and is left as it is.
+// Returns false, and leaves `command` unchanged, if it is of another kind.
 bool take_copy_command(const Site& site, const RunningRole& role, node_order::Command& command);
 
 }  // namespace tanist

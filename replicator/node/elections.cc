@@ -89,7 +89,7 @@ void Elections::adopt(const node_order::NewVoters& news) {
     // This node's address may belong to a voter that lost its disk. Until this node is a voter
     // itself, it follows without a token.
     if (manual() && !config.votes(self_)) return;
-    // Only the primary changes keys and rights. Of another node's list only the voters count.
+    // Only the primary changes keys and rights. From another node's list, take only the voters.
     MemberList next = news.list;
     const NodeKey leader = site_.host.epoch_guard().leader();
     const Member* primary = list_.node_of(leader.is_zero() ? list_.author : leader);
@@ -227,7 +227,7 @@ Status Elections::start_manual() {
         if (!member.plain && !said.reached) std::swap(member.key, member.old_key);
         NodeKey key;
         if (said.role == "primary" || said.role == "fenced")
-            key = site_.host.epoch_guard().greeted().leader;  // an earlier version tells none
+            key = site_.host.epoch_guard().greeted().leader;  // an earlier version reports no key
         if (!said.key.empty()) parse_hex(said.key, key.bytes.data(), key.bytes.size());
         if (said.group == to_string(role_.file().group)) enter_key(known, said.endpoint, key);
     }
@@ -366,7 +366,7 @@ void Elections::follow_addresses() {
 }
 
 // The engine's reports may be some seconds old, so the best members are asked, one after the other.
-// One that withholds its vote for a moment is taken only if no other can lead.
+// A member that withholds its vote for a moment is taken only if no other can lead.
 Result<Member> Elections::successor(const std::string& name) {
     const std::vector<Member> members = other_members();
     if (!name.empty()) return find_member(members, name);

@@ -31,18 +31,19 @@ class Elections {
               std::function<void()> key_changed)
         : site_(site), role_(role), orders_(orders), key_changed_(std::move(key_changed)) {}
 
-    // Loads the list of voters. If this node votes, nothing is allowed from here on without them.
-    // Requires: the endpoints are bound.
+    // Loads the list of voters. If this node votes, the EpochGuard allows nothing until a host
+    // runs. Requires: the endpoints are bound.
     Status open(const NodeKey& self);
     Status start();
     bool manual() const { return !site_.host.epoch_guard().votes(); }
-    // With manual failover: starts a host with the present members and role, in place of any other.
+    // Manual failover: starts a new host with the current members and role. Stops a running host
+    // first.
     Status start_manual();
     void take(failover::event::Received& vote);
     void take(const MemberSaid& said);
     void stop(bool for_good);  // see FailoverHost
-    // Changes the list of voters, restarts the host, and looks at the application, if due. `busy`:
-    // an operator's command waits for the voters, so their list must stay.
+    // Changes the list of voters, restarts the host, and checks the application, if due. `busy`: an
+    // operator's command waits for the voters, so their list must stay.
     void maintain(bool busy);
     bool watches_application() const;  // maintain() is due again in a moment
 
@@ -56,12 +57,12 @@ class Elections {
     // its key.
     Status move(const std::string& name, const std::string& endpoint);
 
-    // Reads the member list again. If a voter's file is lost, or has other voters than those in
-    // force, the last good list is written back.
+    // Reads the member list again. If this node votes and the file is lost, or has other voters
+    // than those in force, the last good list is written back.
     const MemberList& list();
     std::vector<Member> other_members() { return list().others(self_); }
     const NodeKey& self() const { return self_; }
-    // The member that is to take over, by name or endpoint. "": the one that can do it best.
+    // Finds the successor by name or endpoint. An empty name selects the best candidate.
     Result<Member> successor(const std::string& name);
 
     // -- network thread
@@ -109,7 +110,7 @@ class Elections {
     std::map<std::string, MemberSaid> answers_;  // the newest, by endpoint
     std::atomic<bool> seeks_voters_{false};
     const Instant began_ = boot_now();
-    Instant tried_{0};                  // when the list was last to be changed
+    Instant tried_{0};                  // last attempt to change the list
     std::string told_;                  // why that failed
     Instant needed_{0};                 // when a manual host was last needed
     std::vector<Member> started_with_;  // the members of that host

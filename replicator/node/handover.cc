@@ -39,7 +39,8 @@ void Handover::carry_out(node_order::Leave& order) {
     const FailoverHost* host = elections_.host();
     const bool leads = host != nullptr && host->view().leader == failover::LeaderPhase::open;
     if (!elections_.manual() && (!leads || host->view().policy.paused)) return order.done(false);
-    // A replica on this machine ends with it, and the application would only lose its database.
+    // A replica on this machine stops with the machine. A handover would only take the database
+    // from the application.
     const auto is_local = [](const Member& m) {
         return m.witness || is_local_endpoint(m.endpoint);
     };
@@ -176,7 +177,7 @@ void Handover::finish(const Status& outcome) {
     done.answer(dump(done.result));
 }
 
-// For commands whose end no election order reports.
+// Checks the commands whose completion no election order reports.
 bool Handover::is_done() const {
     const failover::NodeView view = elections_.host()->view();
     if (pending_->asked.kind == Kind::recover) {

@@ -1,4 +1,4 @@
-// Changes of the primary, and what else an operator orders about this node's role.
+// Changes the primary, and executes operators' other commands about this node's role.
 //
 // The elections decide, and this class carries out their orders. An operator's command only asks
 // the voters, and is answered when they have decided.
@@ -32,7 +32,7 @@ class Handover {
     void carry_out(node_order::Leave& order);
     void carry_out(failover::Action& order);
     bool is_busy() const { return pending_.has_value(); }  // a command waits for the voters
-    void maintain();  // answers that command if it is done or too late
+    void maintain();  // answers that command when it is done or has timed out
 
   private:
     using Kind = OperatorCommand::Kind;

@@ -27,8 +27,8 @@ constexpr Nanos kLookEvery = 500ms;  // otherwise
 
 }  // namespace
 
-// Joins the classes of a node, of which each has its own task and state. Gives every order of the
-// node thread, and every message outside the role's sessions, to the class that it is for.
+// Owns the parts of a node. Dispatches the node thread's orders, and the messages outside the
+// role's sessions.
 struct Node::Parts final : RoleHost {
     Parts(const SqliteApi& sqlite, NodeOptions o) : api(sqlite), options(std::move(o)) {}
 

@@ -17,7 +17,6 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Nanos kElectionSlack = 3s;
 
-// The plan of a promotion.
 struct PromotionPlan {
     Json json;                        // for the operator
     std::string impossible;           // why it cannot be done at all; "": it can
@@ -71,7 +70,8 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
                 " knows a later change of the members, which this node would undo");
         }
         highest = std::max(highest, answer.epoch);
-        // Where voters decide, a node may have the role and no epoch, after a pause for example.
+        // With automatic failover a node may have the primary's role and hold no epoch, for example
+        // after a pause.
         if (answer.votes ? answer.leads : answer.role == "primary") {
             plan.impossible = answer.endpoint +
                               " is a living primary; fence it there first (tanist fence), or stop "
@@ -155,7 +155,8 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Election
     }
     if (elections.list().binds(elections.self()) && !elections.list().may_lead(elections.self()))
         plan.impossible = kMayNotLead;
-    // Its place in the list keeps this node from the epoch of another that is forced meanwhile.
+    // The nonce includes this node's index in the list, so two concurrent forced promotions get
+    // different epochs.
     const std::vector<Member>& nodes = elections.list().nodes;
     const auto place = std::ranges::find(nodes, elections.self(), &Member::key) - nodes.begin();
     const auto next =
@@ -218,8 +219,8 @@ Json Handover::begin_promotion(PendingCommand& begun) {
         audit(site_.layout, {asked.who, "promote", site_.layout.db,
                              "begun, by vote" + (word.empty() ? "" : ", asserted dead: " + word)});
     if (!logged) return failure(logged.error());
-    // A majority that answers votes by all rules but the one that protects confirmed commits.
-    // Without a majority, or without replicas for the barrier, the list of voters is cut.
+    // If a majority answers, it votes by all rules except the data rule. Without a majority, or
+    // without replicas for the barrier, the silent voters are removed from the list.
     if (!plan.can_open && !elections_.manual()) {
         const Status cut = elections_.force_voters(plan.next, plan.answering);
         const Status again = elections_.host() ? ok_status() : elections_.start();

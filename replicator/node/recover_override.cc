@@ -1,8 +1,8 @@
-// `tanist recover --accept-suspect`: an operator overrides what this node lost and no other node
-// can tell it. The node's log then counts as it is, although it may lack acknowledged records. A
-// lost hard state is replaced by a promise that outranks all earlier promises (Voter::take_word).
-// This is refused while a primary serves. If an answering node has more of the history, this node's
-// log does not count.
+// `tanist recover --accept-suspect`: an operator overrides a loss of state that no other node can
+// repair. The node's log then counts as it is, although it may lack acknowledged records. A lost
+// hard state is replaced by a promise that outranks all earlier promises (Voter::take_word). This
+// is refused while a primary serves. If an answering node has more of the history, this node's log
+// does not count.
 #include "failover/core/values/epoch_parts.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/node/handover.h"
@@ -15,8 +15,9 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Nanos kDonePatience = 5s;
 
-// The plan of `tanist recover`. `needed`: log suspect or hard state lost. `impossible`: why it
-// must not. `more_at`: a node with more of the history, so that this node's log does not count.
+// The plan of `tanist recover`. `needed`: log suspect or hard state lost. `impossible`: why
+// recovery is refused. `more_at`: a node with more of the history, so that this node's log does not
+// count.
 struct RecoveryPlan {
     Json json;
     bool needed = false;

@@ -18,7 +18,7 @@ constexpr Nanos kTakeOverPatience = 10s;
 constexpr Nanos kLookAgain = 250ms;
 
 // Returns why a hand-over to `member` would fail now, and when to ask again; "": it would not. A
-// member that does not vote for itself loses it to another candidate.
+// member that does not vote for itself loses the election to another candidate.
 std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elected,
                                           const MemberList& list) {
     if (list.voters.empty()) {

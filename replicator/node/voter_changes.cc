@@ -35,7 +35,7 @@ void Elections::tell(const std::string& problem, const Status& done) {
     if (!why.empty()) note(NoteLevel::warning, why);
 }
 
-// -- what members say of themselves
+// -- members' answers
 
 void Elections::take(const MemberSaid& said) {
     answers_[said.endpoint] = said;

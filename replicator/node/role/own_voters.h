@@ -24,14 +24,16 @@ Result<OwnVoters> find_own_voters(const Layout& layout, const NodeKey& self);
 
 // Makes the next version of the member list, with these voters.
 Status store_voters(const Layout& layout, const failover::Config& config);
-// With manual failover: what this node has promised. A hard state that is lost, or of an earlier
-// key, is removed: the node file has every epoch whose primary has been here.
+// Manual failover: returns the epoch that this node has promised. Removes a hard state that is lost
+// or belongs to an earlier key. That is safe: the node file has the epoch of the newest primary
+// that this node followed.
 Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self);
-// Stores a change of the hard state. False: it is lost, and stays so. Requires: no host runs.
+// Stores a change of the hard state. False: the hard state is lost, and stays so. Requires: no host
+// runs.
 Result<bool> amend_hard_state(const Layout& layout, const NodeKey& self, Epoch log_epoch,
                               const std::function<void(failover::HardState&)>& amend);
 Status remove_hard_state(const Layout& layout);
-// Converts a member list of format 1. A plain node sets a damaged list aside, if others will hand
+// Converts a member list of format 1. A plain node sets a damaged list aside, if others will send
 // it theirs. A node with keys would then admit nobody, so its operator must act.
 Status prepare_member_list(const Layout& layout, const Settings& settings, Role role);
 

@@ -142,7 +142,7 @@ Result<bool> RoleChange::unfence(const std::string& who) {
                                         "; this node becomes its replica"};
     }
     TANIST_TRY(audit(site_.layout, {who, "unfence", site_.layout.db, "begun"}));
-    // The replicas know the next positions of this epoch with other contents.
+    // The replicas have other records at the next positions of this epoch, so begin a new epoch.
     if (role_.file().behind) TANIST_TRY(remain_primary(role_.file().epoch.next()));
     auto hold = site_.hold_writers(kRoleChangePatience);
     if (!hold) return std::move(hold).error();
@@ -367,7 +367,8 @@ Status RoleChange::become_primary(Epoch next) {
     return served && role_.file().role == Role::primary ? served : done;
 }
 
-// As a replica this node may have kept another operator's epoch. Requires: the replica has stopped.
+// As a replica this node may have stored the epoch of a concurrent promotion. Requires: the replica
+// has stopped.
 Status RoleChange::nothing_higher_is_kept(Epoch next) {
     TANIST_TRY(role_.read_again());
     if (role_.file().epoch <= next) return ok_status();

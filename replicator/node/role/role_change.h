@@ -19,7 +19,7 @@ class RoleChange {
 
     // Begins the role in the node file, or its successor if another node was promoted meanwhile.
     Status start();
-    // Repeats what could not be done earlier.
+    // Retries the steps that failed earlier.
     void maintain();
 
     struct Fenced {
@@ -39,7 +39,8 @@ class RoleChange {
     Status become_primary(Epoch next);
     // Ships the barrier of `next` in place of the replica (primary/barrier_shipper.h).
     Status ship_barrier(Epoch next);
-    // If the barrier is being shipped, the replica runs again. Without it the daemon ends.
+    // Stops shipping the barrier, if that runs, and restarts the replica. If the restart fails, the
+    // daemon ends.
     void end_shipping_barrier();
     // The same node leads again: its engine continues under the new epoch.
     Status remain_primary(Epoch next);
@@ -49,7 +50,7 @@ class RoleChange {
     // Becomes a replica because the elections have ended this node's epoch. Repeated by maintain()
     // until it succeeds.
     void give_way(const std::string& why, const std::string& successor = "");
-    // Notes durably that this node leads no more. After an error it still does.
+    // Records durably that this node no longer leads. After an error it still leads.
     Status give_up(Epoch successor);
 
     // Stops new writers until resume() or give_way(). True: every visible commit is in the log and

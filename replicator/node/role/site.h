@@ -1,6 +1,5 @@
-// Everything that the classes of a node share and none of them replaces: the database, its
-// settings, the control block, and the node's link and keys. The state of each class is in its own
-// private fields.
+// The objects that the classes of a node share and never replace: the database, its settings, the
+// control block, and the node's link and keys.
 #pragma once
 
 #include "replicator/config/settings.h"
