@@ -7,8 +7,8 @@ constexpr Nanos kTestAuthorityEvery = std::chrono::seconds(10);
 
 }  // namespace
 
-// A missing setting takes no vote away: it may be forgotten on this node only. A single node gains
-// nothing by an authority, and would stop with it.
+// A missing setting removes no vote: it may be missing on this node only. A single node gains
+// nothing from an authority, and would stop whenever the authority fails.
 Result<std::optional<failover::Config>> AuthorityChange::next(const failover::Config& now,
                                                               const std::string& setting,
                                                               bool all_follow) {

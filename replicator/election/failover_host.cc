@@ -302,7 +302,7 @@ std::vector<NodeKey> FailoverHost::following(Instant now) const {
         const std::optional<PeerReport> report = control_.peer_at(address->endpoint);
         return !report || report->state != PeerState::streaming;
     });
-    if (authority_) voters.push_back(node_->config().authority()->node);  // see its own problem
+    if (authority_) voters.push_back(node_->config().authority()->node);  // see authority_problem()
     return voters;
 }
 

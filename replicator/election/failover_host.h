@@ -55,7 +55,7 @@ class FailoverHost {
 
     // Any thread.
     void tell(failover::Event event) { inbox_.put(std::move(event)); }
-    // Manual failover: the node file has the end of the role, so a release may leave.
+    // Manual failover: the node file now records the end of the role, so the release may be sent.
     void stepped_down() {
         steps_down_.store(false);
         tell(failover::event::Tick{});
@@ -110,7 +110,7 @@ class FailoverHost {
     Mailbox<failover::Event> inbox_;
     std::optional<AuthorityLink> authority_;  // puts its answers into inbox_
     std::deque<failover::Event> deferred_;    // events that wait while a role changes
-    bool ticked_ = true;                      // false: the deadline waits for that, too
+    bool ticked_ = true;                      // false: the Tick waits for the role change, too
     failover::Gate gate_;
     Instant hopeful_until_{0};  // until then, writers wait although the gate is closed
     Instant asks_until_{0};     // until then, this node waits for the other voters' lists

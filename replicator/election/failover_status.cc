@@ -59,7 +59,7 @@ std::string note_on(const failover::Config& config) {
     return "";
 }
 
-// How many data members an election that loses nothing needs, and then the new primary's barrier.
+// The number of data members needed for a loss-free election and for the new primary's barrier.
 size_t data_needed(const FailoverFacts& facts) {
     const failover::Config& config = facts.list.config;
     if (config.sync_k == 0) return 1;

@@ -27,7 +27,7 @@ struct FailoverFacts {
 std::string failover_status(const FailoverFacts& facts,
                             const std::function<Instant(const NodeKey&)>& heard_at);
 
-// The same for a primary that is to create the list of voters, and cannot.
+// The status of a primary that cannot create the list of voters.
 std::string founding_status(const std::string& problem);
 
 }  // namespace tanist

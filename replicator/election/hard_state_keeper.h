@@ -23,7 +23,7 @@ class HardStateKeeper {
     ~HardStateKeeper() { stop(); }
     void put(failover::action::Persist order) { orders_.put(std::move(order)); }
     void stop();                                            // writes the waiting states first
-    bool disk_fails() const { return disk_fails_.load(); }  // or is full; a Tick tells each change
+    bool disk_fails() const { return disk_fails_.load(); }  // or is full; each change sends a Tick
 
   private:
     void run();

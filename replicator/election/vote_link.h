@@ -24,7 +24,7 @@ namespace tanist {
 class VoteLink {
   public:
     VoteLink(Layout layout, const Settings& settings) : peer_auth_(std::move(layout), settings) {}
-    // Call this before the thread starts that uses the link.
+    // Call this before the link's thread starts.
     Status open(const VoterList& list);
 
     void send(const NodeKey& to, const failover::Message& message, Instant now);

@@ -77,7 +77,7 @@ VoterList manual_voters(const MemberList& list, const GroupId& group, const Node
     config.cluster = list.cluster;
     config.group = group;
     config.lease_mode = failover::LeaseMode::none;
-    // No time decides who leads. These only limit how long a command waits.
+    // Safety does not depend on these times. They only limit how long a command waits.
     const bool far = settings.failover.profile == FailoverSettings::Profile::wan;
     config.timing =
         failover::timing_of(far ? failover::TimingProfile::wan : failover::TimingProfile::standard);
@@ -91,7 +91,7 @@ VoterList manual_voters(const MemberList& list, const GroupId& group, const Node
                             {.node = key, .nofailover = list.binds(self) && !list.may_lead(key)});
     }
     // A connection may wait for one replica, whatever the settings say. If the primary is no voter,
-    // a commit is on one voter less. Beyond a minority, a larger k would ease no election.
+    // one voter fewer has each commit. Beyond a minority, a larger k would ease no election.
     const auto voters = static_cast<uint32_t>(config.members.size());
     const Member* primary = list.node_of(list.author);
     const uint32_t outside =

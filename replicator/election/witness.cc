@@ -7,7 +7,7 @@ namespace tanist {
 namespace {
 
 using namespace std::chrono_literals;
-constexpr Nanos kWitnessBeat = 1s;  // of the heartbeat
+constexpr Nanos kWitnessBeat = 1s;  // heartbeat interval
 
 }  // namespace
 

@@ -1,5 +1,5 @@
 // A voter without data. It binds its endpoints and serves votes, the list of voters, the status and
-// an invitation. It refuses a primary's HELLO. The failover host makes its votes.
+// an invitation. It refuses a primary's HELLO. The failover host casts its votes.
 #pragma once
 
 #include <memory>
