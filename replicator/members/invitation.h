@@ -26,8 +26,8 @@ struct Invitation {
 
 enum class InviteAnswer { taken, wrong_secret, used, expired, none };
 
-// Returns what presenting `secret` leads to. If the invitation was used, only the right secret
-// gives `used`. So a stolen secret can be told apart from a guess.
+// Checks `secret` against the invitation. If the invitation was used, only the right secret gives
+// `used`. So a stolen secret can be told apart from a guess.
 InviteAnswer present(const Invitation* invitation, ByteView secret, int64_t now_unix_ns);
 // One sentence for the people on both sides.
 std::string say(InviteAnswer answer, const Invitation* invitation);

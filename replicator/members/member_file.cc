@@ -91,7 +91,7 @@ Result<MemberList> parse_list(const std::string& path, ByteView bytes) {
     return list;
 }
 
-// Names and endpoints reach terminals, and each must mean one node.
+// Names and endpoints are printed on terminals, and each must identify one node.
 bool is_sound(MemberList& list) {
     return std::all_of(list.nodes.begin(), list.nodes.end(), [&](const Member& node) {
         const std::string shown = node.name + node.endpoint;
@@ -287,7 +287,7 @@ Result<std::vector<Member>> read_other_members(const Layout& layout) {
     return list->others(self ? self->key() : list->author);
 }
 
-// If the list is lost, the promise file tells: only a voter with leases has one.
+// If the list is lost, the promise file decides: only a voter with leases has one.
 bool has_voters(const Layout& layout) {
     const Result<MemberList> list = read_member_list(layout);
     return list && list->version != 0 ? !list->voters.empty() : path_exists(layout.promise());
@@ -304,7 +304,7 @@ Result<MemberList> draft_member_list(const Layout& layout, const ListChange& cha
     list.cluster = node->cluster;
     list.epoch = std::max(list.epoch, node->epoch);
     if (!enter_self(list, layout, self->key()).holds(list.author)) {
-        // The former primary's settings count no more. If it never listened, nobody can reach it.
+        // The former primary's settings no longer apply. If it never listened, it is unreachable.
         for (Member& member : list.nodes) member.of_settings = false;
         std::erase_if(list.nodes, [&](const Member& m) {
             return m.plain && m.endpoint.empty() && m.key != self->key();

@@ -1,4 +1,4 @@
-// The one document that says who belongs to a cluster: <db>-tanist/members. It has the names,
+// The one document that lists the members of a cluster: <db>-tanist/members. It has the names,
 // addresses, keys and rights, and with automatic failover the voters and their rules. Only the
 // primary changes it. Every node keeps the same signed text. Format: docs/failover.md.
 #pragma once
@@ -54,7 +54,7 @@ struct MemberList {
     // The nodes that `self` can connect to.
     std::vector<Member> others(const NodeKey& self) const;
     bool has_keys() const;
-    // Whether `self` obeys only the keys of this list. A plain member obeys its machine's user.
+    // Whether `self` accepts only the keys of this list. A plain member trusts the local user.
     bool binds(const NodeKey& self) const;
     Rights rights_of(const NodeKey& key) const;
     bool may_lead(const NodeKey& key) const {
@@ -82,7 +82,7 @@ void sign_copy(MemberList& list, const Identity& identity);
 // can give itself a right. If `held` has no keys, the signer must be `first_signer`.
 std::string why_list_untrusted(const MemberList& held, const MemberList& offered,
                                const NodeKey& first_signer);
-// The same; besides, an old list cannot come back.
+// As why_list_untrusted(); also refuses a list that is not newer than `held`.
 std::string why_list_refused(const MemberList& held, const MemberList& offered,
                              const NodeKey& first_signer);
 

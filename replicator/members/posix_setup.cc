@@ -47,7 +47,7 @@ bool is_open_elsewhere(const File& file) {
 
 }  // namespace
 
-// The file `layer` holds its own birth. If it is part of an image, its copy has another birth.
+// The file `layer` contains its own birth time. A copy from an image has another birth time.
 Status leave_image_layer(const Layout& layout, Role role) {
     struct statfs facts;
     const bool known = ::statfs(directory_of(layout.db).c_str(), &facts) == 0;
@@ -58,7 +58,7 @@ Status leave_image_layer(const Layout& layout, Role role) {
     const Result<Bytes> noted = read_all(*layer, birth.size());
     if (noted && std::string(noted->begin(), noted->end()) == birth) return ok_status();
     for (const char* suffix : {"-wal", "-shm", ""}) {
-        if (role != Role::replica) break;  // a primary's programs fare as without Tanist
+        if (role != Role::replica) break;  // on a primary, Tanist adds no risk
         const Result<File> copied = File::open_unchecked(layout.db + suffix, File::Mode::write);
         if (!copied || !is_open_elsewhere(*copied)) continue;
         return Error{Errc::refused,

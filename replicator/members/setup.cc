@@ -75,8 +75,8 @@ bool is_of_set_up(const Layout& layout, const std::string& name) {
            name == "lost+found" || name.find(".new-") != std::string::npos;
 }
 
-// For a directory without a node file. Other files than those of a set-up come from somebody else:
-// from an archive, for example.
+// For a directory without a node file. Any file that a set-up does not create is foreign, for
+// example from an unpacked archive.
 Result<NodeFile> begin_anew(const Layout& layout) {
     const Result<std::vector<std::string>> names = list_directory(layout.directory);
     if (!names) return names.error();
@@ -89,7 +89,7 @@ Result<NodeFile> begin_anew(const Layout& layout) {
                 "yours: tanist init --keep " +
                 layout.db + " (for a replica: tanistd --config FILE)"};
     }
-    TANIST_TRY(remove_path(layout.identity()));  // the maker of the directory may know the key
+    TANIST_TRY(remove_path(layout.identity()));  // the directory's creator may know the key
     return NodeFile{};
 }
 

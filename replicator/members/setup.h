@@ -17,15 +17,15 @@ Status check_place(const Layout& layout);
 Status refuse_copy(const Layout& layout, const NodeFile& node);
 // Renames the directory of a copy, so that the database can be set up anew. Returns the new path.
 Result<std::string> set_copy_aside(const Layout& layout);
-// Returns what the directory says about this node; Role::unknown: it is not set up. Call this
-// before anything else in the directory is read. The directory of a copied replica or witness is
-// set aside. refused: a copy of a primary; files that Tanist did not make here; or another user
-// made the directory, or can write it.
+// Returns the node file; Role::unknown: the node is not set up. Call this before anything else in
+// the directory is read. The directory of a copied replica or witness is set aside. refused: a copy
+// of a primary; files that Tanist did not make here; or another user made the directory, or can
+// write it.
 Result<NodeFile> find_node(const Layout& layout);
 // The node file. not_found: the message says how to set the database up.
 Result<NodeFile> read_set_up_node(const Layout& layout);
-// The operator says that the directory belongs here: it was moved, or its settings were written
-// before the set-up. Without a node file, a new primary begins with it.
+// Accepts the directory on the operator's order: it was moved, or its settings were written before
+// the set-up. Without a node file, a new primary begins with it.
 Result<NodeFile> keep_directory(const Layout& layout);
 // Idempotent. A fenced primary stays fenced. refused: the node file says "replica", or as
 // refuse_copy(). invalid: as check_place().

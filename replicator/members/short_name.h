@@ -4,7 +4,7 @@
 //   10.0.0.2:7400          10.0.0.2
 //   /run/tanist/b.sock     b.sock, b
 //
-// A mere beginning is no short form: a repeated `members remove db1` must not remove db10.
+// A prefix is not a short form: a repeated `members remove db1` must not remove db10.
 #pragma once
 
 #include <string>
@@ -14,8 +14,8 @@
 
 namespace tanist {
 
-// Returns the one of `names` that `typed` stands for, or `typed` if there is none. A whole name
-// goes before a short form. invalid: it stands for several.
+// Returns the name that `typed` abbreviates, or `typed` if there is none. A full name wins over a
+// short form. invalid: `typed` is ambiguous.
 Result<std::string> expand_short_name(const std::vector<std::string>& names,
                                       const std::string& typed);
 
