@@ -13,7 +13,7 @@
 
 namespace tanist {
 
-// `furthest` gets the last record among them that no power cut can have taken from this node.
+// `furthest` gets the members' highest position that this node must have, even after a power cut.
 // Errors: those of reading the member list.
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
                                                    const NodeFile& self,

@@ -135,8 +135,8 @@ Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const 
     return store(link, std::move(list).value(), followed);
 }
 
-// A list that changes this node's vote is left alone. The voters hand it to the node thread, which
-// writes the hard state first (node/elections.h).
+// Ignores a list that changes the voters while this node is one. Such a list arrives in a `voters`
+// message, and the node thread writes the hard state first (node/elections.h).
 Status JoinHandler::store(Link& link, MemberList offered, const Followed& followed) {
     const Result<failover::Config> config = config_of(offered);
     const Result<File> lock = lock_directory(peer_auth_.layout().directory);

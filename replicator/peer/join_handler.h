@@ -22,9 +22,9 @@ class JoinHandler {
                                             std::chrono::milliseconds expires);
     struct Followed {
         ClusterId cluster;                // this node's; zero: none yet
-        NodeKey primary;                  // that this node followed last; zero: unknown
+        NodeKey primary;                  // the last one that this node followed; zero: unknown
         bool votes = false;               // see EpochGuard
-        std::optional<uint64_t> session;  // a replica's present one; a witness has none
+        std::optional<uint64_t> session;  // a replica's current session; a witness has none
     };
     // Returns true if it handled the message. Requires: PeerAuth admitted the message.
     bool takes(Link& link, const Incoming& incoming, const Envelope& envelope, const Body& body,

@@ -73,7 +73,7 @@ bool MemberListSender::takes(Link& link, const MemberLink& member, const Body& b
     const auto* announced = std::get_if<NewKey>(&body);
     if (announced == nullptr) return false;
     if (member.server.is_zero()) return true;
-    // Each one costs syncs on the thread that ships.
+    // Each announcement costs syncs on the shipping thread.
     if (++sent_[member.link].new_keys > kNewKeysMax) return true;
     Status entered = enter_new_key(link, member.server, *announced);
     note_failure("a member's new key was refused", entered);

@@ -48,7 +48,7 @@ class MemberListSender {
     // Call regularly: reads a changed list file, and continues a rotation. `members`: all that must
     // keep the list. `links`: the connected ones. May replace the PeerAuth's identity.
     void look(Link& link, const std::vector<Member>& members, const std::vector<MemberLink>& links);
-    // Returns the newest version of the list that all of them keep.
+    // Returns the newest list version that all members with keys have stored.
     uint64_t kept_by_all(const std::vector<Member>& members) const;
 
   private:

@@ -138,7 +138,7 @@ Status change_membership(const Layout& layout, const OperatorCommand& command) {
     return changed;
 }
 
-// The list goes first. After a crash the remaining files keep the node from deciding anything.
+// The list changes first. After a crash the remaining files keep the node from voting.
 Status forget_voters(const Layout& layout) {
     if (const Result<NodeFile> node = read_set_up_node(layout); !node) return node.error();
     const Result<ShipLock> stopped = ShipLock::take(layout.ship_lock());

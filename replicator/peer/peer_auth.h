@@ -22,8 +22,8 @@ namespace tanist {
 // The voters of `list` and their rules. With manual failover there are none, and the id is zero.
 Result<failover::Config> config_of(const MemberList& list);
 
-// For a write of the member list that no operator waits for. A failure is the status's problem
-// until a write succeeds. The caller tries again.
+// Reports a background write of the member list. The status shows a failure as its problem until a
+// write succeeds. The caller retries.
 void show_list_write(const Layout& layout, const Status& outcome);
 
 class IdentitySigner final : public failover::Signer {
@@ -66,9 +66,9 @@ class PeerAuth {
     bool keyed() const { return policy_.keyed; }  // see MemberList::binds()
     bool is_voter() const;                        // by the list, with automatic failover
     bool secured() const { return secured_; }     // an endpoint uses CURVE
-    // True if this node believes `key` that a higher epoch exists. Only a node that may lead can
-    // have taken an epoch. In a cluster without keys every node is believed: all its processes
-    // belong to one user.
+    // True if this node believes a claim by `key` that a higher epoch exists. Only a node that may
+    // lead can have taken an epoch. In a cluster without keys every node is believed: all its
+    // processes belong to one user.
     bool may_lead(const NodeKey& key) const { return !keyed() || list_.may_lead(key); }
     // Returns the key under which this process first knew the node. Key rotations do not change it.
     NodeKey first_key_of(const NodeKey& key) const;
@@ -86,7 +86,6 @@ class PeerAuth {
     Status follow_identity(Link& link);
     // Notes a message that cannot be read or is not obeyed, at most once in 5 s.
     void report_refused(const std::string& what, const std::string& why);
-    // Sends `code` and `text`.
     void refuse(Link& link, LinkId to, const Envelope& asked, RefuseCode code,
                 const std::string& text);
 

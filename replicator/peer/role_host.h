@@ -18,7 +18,7 @@ namespace tanist {
 struct Superseded {
     Epoch epoch;
     std::string by;       // name or endpoint, for display
-    bool behind = false;  // instead: it has commits that this primary has lost
+    bool behind = false;  // true: no higher epoch, but it has commits that this primary lost
 };
 constexpr const char* kPrimaryIsBehind =
     "fenced: a replica has commits that this primary lacks; see `tanist status`";

@@ -133,7 +133,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     // The epoch of the last record, not the highest epoch that the node has seen.
     const auto position = parse_position(text(json, "position"));
     into.log_end = {position ? position->epoch : Epoch(0), Lsn(number(log, "end"))};
-    // A primary that was set back has filled the positions of its lost records with other ones.
+    // A primary that was restored to an older state has reused the positions of its lost records.
     into.suspect = flag(json, "set_back");
     if (into.suspect) into.log_end = {};
     into.durable = Lsn(number(log, "durable"));

@@ -26,7 +26,7 @@ struct PolledStatus {
     bool late = false;  // it applies late on purpose
     bool held = false;
     bool suspect = false;  // its log may lack confirmed commits
-    bool whole = false;    // its log leads its database to log_end
+    bool whole = false;    // its log can bring its database up to log_end
     bool open = false;     // it takes writes
     Lsn primary_end;       // as a replica last heard it
     Position primary_synced;

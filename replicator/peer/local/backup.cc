@@ -23,7 +23,7 @@ constexpr Nanos kPositionPatience = 2s;
 constexpr Nanos kPositionLook = 50ms;
 constexpr uint8_t kWal = 2;
 
-// The database as it is at one moment.
+// A snapshot of the database.
 struct Moment {
     std::unique_ptr<SqliteHandle> database;
     std::optional<PageReader> pages;
@@ -38,14 +38,14 @@ struct Moment {
     }
 };
 
-// Nothing: a commit is in progress, or the note is from before a power failure.
+// Nothing: a commit is in progress, or the intent is from an earlier boot.
 std::optional<Position> noted_position(const IntentFile& intent) {
     const std::optional<Intent> last = intent.read();
     if (!last || last->syncing || last->done != last->target || last->boot != boot_id()) return {};
     return last->done.position;
 }
 
-// If the replica commits between the two looks at its note, another moment is taken.
+// If the replica commits between the two reads of its intent, takes another snapshot.
 Status begin_on_replica(const Layout& layout, Moment& moment) {
     Result<IntentFile> intent = IntentFile::open(layout.intent());
     if (!intent) return std::move(intent).error();
@@ -58,7 +58,7 @@ Status begin_on_replica(const Layout& layout, Moment& moment) {
     }
 }
 
-// The position of the commit at which the WAL stood. Capture may be about to log it.
+// The position of the snapshot's last commit. Waits if capture has not logged it yet.
 std::optional<Position> captured_position(const Layout& layout, const WalIndexHeader& at) {
     Result<Control> control = Control::open(layout.control(), false, false);
     if (!control) return {};
@@ -138,7 +138,7 @@ Result<Backup> back_up(const SqliteApi& api, const Layout& layout, const BackupA
     const Backup done{*bytes, moment.position};
     {
         const ActingAsOwner owner(layout.db);
-        moment = {};  // SQLite may start the WAL anew, or remove it
+        moment = {};  // SQLite may now restart or remove the WAL
     }
     TANIST_TRY(copy.write_at(kWriteVersionAt, ByteView(&kWal, 1)));
     if (ask.check) TANIST_TRY(check_copy(api, copy));

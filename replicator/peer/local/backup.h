@@ -1,9 +1,9 @@
-// Copies a database as it is at one moment, beside its writers, readers and daemons.
+// Copies a snapshot of a database while its writers, readers and daemons run.
 //
-// A read transaction is open while the pages are copied. Nobody waits for it, but SQLite cannot
-// start the WAL anew meanwhile. The copy is a plain, writable database: a replica's mark is
-// removed from its first page.
-// It gets its name when it is complete, checked and durable (process/unfinished_file.h).
+// A read transaction is open while the pages are copied. It blocks no writer, but SQLite cannot
+// restart the WAL meanwhile. The copy is a plain, writable database: a replica's mark is removed
+// from its first page. It gets its name when it is complete, checked and durable
+// (process/unfinished_file.h).
 #pragma once
 
 #include <optional>
@@ -23,7 +23,7 @@ struct BackupAsk {
 
 struct Backup {
     uint64_t bytes = 0;
-    // The last commit in the copy. Nothing: no running daemon can tell.
+    // The last commit in the copy. Nothing: unknown.
     std::optional<Position> position;
 };
 

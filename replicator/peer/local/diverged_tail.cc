@@ -51,7 +51,7 @@ Result<std::unordered_set<uint32_t>> pages_in(Log& log) {
     return found;
 }
 
-// A file that somebody removed or replaced has none of this node's commits.
+// A removed or replaced file has none of this node's commits.
 Result<bool> has_own_database(const Layout& layout) {
     auto intent = IntentFile::open(layout.intent());
     if (!intent) return std::move(intent).error();

@@ -15,7 +15,7 @@ namespace tanist {
 class LogSyncer {
   public:
     // Both functions are called on this object's thread. `durable`: the records up to an LSN are on
-    // the disk. `again`: a sync has ended during which ask_again() was called.
+    // the disk. `again`: a sync has ended, and ask_again() was called during it.
     LogSyncer(std::function<void(Lsn)> durable, std::function<void()> again)
         : durable_(std::move(durable)), again_(std::move(again)), thread_([this] { run(); }) {}
     ~LogSyncer();  // finishes the queued syncs

@@ -33,10 +33,9 @@ class ShipLock {
     uint32_t pid_ = 0;
 };
 
-// The place of the one process that waits for ship.lock. If several engines are started while
-// another one dies or drains, one waits until that engine has ended; the others are not needed. An
-// open file description lock on the first byte of the same file, independent of the flock. A forked
-// child keeps it.
+// The right to wait for ship.lock. If several engines start while another one dies or drains, only
+// one needs to wait. This is an open file description lock on the file's first byte, independent of
+// the flock. A forked child keeps it.
 class PlaceInLine {
   public:
     // Returns nothing if another process has the place.
