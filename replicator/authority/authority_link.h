@@ -17,8 +17,7 @@ struct AuthorityReport {
     Nanos took{0};
     Instant heard{0};  // when the last request without an error ended; zero: never
     uint64_t requests = 0;
-    std::string
-        problem;  // why requests keep failing, or take too long for a lease; "": they do not
+    std::string problem;  // why requests keep failing or are too slow; "": no problem
 };
 
 // refused: the text is no record of this group. Such a text is never overwritten.
@@ -30,8 +29,8 @@ Status check_speed(Nanos request, Nanos lease);
 class AuthorityLink {
   public:
     using Answered = std::function<void(const failover::AuthorityAnswer&)>;
-    // `setting` is this node's own: no other node can say where this one sends its credentials. If
-    // it does not name the authority of `config`, every request fails. `answered` runs on the
+    // `setting` is this node's own: no other node may decide where this one sends its credentials.
+    // If it does not name the authority of `config`, every request fails. `answered` runs on the
     // link's thread.
     AuthorityLink(const std::string& setting, const failover::Config& config, Answered answered);
     ~AuthorityLink();
@@ -54,7 +53,7 @@ class AuthorityLink {
     std::unique_ptr<Register> register_;  // null: the setting names another authority
     std::string version_;                 // as last read or written
     uint64_t troubles_ = 0;               // errors and slow answers in a row
-    bool write_failed_ = false;           // the last request
+    bool write_failed_ = false;           // the last request was a failed write
     Mailbox<failover::action::AskAuthority> requests_;
     mutable std::mutex mutex_;  // guards report_
     AuthorityReport report_;

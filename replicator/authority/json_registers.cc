@@ -1,5 +1,5 @@
 // The two authorities that speak JSON. Both compare the text itself, so it is its own version.
-// Credentials are read anew when they are needed, because they are replaced while a daemon runs.
+// Credentials are read at each use, because they may be replaced while a daemon runs.
 #include "replicator/authority/base64.h"
 #include "replicator/authority/register.h"
 #include "replicator/base/text/json_text.h"
@@ -87,8 +87,8 @@ class EtcdRegister final : public Register {
     }
 
   private:
-    // A token expires, and a restart of the server ends it. A request with such a token does
-    // nothing.
+    // A token expires, and a server restart invalidates it. A request with an invalid token has no
+    // effect, so it can be repeated.
     Result<JsonReply> call(const char* method, const Json& body) {
         const std::string user = address_.parameter("user");
         if (user.empty() || !token_.empty()) {
@@ -107,7 +107,8 @@ class EtcdRegister final : public Register {
         return post(method, body);
     }
 
-    // A member without a leader refuses at once, if asked to. The next request goes to another one.
+    // With the `hasleader` header, a server without a leader refuses at once. The next request goes
+    // to another server.
     Result<JsonReply> post(const char* method, const Json& body, Nanos more_patience = {}) {
         ClientRequest request{"POST",
                               address_.servers[server_] + "/v3/" + method,
@@ -176,7 +177,7 @@ class LeaseRegister final : public Register {
   private:
     static constexpr const char* kHolder = "/spec/holderIdentity";
 
-    // Another 404 is a wrong namespace or a wrong server.
+    // Any other 404 means a wrong namespace or server.
     static bool is_absent(const JsonReply& reply) {
         return reply.status == 404 && reply.text("/details/kind") == "leases";
     }

@@ -18,7 +18,7 @@ class Register {
   public:
     struct Content {
         std::string text;
-        // Follows from the text, because a restored server gives out its revisions again.
+        // Derived from the text, because a restored server reuses its revision numbers.
         std::string version;
     };
 

@@ -1,5 +1,5 @@
-// Tests an authority before it gets a vote. Some servers and proxies ignore the condition of a
-// write, and say nothing.
+// Tests an authority before it gets a vote. Some servers and proxies silently ignore the condition
+// of a write.
 #pragma once
 
 #include <future>
@@ -9,10 +9,9 @@
 
 namespace tanist {
 
-// Makes four conditional writes beside the record, of which two must fail, and removes what they
-// made. Returns their mean time. refused: the authority took a stale write, is too slow for
-// `lease`, or has another group's record. Every message names the authority. `stop_fd`: see
-// HttpClient.
+// Makes four conditional writes to a scratch key, of which two must fail, and removes the key.
+// Returns their mean time. refused: the authority took a stale write, is too slow for `lease`, or
+// has another group's record. Every message names the authority. `stop_fd`: see HttpClient.
 Result<Nanos> test_authority(const AuthorityAddress& address, const GroupId& group, Nanos lease,
                              int stop_fd);
 
