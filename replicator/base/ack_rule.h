@@ -58,7 +58,7 @@ AckRule unpack_ack_rule(uint32_t word);
 uint64_t pack(const CommitPolicy& policy);
 CommitPolicy unpack_commit_policy(uint64_t word);
 
-// How far one replica is.
+// One replica's progress.
 struct AckPoint {
     Lsn received;
     Lsn durable;

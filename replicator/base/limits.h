@@ -1,4 +1,4 @@
-// All sizes, counts and periods of the project, and the relations between them.
+// Sizes, counts and periods that several folders share, and the relations between them.
 #pragma once
 
 #include <chrono>
@@ -31,7 +31,7 @@ constexpr uint64_t kEpochMax = 1ull << 62;  // files store epochs as signed numb
 
 // Groups.
 constexpr size_t kNameBytesMax = 200;           // leaves room for prefixes within a file name
-constexpr uint64_t kLargeFileBytes = 4u << 20;  // from here on, reading a file whole is long work
+constexpr uint64_t kLargeFileBytes = 4u << 20;  // a larger file takes long to read whole
 
 // Periods.
 constexpr auto kHeartbeatEvery = 250ms;       // from the primary, if nothing else was sent

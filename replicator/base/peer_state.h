@@ -25,7 +25,7 @@ struct ReplicaCondition {
     Data data = Data::whole;
 };
 std::string to_string(ReplicaCondition condition);
-// Any other name, as that of an elected node, gives the default.
+// Any other name, such as an elected node's state, gives the default.
 ReplicaCondition parse_replica_condition(const std::string& name);
 
 }  // namespace tanist

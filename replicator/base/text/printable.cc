@@ -19,7 +19,7 @@ std::string spelled(unsigned char byte) {
 // In UTF-8 a C1 control character is the byte 0xc2 and its own value. Terminals obey these, too.
 std::string printable(const std::string& text) {
     std::string shown;
-    int continuing = 0;  // bytes that the present character of UTF-8 still has
+    int continuing = 0;  // remaining bytes of the current UTF-8 character
     for (size_t i = 0; i < text.size(); ++i) {
         const auto byte = static_cast<unsigned char>(text[i]);
         const auto next = static_cast<unsigned char>(i + 1 < text.size() ? text[i + 1] : 0);

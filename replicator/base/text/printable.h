@@ -1,12 +1,11 @@
-// Text from elsewhere (names, paths, answers of other nodes) must not command the terminal that
-// shows it.
+// Untrusted text (names, paths, answers of other nodes) must not inject terminal escape sequences.
 #pragma once
 
 #include <string>
 
 namespace tanist {
 
-// Spells control characters as \u001b. Line ends stay.
+// Escapes control characters as \u001b. Newlines stay.
 std::string printable(const std::string& text);
 
 }  // namespace tanist
