@@ -11,7 +11,7 @@ namespace {
 
 using Names = std::span<const char* const>;
 
-constexpr const char* kFileHashKey = "tanist_toml";  // what the file said when the rule was written
+constexpr const char* kFileHashKey = "tanist_toml";  // its hash when the rule was written
 
 Status apply_rule(const std::string& path, Names names, Settings& settings) {
     Result<std::vector<TomlEntry>> entries = read_toml(path);

@@ -7,8 +7,8 @@
 // the settings in force.
 //
 // The settings of the archive are kept in the same way, in <db>-tanist/archive-rule. Otherwise an
-// engine that another program starts would archive nothing, or without encryption. If they are
-// changed in tanist.toml later, what that file says goes first again.
+// engine that another program starts would archive nothing, or without encryption. If they change
+// in tanist.toml later, that file takes precedence again.
 #pragma once
 
 #include <array>
@@ -25,7 +25,7 @@ constexpr std::array<const char*, 6> kArchiveSettings = {
     "archive", "archive_every", "base_every", "keep", "encrypt_at_rest", "encrypt_at_rest_key"};
 // Requires: `name` is in one of these lists. Returns the text that apply_setting() accepts.
 std::string setting_text(const Settings& settings, const std::string& name);
-// Reads tanist.toml, then what the two functions below wrote.
+// Reads tanist.toml, then the files `rule` and `archive-rule`.
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role::unknown);
 // Writes the commit settings in which `service` differs from tanist.toml. If there are none,
 // removes the file.
@@ -33,7 +33,7 @@ Status keep_rule(const Layout& layout, const Settings& service);
 // The same for the settings of the archive.
 Status keep_archive_rule(const Layout& layout, const Settings& settings);
 
-// Equal if all of kArchiveSettings are.
+// A hash over all of kArchiveSettings.
 uint64_t archive_settings_hash(const Settings& settings);
 
 // invalid: a group cannot hold a commit back.

@@ -1,4 +1,4 @@
-// Where a store of files is: a directory, or a prefix in an S3 bucket. Pure.
+// The location of a store: a directory, or a prefix in an S3 bucket. Pure.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Which files belong to a group. A file's name is its path below the group's directory. A pattern
-// is such a name with the shell's wildcards in its last part: "*.db", "tenants/*.sqlite".
+// Patterns select the files of a group. A file's name is its path below the group's directory. A
+// pattern is such a name with the shell's wildcards in its last part: "*.db", "tenants/*.sqlite".
 //
 // Names and patterns also come from other nodes and from archives. Use one in a path only after
 // check_name() has accepted it.
@@ -32,10 +32,10 @@ class Patterns {
   public:
     static Result<Patterns> of(std::vector<std::string> patterns);
     static Result<Patterns> parse(const std::string& lines);
-    static Result<Patterns> read(const Layout& group);  // the usual ones if none were written
+    static Result<Patterns> read(const Layout& group);  // the defaults if none were written
     Status write(const Layout& group) const;
 
-    // The patterns of a backup or a restore, in its directory. They count until others are written.
+    // The file with the patterns of a backup or a restore. They apply until others are written.
     static constexpr const char* kOfCopy = "/.group-patterns";
 
     std::string lines() const;

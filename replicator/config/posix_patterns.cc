@@ -140,7 +140,7 @@ std::optional<GroupFile> find_group(const Layout& file) {
         if (!found.group.is_group() ||
             judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign)
             continue;
-        // A process that cannot read the patterns must not write past the group's gate.
+        // A process that cannot read the patterns must not bypass the group's gate.
         const Result<Patterns> patterns = Patterns::read(found.group);
         const auto has_one_owner = [&] {
             const Result<FileStat> here = stat_path(directory_of(path)),

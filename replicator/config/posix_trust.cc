@@ -43,7 +43,7 @@ bool is_pods_volume(const FileStat& directory) {
     return (directory.mode & (S_ISGID | S_IWGRP | S_IWOTH)) == (S_ISGID | S_IWGRP);
 }
 
-// Takes the rights of others to a directory of our user where that is safe.
+// Removes other users' permissions from our user's directory in these safe cases:
 // - Others have put nothing there yet: a file system that was just mounted.
 // - Others could only read. With that right they could lock the directory.
 // - Kubernetes gave its volume to the pod's group (`fsGroup`), which the set-group-ID bit shows.
@@ -93,7 +93,8 @@ DirectoryJudgement judge_directory(const std::string& db, const std::string& dir
     // A database that does not exist yet will belong to our user.
     const Result<FileStat> database = stat_path(db);
     const uint32_t owner = database ? database->owner : acting_user();
-    // Elsewhere no third user can have placed the directory: the database has changed its owner.
+    // Only in a shared parent can a third user have created the directory. Otherwise the database
+    // has changed its owner.
     const Result<FileStat> parent = stat_path(directory_of(directory));
     const bool is_shared = parent && (parent->mode & kOthersWrite) != 0;
     for (const uint32_t maker : {maker_of(directory), directory_owner}) {

@@ -1,6 +1,6 @@
-// How far the primary has synced its own log, as a replica last heard it. No power cut takes these
-// records, so a primary that lacks one was restored. The file is not synced: an older value, or
-// none, only proves less.
+// The primary's synced log position, as a replica last heard it. These records survive a power cut,
+// so a primary that lacks one was restored. The file is not synced: an older value, or none, only
+// detects fewer restores.
 #pragma once
 
 #include "replicator/base/ids.h"

@@ -1,6 +1,6 @@
-// A place is "BIRTH PATH PROOF". A directory is in its place if BIRTH or PROOF fits.
+// A place is "BIRTH PATH PROOF". A directory is in its place if BIRTH or PROOF matches.
 //
-//   BIRTH  of the directory. It survives a rename, and the move of the disk to another machine.
+//   BIRTH  the directory's birth_of(). It survives a rename, and a move of the disk.
 //   PATH   a hash of machine and path. It tells when PROOF must be made anew.
 //   PROOF  the same, keyed with a secret of our user. It survives a restore from a backup.
 #include <sodium.h>
@@ -14,8 +14,8 @@
 namespace tanist {
 namespace {
 
-// A link counts, too. A copied link leads to the original's directory, and an archive's link may
-// lead to a directory whose birth everybody can see.
+// Includes the birth time of a symbolic link. A copied link leads to the original's directory. A
+// link from an archive may lead to a directory whose birth time is public.
 std::string birth_with_link(const std::string& directory) {
     const std::string named = birth_of(directory);
     const std::string reached = birth_of(directory + "/.");
@@ -29,7 +29,8 @@ std::string machine_and_path(const std::string& directory) {
     return std::string(machine->begin(), machine->end()) + directory + '\0' + real_path(directory);
 }
 
-// Users of services have no home. If the key is lost, a restore needs `tanist init --keep`.
+// Service accounts have no home directory. If the key is lost, a restore needs `tanist init
+// --keep`.
 std::string place_key_path() { return "/var/tmp/tanist-" + std::to_string(acting_user()) + ".key"; }
 
 void make_place_key() {
@@ -42,7 +43,8 @@ void make_place_key() {
     }
 }
 
-// Returns "" without a key. The key's birth counts, because an archive could bring a key along.
+// Returns "" without a key. The proof includes the key's birth time, because an unpacked archive
+// could supply a key.
 std::string proof_of(const std::string& path) {
     const std::string birth = birth_of(place_key_path());
     const Result<Bytes> key = read_secret_file(place_key_path(), crypto_generichash_KEYBYTES);

@@ -1,5 +1,5 @@
 // Decides which files may be trusted. Files beside a database may come from an archive or from
-// another user of the machine. They are obeyed only if neither can have written them.
+// another user of the machine. They are used only if neither can have written them.
 #pragma once
 
 #include <string>
@@ -31,7 +31,7 @@ struct DirectoryJudgement {
     DirectoryTrust trust = DirectoryTrust::absent;
     std::string why;  // reason for refused and foreign, one sentence
 };
-// Others lose their rights to a directory of our user, unless they may have written to it.
+// Also makes our user's directory private, unless other users may have written to it.
 DirectoryJudgement judge_directory(const std::string& db, const std::string& directory);
 
 // Returns `refused` unless the directory is absent or ours. A program calls this before it reads
@@ -42,7 +42,7 @@ Status check_directory(const std::string& db, const std::string& directory);
 bool is_new_directory(const std::string& directory);
 
 // Text for the node file that identifies a directory, and that no other user can compute in
-// advance. Returns `recorded` if that still says the same.
+// advance. Returns `recorded` if that is still valid.
 std::string place_of(const std::string& directory, const std::string& recorded = "");
 // True if `directory` is the one for which place_of() returned `recorded`. It may have been
 // renamed, moved with its disk, or restored in place. False: it was copied or unpacked.

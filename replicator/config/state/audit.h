@@ -25,7 +25,7 @@ struct AuditEntry {
     std::string target;  // the affected node or file; never a secret
     std::string result;  // "done", or the error message
     // Another node can cause any number of these. Once the file is half full, they go to
-    // audit.log.peers, so that they push no command out.
+    // audit.log.peers, so that they cannot rotate operators' commands out of the log.
     bool by_peer = false;
 };
 

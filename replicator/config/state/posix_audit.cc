@@ -18,7 +18,7 @@ Status append_line(const std::string& path, const std::string& line);
 Status append_line(const std::string& path, const std::string& line) {
     Result<File> file = File::open(path, File::Mode::append);
     if (!file) return std::move(file).error();
-    // The owner may have put a pipe to a collector there. If that is full, no line is dropped.
+    // The file may be a pipe to a collector. Block if the pipe is full, so that no line is dropped.
     ::fcntl(file->fd(), F_SETFL, O_APPEND);
     if (::write(file->fd(), line.data(), line.size()) != std::ssize(line)) {
         return Error{Errc::io, "cannot append to " + path + ": " + std::strerror(errno)};
