@@ -6,7 +6,7 @@
 namespace tanist {
 
 Instant boot_now();
-// Wall clock, nanoseconds since 1970. For display only; no decision depends on it.
+// Wall clock, nanoseconds since 1970. It may step, so leases and timeouts use boot_now().
 int64_t unix_now_ns();
 
 }  // namespace tanist

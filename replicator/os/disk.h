@@ -17,9 +17,9 @@ std::string size_text(uint64_t bytes);  // for people: "16.8 MB"
 void set_attribute(int fd, const char* name, const std::string& value);
 std::string read_attribute(const std::string& path, const char* name);
 
-// Writes large ranges of a new file past the page cache, which saves a copy and evicts nothing.
-// If the file system refuses that, or a range is not aligned, the write goes through the cache.
-// One thread uses an object; several objects may write different ranges of one file.
+// Writes large ranges of a new file with O_DIRECT, which saves a copy and evicts nothing. If the
+// file system refuses that, or a range is not aligned, the write goes through the cache. One thread
+// uses an object; several objects may write different ranges of one file.
 class DirectWriter {
   public:
     DirectWriter(File& file, size_t buffer_bytes);

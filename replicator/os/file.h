@@ -36,9 +36,9 @@ class File {
         create_new,  // fails if the name exists, so no other user can have prepared the file
         append,      // as `create`; every write goes to the end
     };
-    // Opens a file of Tanist's own. Unless the mode is create_new, the directory must pass
-    // check_trusted(), and then the file that is opened through the directory's descriptor. Nobody
-    // obeys a log, so `append` checks the directory alone.
+    // Opens one of Tanist's own files. The directory must pass check_trusted(), and so must the
+    // file, which is opened through the directory's descriptor. `create_new` checks nothing.
+    // `append` checks only the directory, because no decision reads a message log.
     static Result<File> open_trusted(const std::string& path, Mode mode);
     // The same, but an untrusted file gives `io`, as one without permission does.
     static Result<File> open(const std::string& path, Mode mode);
@@ -64,8 +64,8 @@ class File {
     Status allocate(uint64_t bytes);  // reserves blocks; the range reads as zeros
     Status sync_data();               // fdatasync
     Result<FileStat> stat() const;
-    // The one rule of trust: a regular file or directory that belongs to root or to our user
-    // (os/owner.h), and that nobody else can write. refused: the message has the remedy.
+    // Accepts only a regular file or directory that belongs to root or to our user (os/owner.h),
+    // and that nobody else can write. refused: the message has the remedy.
     Status check_trusted() const;
     // False if the path of an open file is known to lead to no file, or to another one.
     bool is_in_place() const;

@@ -10,29 +10,29 @@
 //   identity.next a new identity being announced, 0600      node/, `tanist keys rotate`
 //   log.key       key of the log's encryption at rest, 0600 members/log_key.h
 //   invitation    digest of the open invitation             members/invitation.h
-//   alarm         the last security alarm; one line         config/alarm.h
-//   audit.log     commands, changes of role; JSON lines     config/audit.h
+//   alarm         the last security alarm; one line         config/state/alarm.h
+//   audit.log     commands, changes of role; JSON lines     config/state/audit.h
 //   control       shared memory of extension and engine     shm/control_block.h
-//   chime         FIFO: waiting commits wake the engine     base/event.h
-//   ship.lock     flock: the engine of this database        peer/ship_lock.h
+//   chime         FIFO: waiting commits wake the engine     os/event.h
+//   ship.lock     flock: the engine of this database        peer/local/ship_lock.h
 //   log/          the replication log; log/next: of a sync  log/log.h, sync/sync_log.h
 //   base/         pages of a delta sync in progress         sync/staging.h
 //   clean-stop    primary: file times at a clean stop       primary/capture/
 //   changed       primary: a program wrote past SQLite      primary/capture/
 //   admin.sock    socket for commands to the node's daemon  node/admin_server.h
-//   diverged/     commits that a failover discarded         peer/diverged_tail.h
+//   diverged/     commits that a failover discarded         peer/local/diverged_tail.h
 //   archived      how far archive_command has the log       primary/archive_command/
 //   restore.lock  held by restore_if_missing                archive/restore.h
 //   restored      the history that the database came from   archive/lineage.h
 //   verified      the last comparison of the replicas       primary/verifier.h
-//   hold          replica: an operator stopped applying     config/hold.h
+//   hold          replica: an operator stopped applying     config/state/hold.h
 //   intent        replica: the LSN of the database          apply/intent.h
 //   layer         on overlayfs: readers see the files' copy members/setup.h
 //   waited        a commit has waited for replicas          shm/waited.h
 //   ballot, token this voter's hard state                   failover/adapters/hard_state_store.h
 //   promise       end of this voter's promise to a leader   election/promise_file.h
 //   canary        written regularly to test the disk        election/hard_state_keeper.h
-//   primary       last known endpoint of the primary        config/primary_endpoint.h
+//   primary       last known endpoint of the primary        config/state/primary_endpoint.h
 //   synced        replica: how far the primary had synced   config/primary_synced.h
 //   engine.log    messages of an engine that the extension started
 //

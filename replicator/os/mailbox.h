@@ -20,7 +20,7 @@ class Mailbox {
         put_quietly(std::move(item));
         wake();
     }
-    // For a taker that will look soon by itself.
+    // Does not wake the taker. Use it if the taker polls soon anyway.
     void put_quietly(T item) {
         std::lock_guard lock(mutex_);
         items_.push_back(std::move(item));

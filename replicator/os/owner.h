@@ -23,8 +23,8 @@ Result<uint32_t> owner_of(const std::string& db);
 Status become_owner_of(const std::string& db);
 // The real user that started this process.
 uint32_t started_by();
-// True if root started this process, and this thread works as another user. The environment is
-// then root's secret, and the settings beside the database are that user's choice.
+// True if root started this process, and this thread works as another user. The environment may
+// then hold root's secrets, while that user controls the settings.
 bool has_left_root();
 // The environment for a tanistd that this process starts; it ends with null. If has_left_root(),
 // the user can read it, so it has only Tanist's settings and PATH.
@@ -56,8 +56,8 @@ std::optional<std::string> from_environment(const std::string& name);
 
 // The user whose rights apply when this thread opens files.
 uint32_t acting_user();
-// Whether this thread believes what belongs to `user`: a file, a directory, or the process at the
-// other end of a socket. Only root and our own user are believed.
+// Whether this thread trusts the files, directories and socket peers of `user`. Only root and our
+// own user are trusted.
 bool is_trusted_user(uint32_t user);
 
 }  // namespace tanist

@@ -88,7 +88,8 @@ Result<File> File::open_unchecked(const std::string& path, Mode mode) {
     return open_at(AT_FDCWD, path, open_flags(mode), path);
 }
 
-// The maker of a link chooses the directory. Maker and target are read from one descriptor.
+// A link's owner chooses its target, so the owner must be trusted. Both are read from one
+// descriptor.
 Result<File> File::open_directory(const std::string& path) {
     std::string next = path;
     for (int links = 0; links < MAXSYMLINKS; ++links) {
@@ -113,7 +114,7 @@ Result<File> File::open_directory(const std::string& path) {
     return os_error("open", path, ELOOP);
 }
 
-// Callers take `refused` for "another process has it".
+// Callers interpret `refused` as "another process holds the file".
 Result<File> File::open(const std::string& path, Mode mode) {
     Result<File> file = open_trusted(path, mode);
     if (file || file.error().code != Errc::refused) return file;
@@ -130,7 +131,7 @@ Result<File> File::open_trusted(const std::string& path, Mode mode) {
     Result<File> file =
         open_at(directory->fd(), path.substr(path.rfind('/') + 1), open_flags(mode), path);
     if (file && mode != Mode::append) TANIST_TRY(file->check_trusted());
-    // A user's own programs go on after `cp -al`. Root writes no file that has another name.
+    // A user's own programs keep working after `cp -al`. Root never writes a hard-linked file.
     struct stat found {};
     if (file && mode != Mode::read && has_left_root() && ::fstat(file->fd(), &found) == 0 &&
         found.st_nlink > 1) {

@@ -21,7 +21,7 @@ namespace {
 
 constexpr uid_t kAsk = static_cast<uid_t>(-1);  // setfsuid and setfsgid ignore this value
 constexpr uint32_t kNobody = 65534;             // the kernel's overflow user and group
-constexpr int kLinksMax = 40;                   // as the kernel follows at most
+constexpr int kLinksMax = 40;                   // the kernel's own limit
 
 uint32_t& real_user_at_start() {
     static uint32_t user = ::getuid();
@@ -57,7 +57,7 @@ bool take_groups(uid_t user) {
     return taken && ::setresgid(login.group, login.group, login.group) == 0;
 }
 
-// The application may act as the same user for each commit.
+// Cached, because the application may call this for each commit.
 gid_t login_group_of(uid_t user) {
     thread_local std::pair<uid_t, gid_t> last{0, 0};
     if (last.first != user) last = {user, login_of(user).group};
@@ -106,7 +106,7 @@ Status refuse_users_directory(const std::string& db) {
 Status leave_real_user() {
     const uid_t user = ::geteuid();
     const gid_t group = ::getegid();
-    // Usually there is nothing to change. A sandbox may forbid a service even the calls.
+    // Usually there is nothing to change. A sandbox may forbid even these calls.
     if (::getuid() == user && ::getgid() == group) return ok_status();
     if (::setresgid(group, group, group) == 0 && ::setresuid(user, user, user) == 0)
         return ok_status();
@@ -186,7 +186,7 @@ ActingAsOwner::ActingAsOwner(const std::string& db) {
     if (owner == 0) return;
     const gid_t group = login_group_of(owner);
     groups_before_ = groups_now();
-    // A container without this right has no group that could do harm.
+    // If a container forbids this, the process has no harmful group anyway.
     static_cast<void>(set_groups_of_thread({group}));
     group_before_ = static_cast<uint32_t>(::setfsgid(group));
     user_before_ = static_cast<uint32_t>(::setfsuid(owner));
@@ -208,7 +208,7 @@ std::optional<std::string> from_environment(const std::string& name) {
     return value;
 }
 
-// Only root can act as another user, and a sandbox may forbid other users the call.
+// Only root can act as another user, and a sandbox may forbid the call for other users.
 uint32_t acting_user() {
     const uid_t effective = ::geteuid();
     if (effective != 0) return effective;

@@ -17,8 +17,8 @@ void give_way(int steps);
 // changes.
 void run_soon_after_waking();
 
-// Binds the calling thread to one of the processors that it may use; `turn` counts round them. For
-// short-lived workers, which the scheduler may leave on one processor beside an idle one.
+// Pins the calling thread to one allowed processor, chosen round-robin by `turn`. The scheduler may
+// otherwise leave short-lived workers on one processor while another is idle.
 void take_processor(unsigned turn);
 
 }  // namespace tanist
