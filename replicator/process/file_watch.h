@@ -17,7 +17,7 @@ class FileWatch {
     bool arm(const std::string& path);
     // Reports when a process opens, writes, closes, moves or removes the file.
     void arm_for_company(const std::string& path);
-    // As arm_for_company(), but stays armed until that is called, and begins a new history.
+    // As arm_for_company(), but stays armed until that function is called. Clears history().
     void record(const std::string& path);
     // The first events since record(), in order and without repeats. C: a program that could write
     // has closed the file. W: the file was written. A: its attributes or links changed. Empty if

@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::array<int, 3> kSignals = {SIGINT, SIGTERM, SIGHUP};
 
-// A signal handler may read nothing that allocates.
+// A fixed buffer, because a signal handler must not allocate.
 std::array<char, PATH_MAX>& path_written() {
     static std::array<char, PATH_MAX> path{};
     return path;
@@ -25,7 +25,7 @@ void remove_and_end(int number) {
     ::raise(number);  // SA_RESETHAND: this time it ends the program
 }
 
-// Removes what killed copies to the same name left. A living one holds a lock.
+// Removes the partial files of killed processes. A running process holds a lock on its file.
 void remove_leftovers(const std::string& prefix) {
     const std::string directory = directory_of(prefix);
     const Result<std::vector<std::string>> names = list_directory(directory);
@@ -83,7 +83,7 @@ UnfinishedFile::UnfinishedFile(std::string out, File file)
     for (const int number : kSignals) {
         struct sigaction before {};
         ::sigaction(number, nullptr, &before);
-        // nohup(1) ignores a signal, and that must stay so.
+        // Keep signals ignored that nohup(1) ignores.
         if (before.sa_handler == SIG_DFL) ::sigaction(number, &action, nullptr);
     }
 }

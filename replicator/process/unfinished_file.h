@@ -1,5 +1,5 @@
-// A copy of a database that is being written. It lies beside its place, as `<out>.part-…`, and gets
-// its name when it is complete and durable.
+// A database copy that is being written as `<out>.part-…`. It is renamed to `out` when it is
+// complete and durable.
 //
 // The destructor removes an unfinished copy, and so do SIGINT, SIGTERM and SIGHUP. A copy that
 // SIGKILL leaves is removed by the next copy to the same name. For programs that have no other use
@@ -13,14 +13,14 @@
 
 namespace tanist {
 
-// refused: `out` exists, or a WAL or journal that SQLite would play into it.
+// refused: `out` exists, or a WAL or journal that SQLite would replay into it.
 Status refuse_taken_name(const std::string& out);
 
 class UnfinishedFile {
   public:
     // Errors: as refuse_taken_name(); io.
     static Result<std::unique_ptr<UnfinishedFile>> create(const std::string& out);
-    ~UnfinishedFile();  // the signals end the program as before
+    ~UnfinishedFile();  // restores the default signal handling
     File& file() { return file_; }
     Status finish();  // never replaces a file
 
