@@ -43,7 +43,7 @@ Json lag(uint64_t end, uint64_t reached, uint64_t bytes, uint64_t ns) {
 // The lag of a replica that applies late on purpose is that of its log.
 Json peer_json(const PeerReport& peer, bool late, uint64_t end, Instant now, bool live) {
     const Lsn reached = late ? peer.durable : peer.applied;
-    // A member that has only refused was heard, and has told no position.
+    // A member that has only sent refusals has reported no position.
     const bool told = peer.received.value != 0 || peer.state == PeerState::streaming ||
                       peer.state == PeerState::syncing;
     const bool known = live && told;

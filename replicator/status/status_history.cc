@@ -8,7 +8,7 @@ namespace {
 
 using Facts = std::map<std::string, std::string>;
 
-// The subject of a condition begins with this. The end of a condition is a change, too.
+// Prefix of the keys of conditions. The end of a condition counts as a change, too.
 constexpr char kCondition = '~';
 
 std::optional<double> known(const Json& value) {
@@ -33,7 +33,7 @@ Facts facts_of(const Json& status) {
     }
     const auto condition = [&](const std::string& kind, const std::string& sentence) {
         if (sentence.empty()) return;
-        // A sentence may count seconds. It is still the same condition.
+        // Ignore digits: a sentence that counts seconds is still the same condition.
         std::string subject = kCondition + kind + sentence;
         std::erase_if(subject, [](char c) { return c >= '0' && c <= '9'; });
         facts[subject] = kind + sentence;
@@ -71,7 +71,7 @@ void StatusHistory::add(const std::string& status_text, Instant now) {
         if (status.is_object()) {
             changes_.push_back({now, "ended: " + sentence});
         } else {
-            facts[subject] = sentence;  // silence ends no condition
+            facts[subject] = sentence;  // no answer: the condition continues
         }
     }
     for (const auto& [subject, sentence] : facts) {
