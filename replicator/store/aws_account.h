@@ -18,7 +18,7 @@ struct AwsAccount {
     std::string ca_file;   // "": the system's certificates
 };
 
-// Values of `location` go first. Reads the files anew, so that keys can be replaced while a
+// Values of `location` take precedence. Reads the files anew, so that keys can be replaced while a
 // daemon runs. invalid: there are no credentials.
 Result<AwsAccount> find_aws_account(const Location& location);
 

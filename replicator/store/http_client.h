@@ -21,7 +21,7 @@ struct ClientRequest {
     std::vector<std::string> headers;  // "name: value"
     ByteView body;
     size_t reply_bytes_max = 0;
-    Nanos more_patience{0};  // beyond the client's, once it is connected
+    Nanos more_patience{0};  // added to the client's timeout, but not for connecting
 };
 
 struct ClientReply {

@@ -11,7 +11,7 @@ namespace tanist {
 namespace {
 
 constexpr long kConnectSeconds = 10;
-// A transfer fails if it moves less than this in each second for so long.
+// A transfer fails if it stays below kStalledBytes per second for kStalledSeconds.
 constexpr long kStalledBytes = 512;
 constexpr long kStalledSeconds = 20;
 constexpr int kPollMillis = 1000;
@@ -60,7 +60,7 @@ struct TlsBytes {
     Bytes ca, certificate, key;
 };
 
-// An empty file must not pass for no file, which trusts the system's certificates.
+// An empty file is an error: treating it as absent would trust the system's certificates.
 Status read_pem(const std::string& path, decltype(read_secret_file) read, Bytes& out) {
     constexpr uint64_t kPemBytesMax = 4u << 20;
     if (path.empty()) return ok_status();
