@@ -6,9 +6,8 @@
 //   hello, data, heartbeat, refuse,          no signed member      right to lead     never
 //   sync_begin, sync_ask, sync_pages,          list on this node
 //   sync_end
-//   history, roster, voters                  the same as hello
+//   history, roster, members, voters         the same as hello
 //   vote                                     the same as hello     not an operator   never
-//   members                                  never                 right to lead     never
 //   join                                     never                 right to admit    while inviting
 //   status_ask                               unless closed         always            when open
 //   command                                  never                 operators only    never

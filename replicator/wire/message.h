@@ -24,8 +24,7 @@
 namespace tanist {
 
 constexpr uint32_t kWireMagic = 0x5057'4E54;  // "TNWP"
-// The HELLO of a group's primary names this as its range, so that only a group's replica accepts
-// it.
+// A group's primary sends this version range in HELLO, so that only a group's replica accepts it.
 constexpr uint16_t kGroupWireVersion = 257;
 constexpr uint16_t kWireVersion = 1;  // the version we speak; HELLO carries the range
 constexpr size_t kEnvelopeBytes = 64;
@@ -54,7 +53,7 @@ enum class MessageType : uint16_t {
     command_result = 20,  // daemon -> operator: JSON
     history_ask = 21,     // replica -> primary: asks for the position and chain of a record
     history = 22,         // primary -> replica
-    roster = 23,          // primary -> replica: the members of a cluster without keys
+    roster = 23,          // primary -> replica: obsolete; see Roster
     vote = 24,            // between voters, candidates and the leader
     voters = 25,          // member -> member: the list of voters; empty: asks for voters_have
     voters_have = 26,     // member -> member: who the sender is, and which voter list it keeps

@@ -48,13 +48,13 @@ Status refuse_strange_server(const std::string& endpoint) {
 
 bool unix_socket_exists(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
 
-// By something other than a socket, which libzmq would delete. Symbolic links are not followed.
+// True if the path holds a non-socket, which libzmq would delete. Symbolic links are not followed.
 bool unix_path_is_taken(const std::string& path) {
     struct stat got {};
     return ::lstat(path.c_str(), &got) == 0 && !S_ISSOCK(got.st_mode);
 }
 
-// A directory that is missing would pass for safe until another user makes it.
+// A missing directory is an error, because another user could create it later.
 Status refuse_public_path(const std::string& endpoint) {
     if (!endpoint.starts_with("ipc://")) return ok_status();
     const std::string directory = directory_of(endpoint.substr(6));

@@ -233,7 +233,7 @@ class ZmqLink final : public Link {
         news_.clear();
         received_ = 0;
         Nanos longest = watch_binders(std::max(timeout, Nanos(0)));
-        News zap_news{.may_hold = false};  // ZapHandler::serve() reads until no request is left
+        News zap_news{.may_hold = false};  // watch() queries the socket each time
         if (zap_) watch(zap_->socket(), zap_news, longest);
         const size_t first_announcement = polled_.size();
         for (const KeyAnnouncement& key : loopback_.announcements()) {
@@ -295,7 +295,7 @@ class ZmqLink final : public Link {
         return std::nullopt;
     }
 
-    // Skips messages that are dropped: those of nobody.
+    // Skips dropped messages, whose `from` is 0.
     template <class Read>
     std::optional<Incoming> receive_from(News& news, Read read) {
         while (news.may_hold && received_ < kReceivedAtOnce) {

@@ -1,6 +1,5 @@
-// Bounds what libzmq keeps of incoming messages. libzmq neither limits nor reports these bytes, and
-// frees them only when their socket is closed. So the heap of the process is watched in their
-// place.
+// Bounds libzmq's memory for incoming messages. libzmq neither limits nor reports these bytes, and
+// frees them only when their socket is closed. So this class watches the process's heap instead.
 //
 // Correct peers stay far below the limit, because credit bounds what they send. If the heap grows
 // for another reason, that costs one reconnection. One thread uses an object.
@@ -19,8 +18,8 @@ void limit_heap_growth(uint64_t bytes);
 
 class HeapGuard {
   public:
-    // True if the heap exceeds by more than the limit its least size since the last true answer.
-    // The caller must then close its sockets. Cheap enough for every turn of a loop.
+    // True if the heap has grown by more than the limit over its minimum since the last true
+    // result. The caller must then close its sockets. Cheap enough for every turn of a loop.
     bool is_exceeded(Instant now);
 
   private:

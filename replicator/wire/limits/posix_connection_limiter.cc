@@ -24,8 +24,8 @@ constexpr int kSilentSeconds = 3;
 constexpr int kDescriptorsMost = 4096;
 // One network may hold 1/kShare of the allowed connections.
 constexpr int kShare = 4;
-// Counting queries every descriptor. Do it at most once in this time, unless so many were added
-// since.
+// Counting queries every descriptor. Count at most once in this time, unless kCountAfter
+// descriptors were added.
 constexpr Nanos kCountEvery = std::chrono::milliseconds(100);
 // Limits the notes that a peer can cause by repeatedly filling and leaving an endpoint.
 constexpr Nanos kReportEvery = std::chrono::seconds(10);
@@ -63,7 +63,7 @@ bool parse(const std::string& endpoint, Address& out) {
     return ::inet_pton(AF_INET, host.c_str(), &v4->sin_addr) == 1;
 }
 
-// 0, or the errno of what did not work.
+// Returns 0 or an errno.
 int listen_on(int fd, Address& address) {
     const int on = 1;
     const int defer = kSilentSeconds;
