@@ -10,7 +10,7 @@ namespace tanist {
 
 struct InitOptions {
     std::string db;
-    std::vector<std::string> patterns;  // of a group; none: as before
+    std::vector<std::string> patterns;  // of a group; empty: keep the current ones
     bool drop = false;                  // the patterns may leave out replicated databases
     bool create = false;
     bool keep = false;
@@ -22,7 +22,7 @@ struct MembersOptions {
     std::string target;        // the primary's database, or its tanist:// address
     std::string as;            // with an address: the directory of an operator's key
     std::string node;          // add: endpoint, tanist:// address or key; else name or endpoint
-    std::string name;          // add: "" for host:port; move: the member
+    std::string name;          // add: "" for the default name; move: the member
     bool may_lead = true;      // add, by address: it may be promoted
     bool witness = false;      // add: the node votes and holds no data
     bool is_operator = false;  // add: `node` is the key of a person who may command

@@ -132,7 +132,7 @@ Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&
     Status done = write_pack(directory + Layout::kPack);
     owner.emplace(directory_of(directory));
     if (done) done = extract_copy(copy, directory);
-    std::error_code left;  // its name says what it is
+    std::error_code left;  // ignored: a leftover is named "unfinished"
     std::filesystem::remove_all(directory, left);
     return done;
 }

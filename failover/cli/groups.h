@@ -1,4 +1,4 @@
-// The further steps of the commands if their target is a group.
+// The additional steps of commands whose target is a group.
 #pragma once
 
 #include <functional>
@@ -12,7 +12,7 @@ namespace tanist {
 // If `target` is a database of a group, replaces it by the group's directory and returns its name.
 std::string name_its_group(std::string& target);
 void print_whole_group(const std::string& directory);
-// refused: it is one database of a group.
+// refused: `place` is one database of a group.
 Status refuse_other_than_group(const std::string& place);
 
 Status set_up_group(const Layout& layout, const InitOptions& options);

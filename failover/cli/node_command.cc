@@ -39,10 +39,9 @@ IsGone is_gone_from(const std::string& endpoint) {
     return [served, endpoint] { return served && refuses_connections(endpoint); };
 }
 
-// Sends the command and returns its answer.
 Result<std::string> exchange(Call& call, const CommandAsk& ask, const IsGone& is_gone) {
     call.ask(Command{operator_command_json(ask.command)});
-    bool gone = false;  // one more look follows, because a last answer may be on its way
+    bool gone = false;  // wait once more: a last answer may be in flight
     for (const Instant deadline = boot_now() + ask.patience; boot_now() < deadline;
          gone = is_gone()) {
         const Result<CommandResult> result = call.answer<CommandResult>(kLookEvery, "");

@@ -29,7 +29,7 @@ struct CommandAsk {
 // daemon got the command and did not answer in time.
 Result<Json> command_node(const CommandAsk& ask, Json* whole = nullptr);
 
-// The key to speak with to a node: from an operator's directory, or of a database's node.
+// Loads the identity from an operator's directory, or from a database's node.
 Result<Identity> identity_of(const std::string& as);
 
 // command_members.cc

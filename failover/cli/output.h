@@ -15,8 +15,8 @@ using Json = nlohmann::ordered_json;
 // A text field of an answer, on one line; "" if it is absent.
 std::string text(const Json& json, const char* key);
 
-// Gives colour to the words that tell good from bad, where they begin a line or a column. Only on a
-// terminal, and not if NO_COLOR is set.
+// Colours the status words that begin a line or a column. Only on a terminal, and not if NO_COLOR
+// is set.
 std::string coloured(const std::string& text);
 void print_line(const std::string& text);
 void print_json(const Json& json);
@@ -31,7 +31,7 @@ std::string say_bytes(uint64_t bytes);    // "1.5 MB"
 std::string say_seconds(double seconds);  // "0.2 s", "3 min"
 bool operator_agrees();                   // asks the operator and reads the answer
 std::string line_of_input();              // one line from stdin, without its line end
-bool terminal();                          // true if stdout is one that obeys escape sequences
+bool terminal();                          // true if stdout is a terminal with escape sequences
 
 struct TerminalSize {
     size_t rows = 24;

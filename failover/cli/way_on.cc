@@ -38,7 +38,7 @@ Json way(const std::string& why, const Asked& on, const std::string& verb,
             {"command", "tanist " + verb + " " + shell_word(on.said.database) + rest}};
 }
 
-// As the plan of a manual promotion judges it.
+// True unless another node knows a later membership change. A manual promotion checks the same.
 bool knows_members(const Asked& node, const std::vector<Asked>& answering) {
     return node.said.votes ||
            std::none_of(answering.begin(), answering.end(), [&](const Asked& other) {
@@ -46,7 +46,7 @@ bool knows_members(const Asked& node, const std::vector<Asked>& answering) {
            });
 }
 
-// Every node that is asked comes to the same choice.
+// The order is total, so every node chooses the same one.
 const Asked* best_of(const std::vector<Asked>& answering) {
     const auto rank = [&](const Asked& node) {
         return std::tuple(node.said.whole && node.may_lead, node.said.log_end, node.said.leads,

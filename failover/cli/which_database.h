@@ -1,5 +1,5 @@
-// The database that a command means if it names none. So a printed command can be pasted on the
-// machine where it belongs.
+// Finds the database of a command that names none, so that a printed command can be pasted as it
+// is.
 #pragma once
 
 #include <string>
@@ -18,7 +18,7 @@ Result<std::string> only_database(Role role);
 // Call this before a command looks at a database or a directory: root becomes its owner, and the
 // directory beside a database must not be another user's.
 Status enter_place(const std::string& place);
-// The same for a command that obeys or changes the directory. refused: also if it is a copy.
+// The same for a command that uses or changes the directory. refused: also if it is a copy.
 Status enter_node(const std::string& place);
 
 // Root writes a copy as the owner of its directory. Returns that user. refused: the copy would give

@@ -114,7 +114,7 @@ Result<std::string> rotate(const Layout& layout) {
     Result<Identity> fresh = Identity::create();
     if (!fresh) return std::move(fresh).error();
     if (!list->binds(present->key())) {
-        node->name = own_name(layout, present->key());  // by which it finds its entry again
+        node->name = own_name(layout, present->key());  // to find its list entry again
         TANIST_TRY(replace_identity(layout, *fresh, *node));
         return "new key " + to_string(fresh->key());
     }

@@ -93,7 +93,7 @@ Result<std::string> member_name(const std::string& target, const std::string& as
     options.target = target;
     options.as = as;
     const Result<Json> membership = carry_out(options, Kind::members_list);
-    // A whole name needs no list. If the target is at fault, the command itself says so.
+    // A full name needs no list. If the target is wrong, the command itself reports that.
     if (!membership) return typed;
     std::vector<std::string> names;
     for (const char* kind : {"members", "operators"}) {

@@ -69,7 +69,7 @@ Json moment_json(const ArchivedFile& file) {
     return {{"position", to_string(file.last.position)}, {"time", to_string(file.time)}};
 }
 
-// Each timeline can be restored from its first base on. A branch is listed from where it leaves.
+// Each timeline can be restored from its first base on. A branch is listed from its fork point.
 Json ranges_json(const Catalog& catalog) {
     Json ranges = Json::array();
     const std::vector<Timeline> timelines = timelines_of(catalog);
@@ -153,7 +153,7 @@ Result<RestorePlan> carry_out(const RestoreOptions& options, const HistorySpan& 
     const Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
     if (!catalog) return catalog.error();
     Result<RestorePlan> plan = plan_restore(history, catalog->complete(), target);
-    if (plan) TANIST_TRY(history.read_part(plan->base.name()));  // proves the key
+    if (plan) TANIST_TRY(history.read_part(plan->base.name()));  // checks the key
     return plan;
 }
 

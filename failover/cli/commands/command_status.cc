@@ -123,7 +123,7 @@ std::string render_authority(const Json& authority) {
            text(authority, "answer");
 }
 
-// The state of the elections; only the members if an operator decides instead of voters.
+// The state of the elections. With manual failover: only the members.
 std::string render_failover(const Json& status) {
     const Json failover = child(status, "failover");
     if (!failover.is_object()) return render_members(status);

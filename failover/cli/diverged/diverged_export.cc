@@ -88,9 +88,9 @@ class TwoHistories {
     const LastImages& last_;
 };
 
-// A scratch database that tells the columns of one table. The table's SQL is never run, because
-// anybody who wrote to the database chose it. It is put into sqlite_schema, where SQLite only
-// parses it as a table definition.
+// A scratch database that yields the columns of one table. The table's SQL is never run, because
+// any writer of the database controls it. It is put into sqlite_schema, where SQLite only parses it
+// as a table definition.
 class Scratch {
   public:
     Scratch() { linked_sqlite().open_v2(":memory:", &db_, kFlags, nullptr); }

@@ -39,7 +39,7 @@ void find_untrusted_files(const Layout& layout, Findings& findings) {
     std::error_code failed;
     for (fs::recursive_directory_iterator at(layout.directory, failed), end; !failed && at != end;
          at.increment(failed)) {
-        // Nobody obeys the logs and the replaced WAL.
+        // No decision reads the message logs or the replaced WAL.
         const std::string name = at->path().filename();
         std::error_code gone;
         if (!at->is_regular_file(gone) || name == "replaced-wal" ||

@@ -29,7 +29,7 @@ constexpr std::string_view kSqliteMark = "malformed database schema (%s)";
 // State of the database's replication, the same for every program.
 struct Replication {
     Role role = Role::unknown;  // unknown: not set up
-    bool engine = false;        // one lives, and captures commits from outside
+    bool engine = false;        // an engine runs, and captures commits from outside
     std::string obeyed;         // rules that only connections through Tanist obey, or ""
 };
 
@@ -43,7 +43,7 @@ struct Program {
     std::set<std::string> sqlites;  // loaded files that contain a copy of SQLite
 };
 
-// The name comes from another user's process. If it is a FIFO now, File::open() does not wait.
+// The name comes from another user's process. If it is a FIFO now, the open does not wait.
 bool contains_sqlite(const std::string& path) {
     const Result<File> file = File::open_unchecked(path, File::Mode::read);
     std::string window;
