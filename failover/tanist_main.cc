@@ -85,7 +85,7 @@ void add_target(CLI::App& command, const char* help, std::string& target, std::s
 }
 
 void define_members(CLI::App& app, MembersOptions& options, Chosen& chosen) {
-    CLI::App* group = app.add_subcommand("members", "Who belongs to the cluster of a primary");
+    CLI::App* group = app.add_subcommand("members", "List and change the members of a cluster");
     group->require_subcommand(1);
     finish_group(*group, "  tanist members add app.db tcp://127.0.0.1:7401\n");
     CLI::App* list = group->add_subcommand("list", "Show the members");
@@ -99,7 +99,7 @@ void define_members(CLI::App& app, MembersOptions& options, Chosen& chosen) {
     add->add_option("endpoint", options.node,
                     "where its tanistd listens, or the tanist:// address that it printed; with "
                     "--operator, a key; - reads it from stdin");
-    add->add_option("--name", options.name, "a name; host:port otherwise");
+    add->add_option("--name", options.name, "its name (default: its host name, or HOST:PORT)");
     add->add_flag(
         "--may-lead,!--no-lead", options.may_lead,
         "with a tanist:// address: whether its key may lead the cluster, so that it can be "
@@ -143,25 +143,24 @@ void define_members(CLI::App& app, MembersOptions& options, Chosen& chosen) {
 }
 
 void define_keys(CLI::App& app, KeysOptions& options, Chosen& chosen) {
-    CLI::App* group = app.add_subcommand("keys", "The key of a node, and those that it knows");
+    CLI::App* group = app.add_subcommand("keys", "Show, create and rotate keys");
     group->require_subcommand(1);
     finish_group(*group, "  tanist keys show app.db\n");
     CLI::App* show = group->add_subcommand("show", "Public keys and rights; never a secret");
-    show->add_option("database", options.db, "its database; the only one here otherwise");
-    show->add_flag("--clear-alarm", options.clear_alarm, "the alarm has been seen to");
+    show->add_option("database", options.db, "the node's database (default: the only one here)");
+    show->add_flag("--clear-alarm", options.clear_alarm, "clear the security alarm");
     finish_command(*show, "  tanist keys show app.db\n  tanist keys show replica.db --json\n",
                    options.json);
     show->callback([&] { chosen = [&] { return run_keys_show(options); }; });
 
-    CLI::App* make = group->add_subcommand("make", "A key for a person who commands nodes");
-    make->add_option("directory", options.directory, "where it goes; only you may enter it")
-        ->required();
+    CLI::App* make = group->add_subcommand("make", "Create an operator's key");
+    make->add_option("directory", options.directory, "a private directory for the key")->required();
     finish_command(*make, "  tanist keys make ~/.tanist\n", options.json);
     make->callback([&] { chosen = [&] { return run_keys_make(options); }; });
 
     CLI::App* rotate = group->add_subcommand(
-        "rotate", "A new key for this node, announced to its cluster under the old one");
-    rotate->add_option("database", options.db, "its database; the only one here otherwise");
+        "rotate", "Replace this node's key, and announce the new key to its cluster");
+    rotate->add_option("database", options.db, "the node's database (default: the only one here)");
     finish_command(*rotate, "  tanist keys rotate app.db\n", options.json);
     rotate->callback([&] { chosen = [&] { return run_keys_rotate(options); }; });
 }
@@ -176,7 +175,7 @@ void define_status(CLI::App& app, StatusOptions& options, Chosen& chosen) {
     command->add_option(
         "--as", options.as,
         "with an address: the directory of an operator's key, or a member's database");
-    command->add_flag("--watch", options.watch, "again each second, until interrupted");
+    command->add_flag("--watch", options.watch, "refresh each second, until interrupted");
     finish_command(*command,
                    "  tanist status app.db\n"
                    "  tanist status tcp://127.0.0.1:7401 --json\n"
@@ -217,11 +216,11 @@ void define_restore(CLI::App& app, RestoreOptions& options, Chosen& chosen) {
         return command->add_option_function<std::string>(
             name, [&goal](const std::string& text) { goal = text; }, help);
     };
-    add_goal("--to-time", options.to_time, "the last commit up to this time, which names its zone")
+    add_goal("--to-time", options.to_time, "the last commit up to this time; include the time zone")
         ->excludes(add_goal("--to-position", options.to_position, "this commit: EPOCH:LSN"));
     command->add_option("--key-file", options.key_files, "key of an encrypted archive (repeatable)")
         ->allow_extra_args(false);
-    command->add_option("--database", options.only, "of a group: only the one of this name");
+    command->add_option("--database", options.only, "restore only this database of a group");
     command->add_flag("--list", options.list, "show what can be restored")->excludes(out);
     command->add_flag("--check", options.check, "run integrity_check on the result")
         ->excludes(command->add_flag("--dry-run", options.dry_run, "show the plan and do nothing"));
@@ -290,11 +289,11 @@ void define_promote(CLI::App& app, PromoteOptions& options, Chosen& chosen) {
         "promote", "Make a replica the primary, when the old one is gone; shows the plan first");
     add_target(*command, "the replica's database, on its machine", options.target, options.as);
     command->add_flag("--dry-run", options.dry_run, "show the plan and do nothing");
-    command->add_flag("--force", options.force, "although the plan says that it is not safe");
+    command->add_flag("--force", options.force, "promote although the plan is not safe");
     command->add_flag("--accept-loss", options.accept_loss, "commits may be lost (with --force)");
     command
         ->add_option("--assert-fenced", options.assert_fenced,
-                     "your word that this old primary is dead and stays so")
+                     "assert that this old primary is down and stays down")
         ->type_name("NODE");
     command->add_flag("--yes", options.yes, "do not ask");
     finish_command(*command,
@@ -306,13 +305,12 @@ void define_promote(CLI::App& app, PromoteOptions& options, Chosen& chosen) {
 }
 
 void define_recover(CLI::App& app, RecoverOptions& options, Chosen& chosen) {
-    CLI::App* command = app.add_subcommand("recover",
-                                           "Let a voter count again whose log may lack what it had "
-                                           "acknowledged, or that does not know "
-                                           "what it promised; shows the plan first");
+    CLI::App* command = app.add_subcommand(
+        "recover",
+        "Let a voter vote again after it lost log records or its ballot; shows the plan first");
     add_target(*command, "that node's database, on its machine", options.target, options.as);
     command->add_flag("--accept-suspect", options.accept_suspect,
-                      "your word: nobody has more, and what is missing is lost");
+                      "accept that commits missing on this node are lost");
     command->add_flag("--dry-run", options.dry_run, "show the plan and do nothing");
     command->add_flag("--yes", options.yes, "do not ask");
     finish_command(*command,
@@ -337,12 +335,11 @@ void define_switchover(CLI::App& app, SwitchoverOptions& options, Chosen& chosen
 }
 
 void define_pause(CLI::App& app, TargetOptions& options, Chosen& chosen) {
-    CLI::App* pause =
-        app.add_subcommand("pause", "No automatic failover in this group, until `tanist resume`");
+    CLI::App* pause = app.add_subcommand("pause", "Pause automatic failover until `tanist resume`");
     add_target(*pause, "the primary's database", options.target, options.as);
     finish_command(*pause, "  tanist pause app.db\n", options.json);
     pause->callback([&] { chosen = [&] { return run_pause(options); }; });
-    CLI::App* resume = app.add_subcommand("resume", "Automatic failover again, after a pause");
+    CLI::App* resume = app.add_subcommand("resume", "Resume automatic failover");
     add_target(*resume, "the primary's database", options.target, options.as);
     finish_command(*resume, "  tanist resume app.db\n", options.json);
     resume->callback([&] { chosen = [&] { return run_resume(options); }; });
@@ -358,13 +355,13 @@ void define_diverged(CLI::App& app, DivergedOptions& options, Chosen& chosen) {
     finish_command(*list, "  tanist diverged list app.db\n", options.json);
     list->callback([&] { chosen = [&] { return run_diverged_list(options); }; });
 
-    CLI::App* show = group->add_subcommand("show", "One line for each commit of one of them");
+    CLI::App* show = group->add_subcommand("show", "List the commits of one saved set");
     show->add_option("database", options.db, "the node's database")->required();
     show->add_option("name", options.name, "as list shows it")->required();
     finish_command(*show, "  tanist diverged show app.db 1-104512\n", options.json);
     show->callback([&] { chosen = [&] { return run_diverged_show(options); }; });
 
-    CLI::App* write = group->add_subcommand("export", "Write one of them into a SQLite database");
+    CLI::App* write = group->add_subcommand("export", "Export one saved set as a SQLite database");
     write->add_option("database", options.db, "the node's database")->required();
     write->add_option("name", options.name, "as list shows it")->required();
     write->add_option("out", options.out, "the database to write; must not exist")->required();
@@ -377,18 +374,18 @@ void define_token(CLI::App& app, TokenOptions& options, Chosen& chosen) {
         "token", "The certificate by which a node is the primary of its epoch; works offline");
     group->require_subcommand(1);
     finish_group(*group, "  tanist token show app.db\n");
-    CLI::App* show = group->add_subcommand("show", "Who holds which epoch, and who granted it");
+    CLI::App* show = group->add_subcommand("show", "Show the token's epoch, holder and voters");
     show->add_option("token", options.token, "a token file, or a database")->required();
     finish_command(*show, "  tanist token show app.db\n  tanist token show /tmp/token --json\n",
                    options.json);
     show->callback([&] { chosen = [&] { return run_token_show(options); }; });
 
     CLI::App* verify = group->add_subcommand(
-        "verify", "Check every signature and the quorum; 3 when the token is not valid");
+        "verify", "Check every signature and the quorum; exit code 3 if the token is invalid");
     verify->add_option("token", options.token, "a token file, or a database")->required();
     verify
         ->add_option("--members", options.members,
-                     "by which voters: a node's ballot file or database")
+                     "take the voters from this ballot file or database")
         ->type_name("PATH");
     finish_command(*verify,
                    "  tanist token verify app.db\n"

@@ -49,8 +49,8 @@ Result<std::string> exchange(Call& call, const CommandAsk& ask, const IsGone& is
         if (result.error().code != Errc::unreachable) return result.error();
         if (!gone) continue;
         return Error{Errc::unknown_outcome,
-                     "tanistd was told and has ended before it answered, so how it came out is not "
-                     "known; see: tanist status, of each member"};
+                     "tanistd got the command and has ended before it answered, so the outcome is "
+                     "not known; run tanist status on each member"};
     }
     return Error{
         Errc::unknown_outcome,
@@ -60,7 +60,7 @@ Result<std::string> exchange(Call& call, const CommandAsk& ask, const IsGone& is
 Result<Json> read_answer(const std::string& text) {
     Json answer = parse_outside_json<Json>(text);
     if (!answer.is_object()) {
-        return Error{Errc::corrupt, "tanistd answered something that is no result"};
+        return Error{Errc::corrupt, "tanistd sent an invalid answer"};
     }
     if (answer.value("done", false)) return answer;
     const std::string code = answer.value("code", "");
@@ -115,9 +115,10 @@ Result<std::string> ask_there(CommandAsk ask) {
     Result<NodeAddress> address = parse_node_address(ask.target);
     if (!address) return std::move(address).error();
     if (ask.as.empty()) {
-        return Error{Errc::invalid,
-                     "by which key? --as with the directory of an operator's key "
-                     "(tanist keys make)"};
+        return Error{
+            Errc::invalid,
+            "a remote command needs a key: give --as with the directory of an operator's key "
+            "(tanist keys make)"};
     }
     Result<Identity> self = identity_of(ask.as);
     Result<Call> call = self ? Call::open(address->endpoint, &*self, address->key) : self.error();

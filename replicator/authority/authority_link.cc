@@ -8,7 +8,7 @@ Result<failover::AuthorityRecord> record_in(const std::string& text, const Group
     const std::optional<failover::AuthorityRecord> record = failover::parse_authority_record(text);
     if (record && record->group == group) return *record;
     return Error{Errc::refused,
-                 "it holds something else than this cluster's record; choose another name, or "
+                 "it holds something other than this cluster's record; choose another name, or "
                  "delete it there if nobody uses it"};
 }
 

@@ -168,7 +168,7 @@ Status set_archive_command(Settings& settings, const std::string& text) {
     const bool names_it =
         text.find("%p") != std::string::npos || text.find("TANIST_PATH") != std::string::npos;
     if (!text.empty() && !names_it) {
-        return invalid("it names the file nowhere: write %p where its path belongs");
+        return invalid("the command lacks the file's path; write %p for it");
     }
     return set_command(settings.archive.command, text);
 }
@@ -257,8 +257,8 @@ const Row kRows[] = {
      "The endpoint that other nodes are told, where they cannot connect to the first of `listen`.",
      "\"\"", set_advertise},
     {"log_level", Role::unknown, false,
-     "What the engine and the daemon report: \"info\", \"warning\" or \"error\" and worse.",
-     "\"info\"", set_log_level},
+     "The lowest level that engine and daemon log: \"info\", \"warning\" or \"error\".", "\"info\"",
+     set_log_level},
     {"log_segment_bytes", Role::unknown, false, "Size of one file of the replication log.",
      "\"16MiB\"",
      [](Settings& s, const std::string& text) {
@@ -273,7 +273,7 @@ const Row kRows[] = {
          return set_size(s.log_bytes_max, kLogBytesFloor, INT64_MAX, text);
      }},
     {"wal_bytes_max", Role::primary, false,
-     "The engine has SQLite start its WAL anew beyond this size.", "\"64MiB\"",
+     "The engine makes SQLite restart a WAL that exceeds this size.", "\"64MiB\"",
      [](Settings& s, const std::string& text) {
          return set_size(s.wal_bytes_max, kLogBytesFloor, INT64_MAX, text);
      }},
@@ -300,7 +300,7 @@ const Row kRows[] = {
          return set_parsed(s.commit.timeout, parse_ack_timeout, text);
      }},
     {"on_timeout", Role::primary, false,
-     "And then: \"fail\" (an error), \"degrade\" (go on without waiting, visibly, until the\n"
+     "On timeout: \"fail\" (an error), \"degrade\" (go on without waiting, visibly, until the\n"
      "# replicas have caught up), \"wait\" (for ever).",
      "\"fail\"",
      [](Settings& s, const std::string& text) {
@@ -315,7 +315,7 @@ const Row kRows[] = {
          return set_parsed(s.max_lag, parse_lag_bound, text);
      }},
     {"curve", Role::unknown, false,
-     "Keys that you exchange on ipc and loopback endpoints too, for a peer that runs as another\n"
+     "Require member keys on ipc and loopback endpoints too, for a peer that runs as another\n"
      "# user; elsewhere they are always used.",
      "false", set_flag<&Settings::curve>},
     {"status_open", Role::unknown, false,
@@ -413,7 +413,7 @@ const Row kRows[] = {
          return ok_status();
      }},
     {"failover_profile", Role::unknown, false,
-     "How fast: \"default\" (lease 2 s), \"lan\" (600 ms), \"wan\" (8 s).", "\"default\"",
+     "Failover timing: \"default\" (lease 2 s), \"lan\" (600 ms), \"wan\" (8 s).", "\"default\"",
      set_profile},
     {"lease_mode", Role::unknown, false,
      "\"full\", or \"writes_only\": with synchronous commits, elect after three missed "
@@ -435,7 +435,8 @@ const Row kRows[] = {
      "# it waits for all data members, or for an operator.",
      "\"1000 commits\"", set_lag_on_failover},
     {"priority", Role::unknown, false,
-     "Of this node: among equals, the higher is elected; 0 to 1000.", "\"100\"", set_priority},
+     "0 to 1000. Among nodes with equal logs, the highest priority is elected.", "\"100\"",
+     set_priority},
     {"hand_over_on_stop", Role::unknown, false,
      "With manual failover: whether a primary hands over when its tanistd is stopped; by default\n"
      "# it does, unless all replicas are on its own machine.",

@@ -51,8 +51,7 @@ class Exposition {
 void add_node(Exposition& out, const Json& status) {
     out.family("role", "gauge", "1 for the role that this node has");
     out.sample(true, "role", text(status, "role"));
-    out.one("epoch", "gauge", "fencing number of the newest primacy known here",
-            at(status, "epoch"));
+    out.one("epoch", "gauge", "highest epoch that this node knows", at(status, "epoch"));
     out.one("daemon_alive", "gauge", "1 while the engine or the replica's daemon runs and answers",
             at(at(status, "engine"), "answers"));
     out.one("problem", "gauge", "1 while the status names a problem",
@@ -104,14 +103,16 @@ void add_primary(Exposition& out, const Json& status) {
     out.one("differing_pages", "gauge",
             "pages of replicas' databases that differed when they were last compared",
             at(verified, "differing_pages"));
-    out.one("verified_seconds_ago", "gauge", "since that comparison", at(verified, "seconds_ago"));
+    out.one("verified_seconds_ago", "gauge", "time since the replicas were last compared",
+            at(verified, "seconds_ago"));
     const Json& confirmed = at(status, "commits_confirmed");
     if (!confirmed.is_object()) return;
     out.one("degraded", "gauge", "1 while commits do not wait for replicas though they should",
             Json(!at(confirmed, "degraded").is_null()));
-    out.one("degradations_total", "counter", "how often that began", at(confirmed, "degradations"));
-    out.one("unconfirmed_commits_total", "counter", "commits that did not wait because of it",
-            at(confirmed, "unconfirmed"));
+    out.one("degradations_total", "counter", "times that commits stopped waiting for replicas",
+            at(confirmed, "degradations"));
+    out.one("unconfirmed_commits_total", "counter",
+            "commits that did not wait for replicas while degraded", at(confirmed, "unconfirmed"));
     out.one("committed_lsn", "gauge", "records up to it are visible or taken back",
             at(confirmed, "committed"));
 }
@@ -143,13 +144,14 @@ void add_peers(Exposition& out, const Json& replicas) {
         const char* of_lag;
     };
     static constexpr Family kFamilies[] = {
-        {"replica_received_lsn", "what the replica has received", "received", nullptr},
-        {"replica_durable_lsn", "what it has on its disk", "durable", nullptr},
-        {"replica_applied_lsn", "what its readers see", "applied", nullptr},
+        {"replica_received_lsn", "last record that the replica has received", "received", nullptr},
+        {"replica_durable_lsn", "last record that the replica has synced", "durable", nullptr},
+        {"replica_applied_lsn", "last record that the replica's readers see", "applied", nullptr},
         {"replica_lag_transactions", "commits that it has not applied", "lag", "transactions"},
         {"replica_lag_bytes", "their size", "lag", "bytes"},
         {"replica_lag_seconds", "age of the oldest of them", "lag", "seconds"},
-        {"replica_heard_seconds_ago", "since its last message", "heard_seconds_ago", nullptr},
+        {"replica_heard_seconds_ago", "time since the replica's last message", "heard_seconds_ago",
+         nullptr},
     };
     if (!replicas.is_array()) return;
     out.family("replica_connected", "gauge", "1 while the replica streams or syncs");
@@ -169,7 +171,7 @@ void add_peers(Exposition& out, const Json& replicas) {
 }
 
 void add_replica(Exposition& out, const Json& status) {
-    out.one("applied_lsn", "gauge", "what readers see here", at(status, "applied"));
+    out.one("applied_lsn", "gauge", "last record that readers see here", at(status, "applied"));
     out.one("primary_end_lsn", "gauge", "last record of the primary, as last heard",
             at(status, "primary_end"));
     out.one("primary_heard_seconds_ago", "gauge", "since the primary's last message",

@@ -77,7 +77,7 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
                                               .target = name_,
                                               .result = joined ? "done" : joined.error().message,
                                               .by_peer = true});
-    if (!kept) note(NoteLevel::warning, "the audit log takes nothing", {});
+    if (!kept) note(NoteLevel::warning, "the audit log cannot be written", {});
     if (!joined) {
         return peer_auth_.refuse(
             link, incoming.from, envelope,
@@ -93,7 +93,7 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
 Status JoinHandler::why_not_invited(const Incoming& incoming, const Join& join,
                                     bool& knows_secret) {
     if (curve_key_of(join.node) != std::optional<CurveKey>(incoming.caller.curve)) {
-        return Error{Errc::refused, "it names another node than its key is of"};
+        return Error{Errc::refused, "the message names another node as its sender"};
     }
     if (incoming.caller.kind == Caller::Kind::member) return ok_status();
     const Invitation* invitation = invitation_ ? &*invitation_ : nullptr;

@@ -83,7 +83,7 @@ bool MemberListSender::takes(Link& link, const MemberLink& member, const Body& b
                                     .target = to_string(announced->key),
                                     .result = entered ? "announced" : entered.error().message,
                                     .by_peer = true});
-    note_failure("the audit log takes nothing", kept);
+    note_failure("the audit log cannot be written", kept);
     send_list(link, member);
     return true;
 }

@@ -49,9 +49,9 @@ Status leave_caller(const std::string& log_path, int kept) {
     if (null < 0 || ::dup2(null, 0) < 0 || ::dup2(*log, 1) < 0 || ::dup2(*log, 2) < 0) {
         return system_error("cannot redirect the standard streams");
     }
-    if (!close_all_but(kept)) return system_error("cannot close what was inherited");
+    if (!close_all_but(kept)) return system_error("cannot close inherited descriptors");
     ::umask(077);
-    if (::chdir("/") != 0) return system_error("cannot go to /");
+    if (::chdir("/") != 0) return system_error("cannot change the working directory to /");
     return ok_status();
 }
 

@@ -102,7 +102,7 @@ Result<AwsAccount> find_aws_account(const Location& location) {
     return Error{Errc::invalid,
                  "no credentials for S3: " +
                      (read ? keys + " has no keys under [" + name + "]" : read.error().message) +
-                     "; mend that file, or start this process again with AWS_ACCESS_KEY_ID and "
+                     "; correct that file, or start this process again with AWS_ACCESS_KEY_ID and "
                      "AWS_SECRET_ACCESS_KEY"};
 }
 

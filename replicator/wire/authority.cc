@@ -66,7 +66,7 @@ const char* why_denied(const Caller& caller, MessageType type, const AuthorityPo
         case Subject::answer:
             break;
     }
-    return "nobody asked for that";
+    return "this node sent no request for that answer";
 }
 
 const char* why_forged(const Caller& caller, const Body& body) {
@@ -79,7 +79,7 @@ const char* why_forged(const Caller& caller, const Body& body) {
                            : voters != nullptr ? &voters->from
                                                : nullptr;
     if (named == nullptr || *named == caller.node) return "";
-    return "it names another node than its key is of";
+    return "the message names another node as its sender";
 }
 
 }  // namespace tanist

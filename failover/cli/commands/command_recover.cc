@@ -11,10 +11,10 @@ constexpr Nanos kRecoveryPatience = 30s;
 void print_recovery_plan(const Json& plan) {
     const bool lost = plan.value("lost_ballot", false);
     print_line("Plan: " + text(plan, "node") +
-               (lost ? " votes again, under a promise above all that it can have forgotten"
+               (lost ? " votes again, in an epoch above any that it may have promised"
                      : " votes and is elected as if its log lacked nothing"));
     print_line("  its log ends at " + text(plan, "end") +
-               "; what it had acknowledged beyond that is not here");
+               "; later commits that it acknowledged are missing here");
     if (!plan.value("log_counts", false)) {
         print_line("  its log does not count: more of the history is at " + text(plan, "more_at"));
     }
@@ -32,8 +32,8 @@ void print_recovered(const std::string& target, const Json& result) {
 int run_recover(const RecoverOptions& options) {
     if (!options.accept_suspect && !options.dry_run) {
         return print_error({Errc::invalid,
-                            "what the node had acknowledged may be lost: --dry-run shows the plan, "
-                            "--accept-suspect is your word"},
+                            "commits that the node acknowledged may be lost: --dry-run shows the "
+                            "plan, --accept-suspect accepts the loss"},
                            options.json, kExitUsage);
     }
     const OperatorCommand command{.kind = OperatorCommand::Kind::recover,

@@ -294,7 +294,7 @@ std::string render_line(const Json& status) {
 Result<Json> parse_status(const std::string& from, const std::string& answer) {
     Json json = parse_outside_json<Json>(answer);
     if (json.is_discarded() || !json.is_object()) {
-        return Error{Errc::corrupt, from + " answered something that is no status"};
+        return Error{Errc::corrupt, from + " sent an invalid status"};
     }
     return json;
 }

@@ -91,7 +91,7 @@ void find_literal_uris(const Layout& layout, Findings& findings) {
                             "a program that does not read URIs wrote to a file named \"" + name +
                                 "\" and not to the database",
                             "let that program open " + layout.db +
-                                " without parameters, and look what is in that file"});
+                                " without parameters, and check that file's contents"});
     }
 }
 

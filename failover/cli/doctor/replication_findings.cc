@@ -27,7 +27,7 @@ void find_engine(const Layout& layout, Role role, Findings& findings) {
     const bool lives = engine_lives(layout.ship_lock());
     const std::string silence = lives && control ? why_silent(*control, role) : "";
     if (!silence.empty()) {
-        findings.push_back({check, FindingLevel::fail, silence, "let it go on, or end it"});
+        findings.push_back({check, FindingLevel::fail, silence, "resume the process, or stop it"});
     } else if (lives) {
         findings.push_back({check, FindingLevel::ok, "running", ""});
     } else if (role == Role::replica) {
@@ -45,7 +45,7 @@ void find_engine(const Layout& layout, Role role, Findings& findings) {
         findings.push_back({check, FindingLevel::warn, problem, "see " + layout.engine_log()});
     }
     if (std::string notice = control->notice(); !notice.empty()) {
-        findings.push_back({check, FindingLevel::warn, notice, "look whether this is meant"});
+        findings.push_back({check, FindingLevel::warn, notice, "check that this is intended"});
     }
 }
 

@@ -114,7 +114,7 @@ void find_database(const Layout& layout, Findings& findings) {
         find_settings_of_database(db, findings);
     } else if ((rc & 0xff) == SQLITE_BUSY) {
         findings.push_back({"locking mode", FindingLevel::fail,
-                            "another process holds the database for itself",
+                            "another process holds an exclusive lock on the database",
                             "take PRAGMA locking_mode=EXCLUSIVE out of the application"});
     } else if ((rc & 0xff) == SQLITE_NOTADB) {
         findings.push_back({"database", FindingLevel::fail, not_a_database(layout.db),

@@ -62,7 +62,7 @@ void audit_outcome(const Layout& layout, const std::string& what, const std::str
                                     .target = target,
                                     .result = outcome ? "done" : outcome.error().message});
     if (!written) {
-        note(NoteLevel::warning, "the audit log takes nothing",
+        note(NoteLevel::warning, "the audit log cannot be written",
              {{"reason", written.error().message}});
     }
 }

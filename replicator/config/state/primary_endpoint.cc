@@ -22,7 +22,7 @@ void keep_primary_endpoint(const Layout& layout, const std::string& endpoint) {
     if (path_exists(layout.primary()) && read_primary_endpoint(layout) == endpoint) return;
     const std::string line = endpoint + "\n";
     if (Status kept = replace_file(layout.primary(), view_of(line)); !kept) {
-        note(NoteLevel::warning, "not noted where the primary is",
+        note(NoteLevel::warning, "the primary's endpoint cannot be stored",
              {{"reason", kept.error().message}});
     }
 }

@@ -40,7 +40,7 @@ TEST_CASE_FIXTURE(Stuck, "recover: a voter without its ballot counts again by an
     CHECK_FALSE(is_primary(b));
     const Outcome done = run("recover c.db --accept-suspect --yes");
     CHECK_MESSAGE(done.code == 0, done.text);
-    CHECK(done.says("votes again, under a promise above all that it can have forgotten"));
+    CHECK(done.says("votes again, in an epoch above any that it may have promised"));
     CHECK(done.says("c.db counts again"));
     const Voter* next = elected({&b, &c});
     REQUIRE_MESSAGE(next != nullptr, story());

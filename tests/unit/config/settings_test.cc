@@ -86,7 +86,7 @@ archive_timeout = "1h"
 TEST_CASE("settings: an archive_command that does not name the file is refused") {
     Settings settings;
     CHECK(apply_setting(settings, "archive_command", "rsync /db /archive").error().message ==
-          "archive_command: it names the file nowhere: write %p where its path belongs");
+          "archive_command: the command lacks the file's path; write %p for it");
     CHECK(apply_setting(settings, "archive_command", "cp \"$TANIST_PATH\" /archive").ok());
     SettingsFile file;
     CHECK(starts(file.complaint("archive_timeout = \"0s\"\n"), "1: archive_timeout: 0s"));
