@@ -40,7 +40,6 @@ constexpr auto kIdleAfter = 5s;
 constexpr auto kPeerSilentAfter = 3500ms;  // then the session ends
 constexpr auto kReconnectMin = 100ms;
 constexpr auto kReconnectMax = 5000ms;
-constexpr auto kEngineIdleExit = 10s;  // of an engine that the extension started
 
 static_assert(kPeerSilentAfter > 3 * kHeartbeatIdleEvery);
 static_assert(kCreditWindowBytes >= 4 * kBodyBytesMax);

@@ -84,7 +84,6 @@ Status flatten(const std::string& path, const toml::table& table, const std::str
 }
 
 Status flatten_root(const std::string& path, const toml::table& root, std::vector<TomlEntry>& out) {
-    toml::table plain;
     for (auto&& [key, node] : root) {
         const std::string name = from_ascii(key.str());
         if (const toml::table* table = node.as_table()) {

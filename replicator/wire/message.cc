@@ -219,7 +219,7 @@ Body take_sync_ask(ByteReader& in) {
     return ask;
 }
 
-void put_sync_pages(ByteWriter& out, const SyncPages& pages) {
+void put(ByteWriter& out, const SyncPages& pages) {
     out.u32(pages.ask);
     out.u32(pages.page_bytes);
     out.u32(static_cast<uint32_t>(pages.pages.size()));
@@ -228,7 +228,6 @@ void put_sync_pages(ByteWriter& out, const SyncPages& pages) {
     if (pages.pages.size() % 2 != 0) out.u32(0);
     out.raw(pages.images);
 }
-void put(ByteWriter& out, const SyncPages& pages) { put_sync_pages(out, pages); }
 
 Result<Body> take_sync_pages(ByteReader& in, bool last) {
     SyncPages pages;
@@ -543,7 +542,7 @@ void encode_sync_pages(const Envelope& envelope, const SyncPages& pages, Bytes& 
     body_out.clear();
     body_out.reserve(16 + padded(pages.pages.size() * 4) + pages.images.size());
     ByteWriter writer(body_out);
-    put_sync_pages(writer, pages);
+    put(writer, pages);
     Envelope header = envelope;
     header.type = MessageType::sync_pages;
     header.flags = pages.last ? kSyncPagesLast : uint16_t{0};

@@ -14,11 +14,9 @@ namespace fs = std::filesystem;
 
 constexpr uint64_t kFreeBytesLeast = 64u << 20;
 
-std::string parent_of(const std::string& path) { return fs::path(path).parent_path().string(); }
-
 void find_directory(const Layout& layout, Findings& findings) {
     const std::string directory =
-        path_exists(layout.directory) ? layout.directory : parent_of(layout.db);
+        path_exists(layout.directory) ? layout.directory : directory_of(layout.db);
     // Creates a file to find out, because permissions, read-only mounts and quotas all count.
     const std::string probe = directory + "/.tanist-doctor";
     Result<File> made = File::open(probe, File::Mode::create_new);
@@ -55,7 +53,7 @@ void find_untrusted_files(const Layout& layout, Findings& findings) {
 }
 
 void find_space(const Layout& layout, Findings& findings) {
-    Result<uint64_t> free = free_bytes(parent_of(layout.db));
+    Result<uint64_t> free = free_bytes(directory_of(layout.db));
     if (!free) {
         findings.push_back({"disk space", FindingLevel::warn, free.error().message, "look there"});
         return;
@@ -81,7 +79,7 @@ void find_space(const Layout& layout, Findings& findings) {
 
 // Finds files that a program created because it did not let SQLite read a URI.
 void find_literal_uris(const Layout& layout, Findings& findings) {
-    const std::string directory = parent_of(layout.db);
+    const std::string directory = directory_of(layout.db);
     const std::string stem = "file:" + fs::path(layout.db).filename().string() + "?";
     Result<std::vector<std::string>> names = list_directory(directory);
     if (!names) return;

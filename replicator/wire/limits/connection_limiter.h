@@ -31,8 +31,7 @@ class ConnectionLimiter {
     ConnectionLimiter(const ConnectionLimiter&) = delete;
     ConnectionLimiter& operator=(const ConnectionLimiter&) = delete;
 
-    const std::string& endpoint() const { return endpoint_; }  // as bound
-    int fd() const { return fd_; }                             // readable: a new connection waits
+    int fd() const { return fd_; }  // readable: a new connection waits
     // Returns a duplicate for ZMQ_USE_FD, which libzmq closes. -1: no descriptor is left.
     int share() const;
     enum class State { open, barred, shut };
