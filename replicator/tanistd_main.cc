@@ -386,13 +386,13 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
                                             int stop_fd) {
     const Instant give_up = boot_now() + kTurnPatience;
     Instant asked = boot_now();
-    std::optional<PlaceInLine> place;
+    std::optional<WaiterLock> place;
     Result<Control> control = Control::open(layout.control(), false, false);
     while (control && engine_lives(layout.ship_lock())) {
         const auto role = static_cast<Role>((*control)->role.load());
         if (role == Role::replica || role == Role::witness) break;
         if (!place) {
-            auto taken = PlaceInLine::take(layout.ship_lock());
+            auto taken = WaiterLock::take(layout.ship_lock());
             if (taken && *taken) place = std::move(*taken);
         }
         const Instant now = boot_now();
@@ -405,7 +405,7 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
 }
 
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
-               int stop_fd, std::optional<PlaceInLine> place) {
+               int stop_fd, std::optional<WaiterLock> place) {
     // A replica takes the patterns of its primary.
     if (const auto file = read_node_file(layout.node());
         arguments.patterns && file && file->role != Role::replica) {
@@ -548,11 +548,11 @@ int serve(Arguments& arguments) {
     }
     if (!node) return fail(node.error());
     if (Status left = leave_image_layer(layout, node->role); !left) return fail(left.error());
-    std::optional<PlaceInLine> place;
+    std::optional<WaiterLock> place;
     if (arguments.engine) {
         // Take the place before this process ends or detaches, so that the process that started it
         // can see it.
-        Result<std::optional<PlaceInLine>> taken = PlaceInLine::take(layout.ship_lock());
+        Result<std::optional<WaiterLock>> taken = WaiterLock::take(layout.ship_lock());
         if (!taken) return fail(taken.error());
         if (!*taken) return kExitDone;
         place = std::move(*taken);

@@ -26,7 +26,7 @@ Result<HardStateStore> HardStateStore::open(const std::string& directory, const 
         }
     }
     const std::string path = directory + "/ballot";
-    TANIST_TRY(sync_what_was_left(path));
+    TANIST_TRY(sync_file_and_name(path));
     Result<Bytes> bytes = read_if_there(path, kHardStateFileBytes);
     if (!bytes.ok()) return std::move(bytes).error();
     const PastEvidence past{member_before, log_epoch,

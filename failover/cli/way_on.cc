@@ -96,7 +96,7 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
 }
 
 // The voters if this node votes, else the members with data.
-std::vector<Member> whom_to_ask(const MemberList& list, const Json& failover) {
+std::vector<Member> members_to_ask(const MemberList& list, const Json& failover) {
     std::vector<Member> members = list.others({});
     std::erase_if(members, [&](const Member& member) {
         if (!failover.is_object()) return member.witness;
@@ -109,7 +109,7 @@ std::vector<Member> whom_to_ask(const MemberList& list, const Json& failover) {
 
 Json way_without_primary(const Layout& layout, const Json& failover, const MemberList& keys,
                          const Asked& self) {
-    const std::vector<Member> members = whom_to_ask(keys, failover);
+    const std::vector<Member> members = members_to_ask(keys, failover);
     const std::vector<PolledStatus> answers =
         poll_status(layout, Settings{}, members, kPollPatience);
     const std::string listens = text(failover, "endpoint");

@@ -86,7 +86,7 @@ class Replay {
   private:
     // Any thread. Returns the number of bytes.
     Result<uint64_t> copy_part(size_t index) {
-        take_processor(static_cast<unsigned>(index));
+        pin_to_processor(static_cast<unsigned>(index));
         const std::string name = plan_.base.part_name(index);
         Result<PartReader> part = history_.read_part(name);
         if (!part) return std::move(part).error();

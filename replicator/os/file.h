@@ -95,7 +95,7 @@ Status make_directory(const std::string& path);  // mode 0700, name durable; may
 Status sync_directory(const std::string& path);
 // Syncs what a killed process may have left unsynced: the file's content and its name. The file may
 // be absent.
-Status sync_what_was_left(const std::string& path);
+Status sync_file_and_name(const std::string& path);
 std::string directory_of(const std::string& path);  // "." if the path names none
 Result<std::vector<std::string>> list_directory(const std::string& path);
 Status rename_path(const std::string& from, const std::string& to);

@@ -89,14 +89,14 @@ void WakePipe::notify() const {
 }
 
 bool WakePipe::drain() const {
-    char rings[256];
-    bool rung = false;
+    char bytes[256];
+    bool notified = false;
     ssize_t got;
     do {
-        got = ::read(fd_, rings, sizeof rings);
-        rung = rung || got > 0;
-    } while (got == ssize_t{sizeof rings} || (got < 0 && errno == EINTR));
-    return rung;
+        got = ::read(fd_, bytes, sizeof bytes);
+        notified = notified || got > 0;
+    } while (got == ssize_t{sizeof bytes} || (got < 0 && errno == EINTR));
+    return notified;
 }
 
 // No FUTEX_PRIVATE_FLAG: the words are in memory shared between processes.

@@ -346,7 +346,7 @@ Status sync_directory(const std::string& path) {
     return os_error("sync", path, reason);
 }
 
-Status sync_what_was_left(const std::string& path) {
+Status sync_file_and_name(const std::string& path) {
     Result<File> file = File::open_unchecked(path, File::Mode::read);
     if (file.ok()) {
         TANIST_TRY(file->sync_data());

@@ -66,7 +66,7 @@ gid_t login_group_of(uid_t user) {
 
 // Returns the first symbolic link on the way to `path` that neither root nor `owner` made. Such a
 // link lets a third user choose the file that root works on. "": there is none.
-std::string strange_link(const std::string& path, uid_t owner, int links_left) {
+std::string untrusted_link(const std::string& path, uid_t owner, int links_left) {
     for (size_t end = path.find('/', 1);; end = path.find('/', end + 1)) {
         const std::string part = path.substr(0, end);
         struct stat found {};
@@ -77,7 +77,8 @@ std::string strange_link(const std::string& path, uid_t owner, int links_left) {
             if (length <= 0 || links_left == 0) return part;
             std::string target(room.data(), static_cast<size_t>(length));
             if (target[0] != '/') target = directory_of(part) + "/" + target;
-            if (std::string strange = strange_link(target, owner, links_left - 1); !strange.empty())
+            if (std::string strange = untrusted_link(target, owner, links_left - 1);
+                !strange.empty())
                 return strange;
         }
         if (end == std::string::npos) return "";
@@ -140,7 +141,7 @@ Result<uint32_t> owner_of(const std::string& db) {
             return Error{code, "cannot examine " + directory + ": " + std::strerror(errno)};
         }
     }
-    if (const std::string link = strange_link(db, target.st_uid, kLinksMax); !link.empty()) {
+    if (const std::string link = untrusted_link(db, target.st_uid, kLinksMax); !link.empty()) {
         return Error{Errc::refused,
                      db + " leads through " + link +
                          ", a link that another user made; name the file itself: " + real};

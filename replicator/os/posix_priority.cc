@@ -14,8 +14,8 @@ namespace tanist {
 namespace {
 
 // The kernel's struct sched_attr, first version, which glibc does not declare.
-struct SchedulerWish {
-    uint32_t size = sizeof(SchedulerWish);
+struct SchedAttr {
+    uint32_t size = sizeof(SchedAttr);
     uint32_t policy = SCHED_OTHER;
     uint64_t flags = 0;
     int32_t nice = 0;
@@ -24,7 +24,7 @@ struct SchedulerWish {
     uint64_t deadline_ns = 0;
     uint64_t period_ns = 0;
 };
-static_assert(sizeof(SchedulerWish) == 48);
+static_assert(sizeof(SchedAttr) == 48);
 
 constexpr uint64_t kShortestSliceNs = 100'000;
 
@@ -41,13 +41,13 @@ void give_way(int steps) {
 
 void run_soon_after_waking() {
     errno = 0;
-    SchedulerWish wish;
-    wish.nice = ::getpriority(PRIO_PROCESS, 0);
-    wish.runtime_ns = kShortestSliceNs;
-    if (errno == 0) ::syscall(SYS_sched_setattr, 0, &wish, 0);
+    SchedAttr attributes;
+    attributes.nice = ::getpriority(PRIO_PROCESS, 0);
+    attributes.runtime_ns = kShortestSliceNs;
+    if (errno == 0) ::syscall(SYS_sched_setattr, 0, &attributes, 0);
 }
 
-void take_processor(unsigned turn) {
+void pin_to_processor(unsigned turn) {
     cpu_set_t allowed;
     if (::sched_getaffinity(0, sizeof allowed, &allowed) != 0) return;
     turn %= CPU_COUNT(&allowed);

@@ -19,6 +19,6 @@ void run_soon_after_waking();
 
 // Pins the calling thread to one allowed processor, chosen round-robin by `turn`. The scheduler may
 // otherwise leave short-lived workers on one processor while another is idle.
-void take_processor(unsigned turn);
+void pin_to_processor(unsigned turn);
 
 }  // namespace tanist

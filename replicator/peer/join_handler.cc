@@ -14,7 +14,7 @@ namespace tanist {
 namespace {
 
 using namespace std::chrono_literals;
-constexpr Nanos kLookForPrimaryEvery = 500ms;
+constexpr Nanos kJoinTickEvery = 500ms;
 
 }  // namespace
 
@@ -207,7 +207,7 @@ void JoinHandler::take_list(Link& link, const Incoming& incoming, const Envelope
 
 void JoinHandler::tick(Link& link) {
     const Instant now = boot_now();
-    if (looked_.ns != 0 && now - looked_ < kLookForPrimaryEvery) return;
+    if (looked_.ns != 0 && now - looked_ < kJoinTickEvery) return;
     looked_ = now;
     peer_auth_.reload(link);
     if (invitation_ && unix_now_ns() >= invitation_->expires_unix_ns) {

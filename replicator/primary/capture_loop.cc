@@ -401,7 +401,7 @@ void CaptureLoop::rest(bool captured) {
         return;
     }
     // A program without the extension does not tell of its close.
-    if (is_stock) watch_.arm_for_company(options_.layout.db);
+    if (is_stock) watch_.arm_for_any_access(options_.layout.db);
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::napping));
     futex_wait(&control_->wake_word, wake_word_seen_, nap);
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::awake));
@@ -425,7 +425,7 @@ void CaptureLoop::sleep_until_rung() {
     const uint32_t wake_word = control_->wake_word.load();
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::asleep));
     watch_.arm(options_.layout.db + "-wal");
-    watch_.arm_for_company(options_.layout.db);
+    watch_.arm_for_any_access(options_.layout.db);
     Nanos longest = kSleepLongest;
     if (look_again(longest)) {
         quiet_looks_ = 0;

@@ -87,7 +87,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     if (!capturer) return std::move(capturer).error();
     file_lock_.release();
     stood_at_ns_ = 0;
-    watch_.arm_for_company(db);
+    watch_.arm_for_any_access(db);
     moved_lock_ = {};
     capturer_ = std::move(capturer).value();
     options_.database_is_at_log_end = options_.barrier = false;
@@ -270,7 +270,7 @@ void CaptureLoop::stay_at_rest() {
     Nanos longest = kLooksAtRest;
     {
         const std::lock_guard lock(looking_);
-        if (stood_at_ns_ == 0) watch_.arm_for_company(db);  // else it records
+        if (stood_at_ns_ == 0) watch_.arm_for_any_access(db);  // else it records
         // settle_under_write_lock() may have attached meanwhile.
         if (at_rest_.load()) attach_if_wanted();
         if (changed_at_.ns != 0) longest = kFileSettles;

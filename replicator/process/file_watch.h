@@ -16,8 +16,8 @@ class FileWatch {
     // False: the file does not exist. Its directory is then watched for new files.
     bool arm(const std::string& path);
     // Reports when a process opens, writes, closes, moves or removes the file.
-    void arm_for_company(const std::string& path);
-    // As arm_for_company(), but stays armed until that function is called. Clears history().
+    void arm_for_any_access(const std::string& path);
+    // As arm_for_any_access(), but stays armed until that function is called. Clears history().
     void record(const std::string& path);
     // The first events since record(), in order and without repeats. C: a program that could write
     // has closed the file. W: the file was written. A: its attributes or links changed. Empty if

@@ -9,7 +9,7 @@ namespace tanist {
 
 namespace {
 
-constexpr uint32_t kCompanyEvents =
+constexpr uint32_t kAccessEvents =
     IN_OPEN | IN_CLOSE | IN_MODIFY | IN_ATTRIB | IN_MOVE_SELF | IN_DELETE_SELF;
 constexpr size_t kHistoryMax = 8;
 
@@ -29,15 +29,15 @@ bool FileWatch::arm(const std::string& path) {
     return false;
 }
 
-void FileWatch::arm_for_company(const std::string& path) {
-    if (fd_ >= 0) inotify_add_watch(fd_, path.c_str(), kCompanyEvents | IN_ONESHOT);
+void FileWatch::arm_for_any_access(const std::string& path) {
+    if (fd_ >= 0) inotify_add_watch(fd_, path.c_str(), kAccessEvents | IN_ONESHOT);
 }
 
 void FileWatch::record(const std::string& path) {
     drain();
     const std::lock_guard lock(mutex_);
     history_.clear();
-    if (fd_ >= 0) recorded_ = inotify_add_watch(fd_, path.c_str(), kCompanyEvents);
+    if (fd_ >= 0) recorded_ = inotify_add_watch(fd_, path.c_str(), kAccessEvents);
 }
 
 std::string FileWatch::history() {

@@ -37,7 +37,7 @@ std::optional<uint32_t> server_of(const std::string& path) {
     return found ? std::optional<uint32_t>(server.uid) : std::nullopt;
 }
 
-Status refuse_strange_server(const std::string& endpoint) {
+Status refuse_untrusted_server(const std::string& endpoint) {
     const std::optional<uint32_t> user = server_of(endpoint.substr(6));
     if (!user || is_trusted_user(*user)) return ok_status();
     return Error{Errc::refused, endpoint + " is served by user " + std::to_string(*user) +
@@ -60,7 +60,7 @@ Status refuse_public_path(const std::string& endpoint) {
     const std::string directory = directory_of(endpoint.substr(6));
     const Result<File> opened = File::open_directory(directory);
     if (!opened) return Error(opened.error()).in(endpoint);
-    if (opened->check_trusted()) return refuse_strange_server(endpoint);
+    if (opened->check_trusted()) return refuse_untrusted_server(endpoint);
     return Error{Errc::refused, endpoint + ": another user can put a socket in " + directory +
                                     "; choose a directory that only you can write"};
 }

@@ -17,7 +17,7 @@ namespace tanist {
 namespace {
 
 constexpr std::string_view kPrefix = "tanist/";
-constexpr int kQuestionsMost = 4096;  // the kernel also limits the queue
+constexpr int kLookupBacklog = 4096;  // the kernel also limits the queue
 
 struct AbstractAddress {
     sockaddr_un bytes{};
@@ -56,7 +56,7 @@ Result<KeyAnnouncement> KeyAnnouncement::make(const CurveKey& key, uint16_t port
     KeyAnnouncement made(::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     const auto* at = reinterpret_cast<const sockaddr*>(&address.bytes);
     if (made.fd_ < 0 || ::bind(made.fd_, at, address.size) != 0 ||
-        ::listen(made.fd_, kQuestionsMost) != 0) {
+        ::listen(made.fd_, kLookupBacklog) != 0) {
         return Error{Errc::io, std::string("cannot announce a key to other processes: ") +
                                    std::strerror(errno)};
     }
@@ -76,7 +76,7 @@ KeyAnnouncement::~KeyAnnouncement() {
 }
 
 void KeyAnnouncement::clear_queue() const {
-    for (int i = 0; i < kQuestionsMost; ++i) {
+    for (int i = 0; i < kLookupBacklog; ++i) {
         const int asker = ::accept4(fd_, nullptr, nullptr, SOCK_CLOEXEC);
         if (asker < 0) return;
         ::close(asker);

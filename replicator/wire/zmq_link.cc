@@ -38,7 +38,7 @@ namespace {
 constexpr size_t kPendingMessagesMax = 64;
 constexpr size_t kPendingBytesMax = 1u << 20;
 constexpr Nanos kBindAgain = std::chrono::milliseconds(5);
-constexpr Nanos kPeerAuthAgain = std::chrono::milliseconds(50);
+constexpr Nanos kLimiterPollEvery = std::chrono::milliseconds(50);
 // After this many messages receive() returns nothing until the next wait(). So a peer that floods
 // this node delays its other work by some milliseconds at most.
 constexpr int kReceivedAtOnce = 512;
@@ -207,7 +207,7 @@ class ZmqLink final : public Link {
         Peer* peer = peers_.find(to);
         if (peer == nullptr || reads_too_little(peer->unread)) return false;
         Outgoing message = count_unread(envelope, std::move(body), peer->unread);
-        peers_.spoken_to(*peer);
+        peers_.mark_active(*peer);
         zmq::message_t id(peer->routing_id);
         zmq::socket_t& socket = binders_[peer->binder].socket;
         binders_[peer->binder].news.taken = true;
@@ -256,11 +256,11 @@ class ZmqLink final : public Link {
         }
         if (zap_news.may_hold) zap_->serve(allowed_keys_);
         for (auto& [id, connector] : connectors_) flush(connector);
-        uint64_t rung = 0;
+        uint64_t readable = 0;
         for (size_t i = 0; i < wake.size(); ++i) {
-            rung |= uint64_t{polled_[first_wake + i].is} << i;
+            readable |= uint64_t{polled_[first_wake + i].is} << i;
         }
-        return rung;
+        return readable;
     }
 
     // Connections and binders take turns, and libzmq lets the peers of a binder take turns.
@@ -351,7 +351,7 @@ class ZmqLink final : public Link {
             // A new connection wakes this thread to count. In state `shut` only the timeout does.
             const ConnectionLimiter::State state = binder.limiter->maintain(boot_now());
             if (state != ConnectionLimiter::State::open)
-                longest = std::min(longest, kPeerAuthAgain);
+                longest = std::min(longest, kLimiterPollEvery);
             if (state == ConnectionLimiter::State::shut) continue;
             polled_.push_back({binder.limiter->fd()});
             news_.push_back(nullptr);

@@ -17,7 +17,7 @@ Peer* Peers::find(LinkId link) {
 LinkId Peers::number_of(size_t binder, const std::string& routing_id, LinkId next) {
     std::string key = std::to_string(binder) + ":" + routing_id;
     if (auto found = numbers_.find(key); found != numbers_.end()) {
-        spoken_to(peers_.at(found->second));
+        mark_active(peers_.at(found->second));
         return found->second;
     }
     if (peers_.size() >= kPeersMax) forget(recent_.back());

@@ -24,7 +24,7 @@ class Peers {
     Peer* find(LinkId link);
     // Returns the peer's number; a new peer gets `next`. Marks the peer as active.
     LinkId number_of(size_t binder, const std::string& routing_id, LinkId next);
-    void spoken_to(Peer& peer) { recent_.splice(recent_.begin(), recent_, peer.recent); }
+    void mark_active(Peer& peer) { recent_.splice(recent_.begin(), recent_, peer.recent); }
     void forget(LinkId link);
     void forget_all_of(size_t binder);
 

@@ -10,7 +10,7 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kMendPatience = std::chrono::seconds(5);
+constexpr Nanos kUnmarkPatience = std::chrono::seconds(5);
 
 // Opens the database once through SQLite: proves that it is a database, and leaves it in WAL mode.
 Status prepare_database(const InitOptions& options, const Layout& layout) {
@@ -72,7 +72,7 @@ int run_init(const InitOptions& options) {
     // A fenced primary keeps its read-only mark until `tanist unfence`.
     Result<bool> mended = false;
     if (!before || before->role == Role::primary) {
-        mended = mend_read_only(linked_sqlite(), layout.db, kMendPatience);
+        mended = unmark_read_only(linked_sqlite(), layout.db, kUnmarkPatience);
         if (!mended) return print_error(mended.error(), options.json);
     }
     Result<NodeFile> node = set_up_primary(layout);

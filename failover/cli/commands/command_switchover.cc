@@ -26,10 +26,10 @@ Result<Json> switch_over(const SwitchoverOptions& options) {
         Result<Json> result = command_node(ask, &answer);
         // With `wait_seconds` nothing was changed; a switchover is possible after that time.
         const double wait = answer.is_object() ? answer.value("wait_seconds", 0.0) : 0.0;
-        const Nanos nap = Nanos(static_cast<int64_t>(wait * 1e9)) + kWaitSlack;
-        if (result || options.dry_run || wait <= 0 || boot_now() + nap >= give_up) return result;
+        const Nanos delay = Nanos(static_cast<int64_t>(wait * 1e9)) + kWaitSlack;
+        if (result || options.dry_run || wait <= 0 || boot_now() + delay >= give_up) return result;
         if (!told) print_line("Waiting: " + result.error().message);
-        pause_for(nap);
+        pause_for(delay);
     }
 }
 

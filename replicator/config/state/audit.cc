@@ -26,7 +26,7 @@ std::string utc(int64_t unix_ns) {
 }
 
 // If two processes do this at the same time, one of the files stays short.
-Status turn_over(const std::string& path) {
+Status rotate_audit_log(const std::string& path) {
     for (int older = kAuditFilesMax; older > 1; --older) {
         const std::string newer = path + "." + std::to_string(older - 1);
         if (path_exists(newer)) TANIST_TRY(rename_path(newer, path + "." + std::to_string(older)));
@@ -50,7 +50,7 @@ Status audit(const Layout& layout, const AuditEntry& entry) {
     const Result<FileStat> commands = stat_path(path);
     if (entry.by_peer && commands && commands->bytes >= kAuditBytesMax / 2) path += ".peers";
     if (Result<FileStat> stat = stat_path(path); stat && stat->bytes >= kAuditBytesMax) {
-        TANIST_TRY(turn_over(path));
+        TANIST_TRY(rotate_audit_log(path));
     }
     return append_line(path, audit_line(entry, unix_now_ns()));
 }

@@ -26,11 +26,11 @@ Result<ShipLock> ShipLock::take(const std::string& path) {
     }
     if (!got) return std::move(got).error();
     if (!*got) {
-        std::string leader = "unknown";
-        if (auto text = read_file(path, 32)) leader.assign(text->begin(), text->end());
-        while (!leader.empty() && leader.back() == '\n') leader.pop_back();
+        std::string holder = "unknown";
+        if (auto text = read_file(path, 32)) holder.assign(text->begin(), text->end());
+        while (!holder.empty() && holder.back() == '\n') holder.pop_back();
         return Error{Errc::refused,
-                     "another process (pid " + leader +
+                     "another process (pid " + holder +
                          ") serves this database already; stop it first, or let it work"};
     }
     close_in_forked_child(lock.file_.fd());
@@ -57,7 +57,7 @@ void ShipLock::release() {
     file_.close();
 }
 
-Result<std::optional<PlaceInLine>> PlaceInLine::take(const std::string& path) {
+Result<std::optional<WaiterLock>> WaiterLock::take(const std::string& path) {
     auto file = File::open(path, File::Mode::create);
     if (!file) return std::move(file).error();
     struct flock lock = {};
@@ -65,12 +65,12 @@ Result<std::optional<PlaceInLine>> PlaceInLine::take(const std::string& path) {
     lock.l_whence = SEEK_SET;
     lock.l_len = 1;
     if (::fcntl(file->fd(), F_OFD_SETLK, &lock) != 0) {
-        if (errno == EAGAIN || errno == EACCES) return std::optional<PlaceInLine>();
+        if (errno == EAGAIN || errno == EACCES) return std::optional<WaiterLock>();
         return Error{Errc::io, path + ": cannot be locked: " + std::strerror(errno)};
     }
-    PlaceInLine place;
+    WaiterLock place;
     place.file_ = std::move(file).value();
-    return std::optional<PlaceInLine>(std::move(place));
+    return std::optional<WaiterLock>(std::move(place));
 }
 
 bool wait_readable(int fd, Nanos timeout) {

@@ -36,16 +36,16 @@ class ShipLock {
 // The right to wait for ship.lock. If several engines start while another one dies or drains, only
 // one needs to wait. This is an open file description lock on the file's first byte, independent of
 // the flock. A forked child keeps it.
-class PlaceInLine {
+class WaiterLock {
   public:
-    // Returns nothing if another process has the place.
-    static Result<std::optional<PlaceInLine>> take(const std::string& path);
-    PlaceInLine(PlaceInLine&&) noexcept = default;
-    PlaceInLine& operator=(PlaceInLine&&) noexcept = default;
+    // Returns nothing if another process holds the lock.
+    static Result<std::optional<WaiterLock>> take(const std::string& path);
+    WaiterLock(WaiterLock&&) noexcept = default;
+    WaiterLock& operator=(WaiterLock&&) noexcept = default;
     int fd() const { return file_.fd(); }
 
   private:
-    PlaceInLine() = default;
+    WaiterLock() = default;
     File file_;
 };
 

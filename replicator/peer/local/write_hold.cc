@@ -103,7 +103,7 @@ Result<bool> is_marked_read_only(const SqliteApi& api, const std::string& db) {
     return is_replica_page_1(image);
 }
 
-Result<bool> mend_read_only(const SqliteApi& api, const std::string& db, Nanos patience) {
+Result<bool> unmark_read_only(const SqliteApi& api, const std::string& db, Nanos patience) {
     Result<bool> marked = is_marked_read_only(api, db);
     if (!marked || !*marked) return marked;
     auto hold = WriteHold::take(api, db, patience);

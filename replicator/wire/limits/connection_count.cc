@@ -4,7 +4,7 @@
 
 namespace tanist {
 
-std::vector<PeerNetwork> crowds(std::vector<PeerNetwork> connections, size_t most) {
+std::vector<PeerNetwork> networks_over_limit(std::vector<PeerNetwork> connections, size_t most) {
     std::sort(connections.begin(), connections.end());
     struct ConnectionCount {
         PeerNetwork network;

@@ -20,6 +20,6 @@ struct PeerNetwork {
 constexpr size_t kBarredMax = 32;
 
 // Returns the networks with more than `most` connections, the fullest first, at most kBarredMax.
-std::vector<PeerNetwork> crowds(std::vector<PeerNetwork> connections, size_t most);
+std::vector<PeerNetwork> networks_over_limit(std::vector<PeerNetwork> connections, size_t most);
 
 }  // namespace tanist

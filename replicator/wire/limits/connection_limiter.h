@@ -43,7 +43,7 @@ class ConnectionLimiter {
     ConnectionLimiter(int fd, std::string endpoint, uint16_t port, int most)
         : fd_(fd), endpoint_(std::move(endpoint)), port_(port), most_(most) {}
     std::vector<PeerNetwork> connections() const;
-    bool let_nobody_in(bool nobody);
+    bool drop_all_new(bool drop);
     void report(State state, Instant now);
     void bar(const std::vector<PeerNetwork>& networks);
     int fd_;

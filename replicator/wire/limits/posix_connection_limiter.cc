@@ -208,8 +208,8 @@ std::vector<PeerNetwork> ConnectionLimiter::connections() const {
     return found;
 }
 
-bool ConnectionLimiter::let_nobody_in(bool nobody) {
-    if (nobody) return attach(fd_, {step(BPF_RET | BPF_K, 0)});
+bool ConnectionLimiter::drop_all_new(bool drop) {
+    if (drop) return attach(fd_, {step(BPF_RET | BPF_K, 0)});
     return barred_.empty() ? detach(fd_) : attach(fd_, filter_of(barred_));
 }
 
@@ -228,10 +228,10 @@ ConnectionLimiter::State ConnectionLimiter::maintain(Instant now) {
     if ((many || !barred_.empty()) && due) {
         counted_ = now;
         counted_at_ = lowest;
-        bar(crowds(connections(), static_cast<size_t>(most_ / kShare)));
+        bar(networks_over_limit(connections(), static_cast<size_t>(most_ / kShare)));
     }
     const bool crowded = lowest < 0 || lowest > (shut_ ? most_ * 3 / 4 : most_);
-    if (crowded != shut_ && let_nobody_in(crowded)) shut_ = crowded;
+    if (crowded != shut_ && drop_all_new(crowded)) shut_ = crowded;
     const State state = shut_ ? State::shut : barred_.empty() ? State::open : State::barred;
     report(state, now);
     return state;
