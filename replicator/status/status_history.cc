@@ -1,5 +1,6 @@
 #include "replicator/status/status_history.h"
 
+#include "replicator/base/peer_state.h"
 #include "replicator/base/text/json_text.h"
 #include "replicator/status/fields.h"
 
@@ -48,7 +49,8 @@ Facts facts_of(const Json& status) {
 
 // A replica that does not hear its primary knows nothing of the primary's commits.
 bool follows(const Json& status) {
-    return at(at(status, "engine"), "answers") == true && text(status, "state") == "connected";
+    return at(at(status, "engine"), "answers") == true &&
+           text(status, "state") == to_string(ReplicaCondition{ReplicaCondition::Link::connected});
 }
 
 std::map<std::string, double> lags_of(const Json& status) {
