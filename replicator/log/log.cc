@@ -19,7 +19,7 @@ Log::~Log() = default;
 
 namespace {
 
-// Before Tanist can go on, the operator must decide what happens to the log's directory.
+// These errors need the operator's decision about the log's directory.
 Error with_remedy(Error error, const std::string& directory) {
     if (error.code == Errc::corrupt || error.code == Errc::invalid) {
         error.message += "; nothing was changed. `tanist log verify " + directory +
@@ -252,7 +252,7 @@ Status Log::State::complete(RecordHeader& header,
     return ok_status();
 }
 
-// Shortens the buffer's last record if that pays, and returns its end.
+// Stores the buffer's last record as deltas if that is shorter. Returns the record's end offset.
 uint64_t Log::State::store_as_delta(const RecordHeader& header) {
     const size_t from = static_cast<size_t>(record_at - buffer_at);
     const ByteView stored =
@@ -282,7 +282,7 @@ Status Log::State::flush_buffer() {
     // After an error, the next call writes the same bytes to the same place again.
     TANIST_TRY(tail.write_at(buffer_at, buffer));
     const uint64_t at = std::exchange(buffer_at, buffer_at + buffer.size());
-    // The part of a long record may be overwritten, if that record is abandoned.
+    // Parts of a long record are not kept: they are overwritten if the record is abandoned.
     if (!appending)
         recent.keep({generation, segments.back().first(), at}, buffer, options.recent_bytes);
     buffer.clear();

@@ -35,11 +35,12 @@ struct LogOptions {
     // is not sealed with this key, they start a new segment.
     std::shared_ptr<const LogCipher> cipher = nullptr;
     bool seal = false;
-    // So much of the newest records stays in memory for the readers, until retain() finds the log
-    // idle.
+    // This many bytes of the newest records stay in memory for readers, until retain() finds the
+    // log idle.
     size_t recent_bytes = 0;
     // New segments store small commits as deltas, unless they are sealed. segment_bytes and
-    // retention count whole pages all the same: they bound the work of a start and of a catch-up.
+    // retention count whole pages even then, because they bound the work of a start and of a
+    // catch-up.
     bool deltas = false;
 };
 
@@ -109,8 +110,8 @@ class Log {
     ~Log();
     // Tells the log that its directory was renamed. Requires: no reader, no sync in progress.
     void moved_to(const std::string& directory);
-    // Spares the next owner the scan of open(), and sets sync_later. False: the log must be opened
-    // anew.
+    // Prepares the open log for the primary, which saves the scan of open(). Sets sync_later.
+    // False: the log must be opened again.
     bool pass_to_primary();
 
     GroupId group() const;
@@ -154,7 +155,6 @@ class Log {
     // Whether another program has removed or replaced the file that records are appended to. Then
     // nothing is durable until the log is opened again.
     bool was_removed() const;
-    // Replaces LogOptions::bytes_max.
     void set_bytes_max(uint64_t bytes);
 
     // -- archiving; any one thread.

@@ -232,8 +232,8 @@ void Log::State::write_blocks_ahead() {
     if (from < to && write_zeros(tail, from, to).ok()) blocks_to = to;
 }
 
-// A short log reuses its files, so it needs no new space. A long one gives back what deltas have
-// saved.
+// Frees the space that deltas have saved. A short log keeps that space, because it reuses its
+// files.
 void Log::State::trim_tail() {
     const uint64_t used = segments.back().end_offset;
     if (!deltas || segments.size() <= kReusedSegments || used > segments.back().file_bytes / 2 ||

@@ -122,7 +122,7 @@ struct LogReader::State {
         return MutableBytes(stored).first(bytes);
     }
 
-    // Of the record in `cached`. A delta record has its page numbers where a whole one has them.
+    // Reads from the record in `cached`. The page numbers of a delta record need no decoding.
     Status read_payload(uint64_t from, MutableBytes out) {
         const RecordHeader& header = cached->header;
         if (!cached->is_delta() || from + out.size() <= uint64_t{header.page_count} * 4) {
@@ -133,7 +133,8 @@ struct LogReader::State {
             decoded.resize(header.payload_bytes);
             TANIST_TRY(form.read_payload(from_segment, cached_at, *cached, 0, bytes));
             TANIST_TRY(deltas.decode(from_segment, cached_at, *cached, bytes, decoded));
-            // A caller that reads a part cannot check that, and a base may have come from the disk.
+            // A base from the disk may be damaged, and a caller that reads a part cannot check
+            // that.
             if (from != 0 && hash128(decoded) != header.payload_hash)
                 return Error{Errc::corrupt, "the payload does not fit its hash"};
         }
@@ -256,9 +257,8 @@ Result<LogReader::Run> LogReader::read_run(Lsn from, Lsn last, size_t bytes_max,
 Result<LogReader::Run> LogReader::State::read_records(Lsn from, Lsn end, size_t bytes_max,
                                                       Bytes& out) {
     const uint64_t start = cached_at;
-    // Bytes after the last record may be anything, so a single record is read alone. For several,
-    // the first one tells
-    // roughly how much is stored of a run.
+    // Bytes after the last record may be anything, so a single record is read alone. For several
+    // records, the first one gives an estimate of the stored size.
     const uint64_t first_bytes = form.stored_bytes(*cached);
     const uint64_t records =
         std::min(end.value - from.value + 1, bytes_max / cached->header.record_bytes());
@@ -268,7 +268,7 @@ Result<LogReader::Run> LogReader::State::read_records(Lsn from, Lsn end, size_t 
     if (!got.ok()) return std::move(got).error();
     out.reserve(out.size() + records * cached->header.record_bytes());
     Run run{from, 0};
-    uint64_t at = 0;  // of the next record, in what was read
+    uint64_t at = 0;  // offset of the next record in `bytes`
     for (Lsn lsn = from; lsn <= end; lsn = lsn.next()) {
         const ByteView left = bytes.first(*got).subspan(at);
         if (left.size() < form.head_bytes()) break;

@@ -23,7 +23,7 @@ struct LiveSegment {
     uint64_t end_offset = kRecordsAt;  // after the last record written or buffered
     RecordForm form;
     uint64_t record_bytes = 0;  // with whole pages
-    // Counts against the bounds. Sealed records are longer than whole ones.
+    // The size that counts against the bounds. Sealed records are longer than plain ones.
     uint64_t counted_bytes() const { return std::max(record_bytes, end_offset - kRecordsAt); }
     Lsn first() const { return previous.position.lsn.next(); }
 };

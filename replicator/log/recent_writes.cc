@@ -7,7 +7,7 @@ namespace tanist {
 
 // The oldest buffer becomes the next one, so a steady load allocates nothing.
 void RecentWrites::keep(const Place& at, Bytes& written, size_t bytes_max) {
-    // Readers are only a few writes behind. More buffers would only leave the processor's cache.
+    // Readers are only a few writes behind. More buffers would only cause CPU cache misses.
     constexpr size_t kWritesMax = 32;
     const std::lock_guard lock(mutex_);
     is_idle_ = false;

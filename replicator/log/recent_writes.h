@@ -20,7 +20,7 @@ class RecentWrites {
     };
     // Takes `written`, and leaves an empty buffer there. Requires: places ascend.
     void keep(const Place& at, Bytes& written, size_t bytes_max);
-    // Copies what is kept from `at` on without a hole, and returns the number of bytes.
+    // Copies the contiguous kept bytes from `at` on, and returns their number.
     size_t read(Place at, MutableBytes out) const;
     // Frees the memory if nothing was written since the last call.
     void release_if_idle();

@@ -95,7 +95,7 @@ bool apply_delta(ByteReader& steps, ByteView base, Bytes& out) {
     return true;
 }
 
-// A slot has no tag. The image of another page is a poor base, but both sides have the same one.
+// Pages may share a slot. Another page's image is a poor base, but both sides use the same one.
 Bytes& RecordDeltas::base_of(uint32_t page, uint32_t page_bytes) {
     if (page_bytes != page_bytes_) images_.clear();
     page_bytes_ = page_bytes;
@@ -128,7 +128,7 @@ Status RecordDeltas::encode(ByteView run, Bytes& out) {
 }
 
 Result<Bytes> RecordDeltas::decode(ByteView deltas) {
-    // The buffer serves each call, so a run is allocated once and at its own size.
+    // The buffer is reused, so the returned copy is the only allocation.
     run_.clear();
     DeltaDecoder decoder{ByteReader(deltas), run_};
     TANIST_TRY(walk(decoder));

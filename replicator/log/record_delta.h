@@ -3,7 +3,7 @@
 //
 // Sender and receiver each keep one object for a session, and give it the same runs in the same
 // order. If their states differ nevertheless, the hash of a header or a payload is wrong. After an
-// error the object is of no use.
+// error the object must be discarded.
 #pragma once
 
 #include <unordered_map>
@@ -16,7 +16,7 @@ namespace tanist {
 constexpr size_t kRunBytesMax = 64u << 10;     // of the records of one call
 constexpr size_t kDeltaCacheBytes = 8u << 20;  // of the images that an object keeps
 
-// Appends the steps that make `image` of `base`. Requires: both have one size, below 64 KiB.
+// Appends the steps that turn `base` into `image`. Requires: equal sizes, below 64 KiB.
 void append_delta(ByteView image, ByteView base, ByteWriter& out);
 // Takes the steps of one image from `steps`, and appends that image. False: they are malformed.
 bool apply_delta(ByteReader& steps, ByteView base, Bytes& out);

@@ -28,7 +28,7 @@ Error no_seal() {
             "somebody without the key"};
 }
 
-// A delta record uses the header's reserved bytes, which its checksum takes as zeros.
+// A delta record uses the header's reserved bytes. The checksum treats them as zeros.
 constexpr size_t kDeltaFieldsAt = 152;
 constexpr size_t kDeltaFieldsBytes = 16;
 

@@ -36,7 +36,7 @@ using StoredRead = std::function<Result<size_t>(uint64_t offset, MutableBytes ou
 
 // corrupt: the segment ends before `out` is full.
 Status read_stored(const StoredRead& read, uint64_t offset, MutableBytes out);
-// Makes the header in `head` that of a delta record with this stored payload.
+// Marks the header in `head` as a delta record with this stored payload.
 void mark_as_delta(ByteView stored_payload, MutableBytes head);
 
 class RecordForm {

@@ -49,7 +49,7 @@ struct Spot {
     enum class Kind { good, empty, broken_header, broken_payload };
     Kind kind = Kind::empty;
     RecordHeader header;        // good and broken_payload
-    uint64_t stored_bytes = 0;  // the same
+    uint64_t stored_bytes = 0;  // good and broken_payload
     std::string why;
 };
 

@@ -11,7 +11,7 @@ constexpr uint32_t kKeptPageBytes = 4u << 20;
 
 Error malformed_delta() { return {Errc::corrupt, "the deltas of a record do not make its pages"}; }
 
-// GCC 12's std::ranges::copy takes constant bytes one by one.
+// GCC 12's std::ranges::copy copies const bytes one by one.
 uint8_t* copy_bytes(ByteView from, uint8_t* to) { return std::copy(from.begin(), from.end(), to); }
 
 size_t list_bytes(const RecordHeader& header) {
@@ -90,7 +90,7 @@ Status StoredDeltas::decode_entry(const StoredRead& read, uint64_t at, ByteView 
     return ok_status();
 }
 
-// The same for a record that must be read first.
+// Like decode_entry(), but reads the record from the segment first.
 Status StoredDeltas::load(const StoredRead& read, uint64_t at, Page& page, uint32_t depth) {
     Bytes stored(kRecordHeaderBytes);
     TANIST_TRY(read_stored(read, at, stored));

@@ -17,11 +17,11 @@ constexpr uint32_t kDeltaChainMax = 128;
 class StoredDeltas {
   public:
     // Returns the stored payload for the record at offset `at`, valid until the next call. Empty:
-    // deltas do not pay, and the record is stored whole. Requires: the record stays in the segment,
-    // since later ones build on it.
+    // deltas save no space, and the record is stored whole. Requires: the record stays in the
+    // segment, since later ones build on it.
     ByteView encode(const RecordHeader& header, ByteView payload, uint64_t at);
-    // Fills `payload`, which has head.header.payload_bytes. `read` serves bases that are not kept.
-    // Accepts any `stored`, and compares no hash. Errors: corrupt, and those of `read`.
+    // Fills `payload`, which has head.header.payload_bytes. `read` fetches bases that are not
+    // cached. Accepts any `stored`, and compares no hash. Errors: corrupt, and those of `read`.
     Status decode(const StoredRead& read, uint64_t at, const StoredHead& head, ByteView stored,
                   MutableBytes payload);
 
