@@ -80,7 +80,7 @@ struct ControlCommitLsn {
     std::atomic<uint32_t> reserved;
     std::atomic<uint64_t> lsn;
 };
-// More entries than commits can become visible while one committer wakes up. If an entry is
+// The table outlasts the commits that become visible while one committer wakes up. If an entry is
 // overwritten, its committer only waits longer.
 constexpr size_t kCommitLsns = 512;
 
@@ -291,7 +291,7 @@ struct ControlBlock {
     std::atomic<uint32_t> failover_sequence;
     std::atomic<uint8_t> failover[kFailoverTextBytes];
 
-    // The engine's notice of its death (base/death_notice.h).
+    // The engine's notice of its death (os/death_notice.h).
     std::atomic<uint32_t> engine_life;
 
     uint8_t reserved6[1028];
@@ -306,9 +306,9 @@ struct ControlBlock {
     // 1 while no program has the database open and the engine has closed it too. The database is
     // then one file, without a WAL. Futex word.
     std::atomic<uint32_t> at_rest;
-    // The VFS adds 1 to last_closes when the last connection through it has closed, and before the
-    // first one reads. The engine copies that number to last_closes_done, a futex word, once the
-    // database is at rest or in use.
+    // The VFS adds 1 to last_closes after its last connection has closed, and before its first one
+    // reads. The engine copies that number to last_closes_done, a futex word, once the database is
+    // at rest or in use.
     std::atomic<uint32_t> last_closes;
     std::atomic<uint32_t> last_closes_done;
     uint32_t reserved4;
@@ -321,7 +321,7 @@ struct ControlBlock {
     std::atomic<uint64_t> commit_policy;
     std::atomic<uint64_t> max_lag;
 
-    // Replica: the apply_delay in force, and 1 while an operator holds it.
+    // Replica: the apply_delay in force, and 1 while an operator holds the replica.
     std::atomic<uint64_t> apply_delay_ns;
     std::atomic<uint32_t> held;
     uint32_t reserved5;
@@ -343,8 +343,8 @@ struct ArchiveReport {
     uint64_t failures = 0;
     uint64_t lost = 0;      // records that left the log before they were archived
     std::string failing;    // why archiving fails now; "": it does not
-    Instant due = {};       // since when records should be in the archive and are not; zero: none
-    uint64_t settings = 0;  // archive_settings_hash() of those in force
+    Instant due = {};       // when the archive became overdue; zero: it is not
+    uint64_t settings = 0;  // archive_settings_hash() of the settings in force
 };
 
 // A consistent copy of the capture group.
@@ -365,7 +365,7 @@ struct WalMoment {
     bool operator==(const WalMoment&) const = default;
 };
 
-// The WAL with these salts began directly behind the place `after`.
+// The WAL with these salts began directly after the place `after`.
 struct WalBegun {
     uint32_t salt1 = 0;
     uint32_t salt2 = 0;
@@ -428,7 +428,7 @@ class Control {
     // engine is working right now, or dead.
     bool wake_engine(bool urgent) const;
     // Counts a visible commit that waits for replicas. True: the caller must wake the engine.
-    // False: another commit wakes the engine for this one too, or the engine comes by itself.
+    // False: another commit wakes the engine for this one too, or the engine wakes by itself.
     bool count_waiting() const;
     // Engine. From now on the commit that reaches the count `complete_at` wakes the engine. Commits
     // counted before this call do not: check batch_is_complete() afterwards.
@@ -469,7 +469,7 @@ class Control {
     static std::string text(const std::atomic<uint8_t>* field, size_t bytes);
     // Engine: true when no client holds its presence flock.
     bool nobody_present();
-    // Client: true if nobody was present before this one.
+    // Client: true if no other client was present at open().
     bool came_first() const { return came_first_; }
     // True if the file was deleted or replaced. Other processes may then have mapped another block.
     bool was_removed() const { return !file_.is_in_place(); }

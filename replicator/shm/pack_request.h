@@ -1,6 +1,6 @@
-// How a process learns the LSN that covers a commit to a database of a group. Requests go through
-// a FIFO, and answers through the control block. Either may be lost, so the process repeats its
-// request. Neither side keeps anything that the death of the other could leave behind.
+// Tells a process the LSN that covers a commit to a database of a group. Requests go through a
+// FIFO, and answers through the control block. Either may be lost, so the process repeats its
+// request. If one side dies, the other has nothing to clean up.
 #pragma once
 
 #include <optional>

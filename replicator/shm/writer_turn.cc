@@ -25,7 +25,7 @@ void WriterTurn::insist(ControlTurn& turn) {
     ours_ = enter(turn);
 }
 
-// Behind one long transaction a writer does not starve, and its busy timeout must not grow.
+// A wait for one long transaction is not starvation, and must not extend the busy timeout.
 void WriterTurn::was_refused(uint32_t change, Instant now) {
     if (first_refusal_.ns == 0) first_refusal_ = now;
     const bool others_commit = std::exchange(refused_at_change_, change) != change;
@@ -57,7 +57,7 @@ bool WriterTurn::enter(ControlTurn& turn) const {
         const Instant now = boot_now();
         const Instant since{turn.since_ns.load(std::memory_order_relaxed)};
         if (holder == 0 || now - since > kLongest) {
-            // Set the time first: nobody may take the new holder for an old one.
+            // Set the time first, so that no other writer sees the new turn as expired.
             turn.since_ns.store(now.ns, std::memory_order_relaxed);
             if (!turn.holder.compare_exchange_strong(holder, self_)) continue;
             return true;
