@@ -45,7 +45,7 @@ class OverwriteWatch {
     int fd_ = -1;
     std::shared_ptr<void> first_page_;
     bool is_marked_ = false;
-    uint32_t page_bytes_ = 4096;              // until a commit tells
+    uint32_t page_bytes_ = 4096;              // a guess until the first commit
     std::array<uint32_t, kPages> written_{};  // by page number modulo kPages
 };
 

@@ -35,7 +35,7 @@ void OverwriteWatch::follow(const SharedLock& file) {
     take_truncation();
 }
 
-// An empty file takes no mark, so each call tries again.
+// An empty file cannot be marked, so each call tries again.
 bool OverwriteWatch::take_truncation() {
     char found = kPrivateMark;
     const bool is_lost =

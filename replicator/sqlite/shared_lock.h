@@ -40,8 +40,8 @@ class SharedLock {
     // While the lock is taken, SQLite does not treat a closing connection as the last one.
     Status take();
     void release();
-    // Releases the lock and runs `work` while no connection exists or can be opened. False: there
-    // is one. Requires: this process has no connection.
+    // Releases the lock and runs `work` while no connection exists or can be opened. False: a
+    // connection exists. Requires: this process has no connection.
     Result<bool> while_alone(const std::string& path, const std::function<Status()>& work);
 
   private:

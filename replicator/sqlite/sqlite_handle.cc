@@ -42,7 +42,6 @@ struct Row {
     int rc = SQLITE_OK;
 };
 
-// Returns the first column of the first row.
 Row first_row(const SqliteApi& api, sqlite3* db, const char* sql) {
     Row row;
     sqlite3_stmt* statement = nullptr;

@@ -27,9 +27,9 @@ class Statements {
     Statements(const Statements&) = delete;
     ~Statements();
 
-    // `sql` is a literal: its address finds the statement again. Empty bytes are NULL.
+    // `sql` must be a literal: its address is the cache key. Empty bytes are bound as NULL.
     Status run(const char* sql, Values values = {}, const Visit& visit = {});
-    // A statement has failed, so SQLite may have rolled the transaction back.
+    // True if a statement has failed. SQLite may then have rolled the transaction back.
     bool failed() const { return failed_; }
 
   private:
