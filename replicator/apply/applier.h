@@ -23,9 +23,9 @@ struct ApplyOutcome {
     std::string sync_reason;
 };
 
-// The commit whose outcome only a primary knows, of a log that ends at `end`. Every later record
-// settles a commit, except an EPOCH that names no place in a WAL: its writer may not have shown the
-// commit (primary/barrier_shipper.h).
+// The last commit up to `end`, if only a primary knows its outcome. Every later record settles a
+// commit, except an EPOCH that names no place in a WAL: its writer may not have shown the commit
+// (primary/barrier_shipper.h).
 std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end);
 
 class Applier {

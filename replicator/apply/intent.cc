@@ -114,11 +114,11 @@ void IntentFile::speaks_of(const std::string& db_path) {
 
 Status IntentFile::write_at_rest(const Intent& intent, bool durable) {
     const Result<FileStat> written = stat_path(db_path_);
-    // A clock that was set back does not pass it for long. The next start then syncs.
+    // The wait is bounded, because the clock may have been set back. The next start then syncs.
     for (int i = 0; i < kFileClockTicksMost; ++i) {
         const Result<FileStat> own = file_.stat();
         if (!written || !own || own->modified_ns > written->changed_ns) break;
-        // Since Linux 6.13 a file whose time was read gets a finer one with its next write.
+        // Since Linux 6.13, a write after a stat() gets a fine-grained timestamp.
         if (i > 0) pause_for(kFileClockTick);
         std::array<uint8_t, 1> same{};
         if (!file_.read_at(0, same) || !file_.write_at(0, same)) break;

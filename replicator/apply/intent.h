@@ -53,9 +53,9 @@ class IntentFile {
     // Later writes record the inode of the file that is at `db_path` now; 0 if there is none.
     void speaks_of(const std::string& db_path);
     Status write(const Intent& intent, bool durable);
-    // As write(), when nobody writes the database any more. Waits some milliseconds until the clock
-    // of files has passed its last change, so that the intent is older than every later change: see
-    // sync/own_database.h.
+    // Like write(), for a database that is no longer written. Waits some milliseconds, until the
+    // file clock has passed the database's last change. The intent is then newer than that change:
+    // see sync/own_database.h.
     Status write_at_rest(const Intent& intent, bool durable);
 
   private:

@@ -17,7 +17,6 @@ Error wrong_payload(const RecordHeader& record) {
 
 }  // namespace
 
-// Reads the payload into the lent memory.
 Result<std::vector<Pgno>> LogPages::take_payload(const RecordHeader& record, ByteView* kept) {
     const MutableBytes payload =
         kept_.subspan(kept_bytes_, static_cast<size_t>(record.payload_bytes));
@@ -28,7 +27,6 @@ Result<std::vector<Pgno>> LogPages::take_payload(const RecordHeader& record, Byt
     return decode_page_list(record, payload.first(size_t{record.page_count} * 4));
 }
 
-// Reads the payload piece by piece.
 Result<std::vector<Pgno>> LogPages::check_payload(const RecordHeader& record) {
     Hasher128 hasher;
     Bytes piece(std::min<uint64_t>(kReplayReadBytes, record.payload_bytes));
