@@ -23,7 +23,6 @@ bool is_plain_page_1(ByteView page) {
            std::memcmp(page.data(), kDatabaseMagic.data(), kDatabaseMagic.size()) == 0;
 }
 
-// Releases the locks on every return path.
 class Held {
   public:
     Held(SqliteHandle& handle, int first, int count)
