@@ -1,7 +1,7 @@
-// The first step of an elected replica whose log ends in a commit that nobody may have confirmed.
-// If readers saw that commit now, a later election could still take it back. So this class appends
-// the epoch's barrier and ships the log, while the database stays that of a replica. When the
-// barrier is confirmed, the node applies its log and starts an engine.
+// The first step of an elected replica whose log ends in a commit that may be unconfirmed. If
+// readers saw that commit now, a later election could still take it back. So this class appends the
+// epoch's barrier and ships the log, while the database stays that of a replica. When the barrier
+// is confirmed, the node applies its log and starts an engine.
 //
 // A crash leaves a replica whose log has one more EPOCH record.
 #pragma once
@@ -24,11 +24,11 @@ class BarrierShipper {
     // Both references must outlive this object. Requires: the replica has stopped.
     BarrierShipper(Control& control, RoleHost& host);
     ~BarrierShipper();
-    // The barrier is of `node.epoch`, and durable on return.
+    // Appends the barrier of `node.epoch`, durably, and starts shipping.
     Status start(const SqliteApi& api, const Layout& layout, const Settings& settings,
                  const NodeFile& node);
     const failover::LogState& log_state() const { return state_; }  // never changes after start()
-    void beat();  // shows the status that the daemon lives
+    void beat();                                                    // heartbeat for the status
 
   private:
     Status append_barrier(Epoch epoch);

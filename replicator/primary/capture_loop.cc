@@ -15,23 +15,22 @@ using namespace std::chrono_literals;
 
 constexpr Nanos kNapShortest = 300us;
 constexpr Nanos kNapLongest = 4ms;
-// If a look finds commits at shorter distances than this, the naps grow. Each batch costs the
-// replica a sync, and both nodes several wake-ups. A commit that waits ends the nap.
+// If commits are closer together than this, the poll interval grows. Each batch costs the replica a
+// sync, and both nodes several wake-ups. A commit that waits ends the pause.
 constexpr Nanos kBusyCommitEvery = 600us;
 // How many looks in a row must find nothing before the thread sleeps. While programs notify, the
 // ship thread captures, and one look is enough.
 constexpr int kQuietLooks = 3;
-constexpr Nanos kSleepLongest = 1s;      // the engine's beat
+constexpr Nanos kSleepLongest = 1s;      // the engine's heartbeat
 constexpr Nanos kNapBeforeRest = 100ms;  // while nobody uses the database
 constexpr Nanos kSleepInTrouble = 50ms;
 // A file watch fires when frames are written. The commit is visible only after its writer's fsync,
 // which no watch reports. So look again after this share of the time since the first sight.
 constexpr Nanos kBegunLook = 200us;
 constexpr int kBegunShare = 32;
-// If everything is written back, another program's checkpoint that waits for the engine writes
-// nothing. So no watch reports it. This matters while there are writers. Without a watch (the user
-// has no inotify instance left), commits are found in the same way. Look again after this share of
-// the time since the last commit.
+// Other programs' checkpoints may wait for the engine without writing, so no watch reports them.
+// Without a watch (no inotify instance is left), commits are not reported either. So the thread
+// polls, after this share of the time since the last commit.
 constexpr int kQuietShare = 8;
 constexpr Nanos kQuietShortest = 10ms;
 constexpr int kUnwatchedShare = 64;
@@ -51,8 +50,8 @@ constexpr Nanos kQuietFor = 200ms;
 constexpr Nanos kQuickSync = 3ms;
 constexpr Nanos kMarkPatience = 200ms;
 
-// A restored file brings the read-only mark of its origin, or lacks ours. A change of role shows
-// the role before it takes the WRITE lock for the mark, so the role is read again under that lock.
+// A restored file may have the wrong read-only mark. A change of role publishes the role before it
+// takes the WRITE lock for the mark, so the role is read again under that lock.
 Status fit_mark_to_role(const SqliteApi& api, const Layout& layout, const Control& control) {
     const Result<bool> marked = is_marked_read_only(api, layout.db);
     if (!marked) return marked.error();
@@ -88,7 +87,7 @@ CaptureLoop::~CaptureLoop() { stop(); }
 
 Status CaptureLoop::start() {
     control_.set_notice("");
-    control_.set_problem("");  // of an engine before this one
+    control_.set_problem("");  // left by an earlier engine
     TANIST_TRY(attach({.create = true, .switch_to_wal = true, .busy_timeout_ms = 5000}));
     if (!watch_.works()) {
         note(NoteLevel::warning, "commits of other programs are looked for, not waited for",
@@ -175,7 +174,7 @@ void CaptureLoop::run() {
 }
 
 void CaptureLoop::capture_once() {
-    // Read before the look: a later wake-up, for a commit that the look missed, then ends the nap.
+    // Read before the look: a later wake-up, for a commit that the look missed, then ends the wait.
     wake_word_seen_ = control_->wake_word.load();
     uint64_t barriers = barriers_asked_.load();
     bool captured;

@@ -6,11 +6,10 @@
 // file that people may copy, replace or delete, as without replication. capture_rest.cc has this
 // half.
 //
-// Pacing: after a commit the thread naps, longer at higher commit rates. So not every commit of a
-// busy writer has to wake it, and the log and the replicas get batches. If nothing came, the thread
-// arms the wake word and the file watch and sleeps. So a lone commit is captured at once, and many
-// commits in batches of about a millisecond. Longer naps would let the WAL grow, because its
-// restart waits for them.
+// Pacing: after a commit the thread polls, at longer intervals for higher commit rates. So a busy
+// writer need not wake it, and the log and the replicas get batches. If nothing came, the thread
+// arms the wake word and the file watch and sleeps. A lone commit is thus captured at once, and
+// many commits in batches of up to 4 ms. Longer intervals would delay the restart of the WAL.
 #pragma once
 
 #include <atomic>
@@ -68,7 +67,7 @@ class CaptureLoop {
     ~CaptureLoop();
     Status start();  // opens the database and the capturer; then runs the thread
     void stop();     // captures what is visible, writes the clean stop
-    // Instead of start(), if nobody can write to the database: every barrier has passed.
+    // Call instead of start() if the database is read-only. Every barrier then counts as passed.
     void expect_no_commits() { view_.barriers_done.store(UINT64_MAX); }
     const CaptureView& view() const { return view_; }
     void set_needed(Lsn lsn) { view_.needed_lsn.store(lsn.value, std::memory_order_relaxed); }
@@ -76,7 +75,7 @@ class CaptureLoop {
     void set_verifier_needs(Lsn lsn) { view_.verifier_lsn.store(lsn.value); }
     // The log has everything that is visible at this call once barrier_passed(number) is true.
     uint64_t request_barrier();
-    // Requests one and waits for it, by calls of `pause`. Errors: busy, and those of `pause`.
+    // Requests a barrier and calls `pause` until it has passed. Errors: busy, and those of `pause`.
     Status await_barrier(Nanos patience, const std::function<Status(Nanos)>& pause);
     // Appends an EPOCH record of the present epoch as soon as no commit is held back.
     void request_epoch_record();
@@ -88,8 +87,8 @@ class CaptureLoop {
     // commits found here.
     void look_here();
     void sync_from_here();
-    // For a change of role, whose write lock makes each attempt to close the database fail slowly.
-    // Waits for an attempt that is under way.
+    // Keeps the database open during a change of role, whose write lock would make each close fail
+    // slowly. Waits for a close that is under way.
     void keep_open(bool keeps);
     // Captures on the calling thread. Returns the LSN that covers every visible commit, if there is
     // one.
@@ -127,7 +126,7 @@ class CaptureLoop {
     void leave_moved_file();
     void publish_problem(const std::string& sentence);
     bool look();
-    void pace_naps(uint64_t commits);  // one poll; true when something was captured or settled
+    void pace_naps(uint64_t commits);
     bool look_and_tell();
     void mark_epoch();
     bool note_and_look();
@@ -170,9 +169,9 @@ class CaptureLoop {
     std::shared_ptr<OverwriteWatch> overwrites_ = std::make_shared<OverwriteWatch>();
     bool stood_in_use_ = false;  // a program has reopened that file, still unchanged
     FileStat changed_to_;        // a changed file, as last seen...
-    Instant changed_at_;         // ...and since when it looks like that
+    Instant changed_at_;         // ...and when it last changed
     Instant rest_not_before_;
-    Instant alone_since_;  // zero: another program has the database open, or had just now
+    Instant alone_since_;  // zero: another program has or just had the database open
     FileUse file_use_;
     bool leaves_readers_ = false;  // readers of the former file must close first
     std::atomic<bool> at_rest_{false};

@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Nanos kLooksAtRest = 1s;  // the engine's beat
+constexpr Nanos kLooksAtRest = 1s;  // the engine's heartbeat
 constexpr Nanos kRestAgainAfter = 1s;
 // A program that opens the database for each statement comes back within this time. SQLite's last
 // close locks the file for a moment, which gives an error to a program without a busy timeout.
@@ -25,8 +25,8 @@ bool same_file_state(const FileStat& a, const FileStat& b) {
     return a.inode == b.inode && a.bytes == b.bytes && a.modified_ns == b.modified_ns;
 }
 
-// Whether a program closed the file before anybody wrote it. Otherwise a WAL beside a restored file
-// is that file's own: it came with the backup, or later.
+// True if a program closed the file before it was overwritten. Otherwise a WAL beside a restored
+// file belongs to that file: it came with the backup, or later.
 bool was_closed_first(const std::string& history) {
     return history.starts_with("C") || history.starts_with("AC");
 }
@@ -51,8 +51,8 @@ void let_program_build_index(const std::string& db, const SharedLock& file) {
 
 }  // namespace
 
-// The file at the path may be another database than the one that was left. The Capturer compares it
-// with the note of its clean stop, and begins anew if it is another one.
+// The file at the path may have been replaced. The Capturer compares it with the note of the clean
+// stop, and logs a gap if it differs.
 Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const std::string& db = options_.layout.db;
     if (!options_.database_is_at_log_end && !has_company()) TANIST_TRY(refuse_foreign_writers(db));
@@ -97,7 +97,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
 }
 
 // SQLite itself leaves a file alone that was moved since it was opened. But it deletes the WAL by
-// name. If somebody removed our WAL, a file of that name may belong to other programs.
+// name. If our WAL was removed, a file of that name may belong to other programs.
 void CaptureLoop::detach() {
     capturer_.reset();
     if (wal_is_ours()) {
@@ -173,14 +173,14 @@ CaptureLoop::Company CaptureLoop::release(bool program_closes) {
     return back ? Company::unknown : Company::none;
 }
 
-// Without the engine, the last close would have removed the WAL. So people may restore the file
-// now, and the WAL must go before the next program reads. A program without the extension does not
-// wait for that.
+// Without the engine, the last close would have removed the WAL. Users may therefore restore the
+// file now, and the WAL must be removed before the next program reads. A program without the
+// extension does not wait for that.
 bool CaptureLoop::leave_stale_wal() {
     if (!capturer_ || keeps_open_.load() || has_connections()) return false;
     leave_moved_file();
     const bool is_awaited = control_->last_closes.load() != control_->last_closes_done.load();
-    // A program that is present is about to ask: as the first one to open, or after it has left.
+    // A program with the extension is about to send a request, for its first open or last close.
     const bool is_present = has_company();
     if (!capturer_ || (is_present && !is_awaited)) return false;
     if (capturer_->check_file(is_awaited && !is_present) != FileChange::restored) return false;
@@ -290,7 +290,7 @@ void CaptureLoop::attach_if_wanted() {
 }
 
 // Requires: at rest. A program that has just opened the database has not written much yet, and
-// nobody deletes its WAL (file_lock_).
+// file_lock_ keeps its WAL from being deleted.
 bool CaptureLoop::is_wanted() {
     const std::string& db = options_.layout.db;
     // In one process, SQLite connections share the wal-index, even one whose file was removed.
@@ -311,7 +311,7 @@ bool CaptureLoop::is_wanted() {
     }
     control_->last_closes_done.store(closes);
     futex_wake_all(&control_->last_closes_done);
-    // A WAL that no program has left may be a part of a backup that is being copied in.
+    // If no program has left this WAL, it may be part of a backup that is still being copied.
     const Result<FileStat> wal = stat_path(db + "-wal");
     const bool is_young =
         wal && std::chrono::abs(Nanos(file_clock_ns() - wal->changed_ns)) < kFileSettles;

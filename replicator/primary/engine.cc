@@ -93,10 +93,9 @@ struct Engine::State {
     void fence(const Superseded& news);
 };
 
-// Was this node superseded while it was away? This is asked before a new boot begins an epoch,
-// whose number may be the new primary's, and before the application may write. If it was, the
-// engine only runs until all writes here are refused, as if it heard of it later. With a host, the
-// host has asked already.
+// Checks whether this node was superseded while it was away. The check must precede writes and the
+// epoch of a new boot, whose number may be the new primary's. A superseded engine only fences the
+// node and leaves. A host has done this check already.
 Status Engine::State::enter() {
     if (options.host == nullptr && !node.boot.empty()) {
         auto news = find_newer_epoch(layout, options.settings, node, &options.furthest);
@@ -337,8 +336,8 @@ bool Engine::State::idle_long_enough() {
     return now - idle_since >= options.settings.engine_idle_exit;
 }
 
-// An engine that was started for an application makes way for a service, which can do the same.
-// Another such engine leaves the line at once if it finds this one at work. A service stays.
+// An engine that an application started yields to a service. Only a service stays in line for the
+// lock; another application's engine leaves the line at once.
 bool Engine::State::makes_way() {
     if (!options.leave_when_idle) return false;
     const Instant now = boot_now();

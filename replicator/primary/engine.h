@@ -37,7 +37,7 @@ struct EngineOptions {
     // Voters elect the primary. Only a token begins an epoch; an engine without one ships nothing.
     bool elected = false;
     bool holds_epoch = true;
-    Position furthest = {};              // of the members' logs, if the host has asked them
+    Position furthest = {};  // the furthest end of the members' logs, if the host has asked
     std::shared_ptr<Log> log = nullptr;  // just promoted: still open from the replica
 };
 

@@ -38,7 +38,7 @@ struct WalEnd {
 struct OwnPlace {
     enum class Kind {
         covered,  // the database has all that the log has, or more: capture goes on
-        behind,   // all records behind `from` must be replayed
+        behind,   // all records after `from` must be replayed
         unknown,  // the log knows nothing of the database's WAL
     };
     Kind kind = Kind::covered;
@@ -51,9 +51,9 @@ using ShowsCommit = std::function<Result<bool>(const RecordHeader&)>;
 // would.
 Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& shows);
 
-// Replays what the database lacks, as one commit. Returns how many commits of the log that were;
-// zero: none were missing. `begun`: from shm/waited.h. corrupt: the database's place in the log is
-// unknown. busy: another program writes the database.
+// Replays the commits that the database lacks as one commit, and returns their number. `begun`:
+// from shm/waited.h. corrupt: the database's place in the log is unknown. busy: another program
+// writes the database.
 Result<uint64_t> replay_local_log(const SqliteApi& api, const std::string& db_path, Log& log,
                                   const std::optional<WalBegun>& begun);
 

@@ -1,5 +1,5 @@
-// A range of pages for whose comparison the verifier waits. Any member can send answers at any
-// time, so each one is checked here before it is kept.
+// The range of pages that the verifier is comparing. Any member can send answers at any time, so
+// each one is checked here before it is kept.
 #pragma once
 
 #include <algorithm>

@@ -129,7 +129,7 @@ void ShipLoop::run() {
     }
 }
 
-// An established connection holds no message back, so nothing is in its way.
+// Only a connection that still holds a message back can have an obstacle.
 void ShipLoop::tick(Peer& peer) {
     const bool waits = peer.main != 0 && link_->holds(peer.main);
     std::string obstacle = waits ? link_->obstacle(peer.main) : "";
@@ -271,8 +271,8 @@ void ShipLoop::receive_all() {
     }
 }
 
-// Does the replica have a record that this node wrote and lost, other than by a power cut? A power
-// cut ends the epoch, and takes only records after `synced`.
+// True if the replica has a record that this node wrote and lost, other than by a power cut. A
+// power cut ends the epoch, and loses only records after `synced`.
 bool ShipLoop::was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const {
     if (!options_.began || !peer_auth_->may_lead(peer.server)) return false;
     if (welcome.end.epoch != options_.self.epoch)

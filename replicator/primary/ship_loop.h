@@ -43,7 +43,7 @@ struct ShipLoopOptions {
     // Called on the ship thread when the state of a member changes.
     std::function<void(const std::string& endpoint, PeerState state)> reported =
         [](const auto&...) {};
-    // The epoch and the log's end that the engine found. Nothing: replicas may rightly be ahead.
+    // The epoch and the log's end at the engine's start. Nothing: replicas are allowed to be ahead.
     std::optional<Position> began = {};
 };
 
@@ -83,7 +83,7 @@ class ShipLoop {
         NodeKey answered_as;    // in its last WELCOME
         unsigned attempts = 0;  // connections opened
         NodeKey server;         // the key that the present connection expects
-        std::string same_as;    // set if this node is reached by another endpoint: that one
+        std::string same_as;    // the other endpoint of the same node, if there is one
         Instant same_since{0};
     };
 
@@ -148,9 +148,9 @@ class ShipLoop {
     std::vector<std::unique_ptr<Peer>> peers_;
     std::map<LinkId, Peer*> by_link_;
     std::vector<std::string> endpoints_;
-    std::string own_endpoint_;  // what members are told of this node
+    std::string own_endpoint_;  // the address that members get for this node
     std::vector<Member> witnesses_;
-    std::optional<Bytes> members_file_;  // as it was when it needed no change
+    std::optional<Bytes> members_file_;  // its content when it last needed no change
     bool has_members_ = false;
     Instant members_looked_{0};
     Instant list_looked_{0};

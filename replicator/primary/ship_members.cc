@@ -1,4 +1,4 @@
-// The ship thread and the member list: whom it ships to, and what it adds to the list.
+// The ship thread reads its peers from the member list, and completes that list.
 #include <algorithm>
 #include <utility>
 
@@ -12,7 +12,7 @@ namespace tanist {
 constexpr Nanos kMembersEvery = std::chrono::milliseconds(500);
 
 PrimaryIdentity primary_identity(const NodeFile& node, const NodeKey& key) {
-    // The same for all ship loops of this process, one after the other.
+    // All ship loops of this process use the same number.
     static const auto process = static_cast<uint32_t>(random_u64()) | 1;
     return {.cluster = node.cluster,
             .group = node.group,
@@ -22,8 +22,8 @@ PrimaryIdentity primary_identity(const NodeFile& node, const NodeKey& key) {
             .process = process};
 }
 
-// Enters what only the running primary knows: its address, the replicas of its settings, and the
-// keys that plain members answered with.
+// Adds the facts that only the running primary knows: its address, the replicas of its settings,
+// and the keys that plain members answered with.
 void ShipLoop::complete(MemberList& list) const {
     const auto has = [](const std::vector<std::string>& all, const std::string& one) {
         return std::find(all.begin(), all.end(), one) != all.end();
@@ -55,8 +55,8 @@ void ShipLoop::complete(MemberList& list) const {
     }
 }
 
-// A new primary signs the list anew, so that it outranks the lists of all earlier ones. That waits
-// for the second look: during the first, writers wait for this engine.
+// A new primary signs the list again, so that it outranks the lists of earlier primaries. The
+// second call does that, because writers wait for this engine during the first.
 void ShipLoop::reload_members() {
     const Instant now = boot_now();
     if (members_looked_.ns != 0 && now - members_looked_ < kMembersEvery) return;
@@ -71,7 +71,7 @@ void ShipLoop::reload_members() {
         return;
     }
     const Result<MemberList> held = read_member_list(layout);
-    if (!held) return;  // the status has the problem
+    if (!held) return;  // the status reports the error
     MemberList list = *held;
     complete(list);
     const bool current = list == *held && list.epoch >= options_.self.epoch;

@@ -1,5 +1,5 @@
-// The ship thread publishes in the control block: the state of each replica, what only this
-// node has, and whether commits are confirmed.
+// The ship thread publishes in the control block: the state of each replica, the data at risk, and
+// whether commits are confirmed.
 #include <algorithm>
 
 #include "replicator/os/notes.h"

@@ -75,8 +75,7 @@ void Verifier::start() {
     begin();
 }
 
-// Engines may start more often than the databases are compared. If the wall clock is changed, one
-// comparison comes sooner or later.
+// The interval spans restarts of the engine. A change of the wall clock shifts one comparison.
 Nanos Verifier::until_first() const {
     const Result<FileStat> last = stat_path(layout_.verified());
     if (!last) return every_;
@@ -128,7 +127,7 @@ Status Verifier::resync(const std::string& endpoint) {
     wait_for_replicas(Lsn(0));
     set_repaired(endpoint);
     tell_(endpoint, NeedSync{"an operator ordered it"});
-    std::optional<PeerState> after;  // the sync
+    std::optional<PeerState> after;  // the state after the sync
     bool begun = false;
     for (const Instant ordered = boot_now();
          !after && !orders_.closed() &&
@@ -223,7 +222,7 @@ Result<std::string> Verifier::compare_from(Lsn since) {
 }
 
 Status Verifier::compare_range(Work& work, uint32_t first, uint32_t count) {
-    // Now, because the log drops its oldest records meanwhile.
+    // Read the log for each range, because retention drops its oldest records meanwhile.
     TANIST_TRY(take_log(work));
     std::vector<Copy*> asked;
     for (Copy& copy : work.copies) {

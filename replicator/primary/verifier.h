@@ -52,7 +52,7 @@ class Verifier {
     ~Verifier() { stop(); }
     // Call it when the replicas can be reached.
     void start();
-    // Breaks off the present work, and answers the orders that wait with an error. Idempotent.
+    // Cancels the present work, and answers waiting orders with an error. Idempotent.
     void stop();
     void order(Order order);                          // any thread
     bool at_work() const { return at_work_.load(); }  // any thread
@@ -66,7 +66,7 @@ class Verifier {
     struct Copy {
         std::string endpoint;
         std::string why_not;  // why it is not compared; "": it is
-        Lsn shows;            // at the beginning
+        Lsn shows;            // its applied LSN when the comparison began
         // Pages that differ, and the record that the replica's database showed then.
         std::map<uint32_t, Lsn> differing;
         uint64_t restless = 0;  // ranges that changed each time they were compared

@@ -3,7 +3,7 @@
 // when to retry, what is given up and what is reported. Pure; archive_command_loop.h runs the
 // command and stores the position.
 //
-// A segment counts as archived when the command ended with 0 and the position behind the segment is
+// A segment counts as archived when the command ended with 0 and the position after the segment is
 // on the disk. So after a crash the last segment may be handed over again, with the same bytes.
 // Segments are left out only if the log's hard bound dropped them first, and that is reported.
 #pragma once
@@ -22,7 +22,7 @@
 namespace tanist {
 
 namespace archive_event {
-// The log's oldest closed segment behind kept(), lent to us until Ended. Nothing: there is none.
+// The log's oldest closed segment after kept(), lent until Ended. Nothing: there is none.
 struct Looked {
     std::optional<ClosedSegment> next;
 };
@@ -38,7 +38,7 @@ using ArchiveEvent = std::variant<archive_event::Looked, archive_event::Ended, a
                                   archive_event::Tick>;
 
 namespace archive_action {
-struct Look {  // look for a segment behind `after`
+struct Look {  // look for a segment after this LSN
     Lsn after;
 };
 struct Run {  // run the command with this segment
@@ -73,7 +73,7 @@ constexpr Nanos kArchiveRetryLast = std::chrono::seconds(60);
 //   keeping --failed--> resting --Tick, when due: Keep--> keeping
 class ArchiveCommand {
   public:
-    // `kept`: how far this very history is archived, if known.
+    // `kept`: how far this history is archived, if known.
     explicit ArchiveCommand(std::optional<LogPoint> kept) : kept_(kept) {}
     // Call with Tick when deadline() has passed, or when there may be another closed segment.
     std::vector<ArchiveAction> step(const ArchiveEvent& event, Instant now);
@@ -102,7 +102,7 @@ class ArchiveCommand {
     LogPoint handed_;                // the end of the segment that the command has
     ArchiveView view_;
     Nanos rest_ = kArchiveRetryFirst;
-    Instant wake_{0};  // end of the rest
+    Instant wake_{0};  // end of the back-off
 };
 
 // The log's view of a stored position, to decide whether it belongs to this history.
@@ -125,7 +125,7 @@ struct ArchiveFacts {
     std::string database;
     std::string path;  // of the segment
     std::string name;  // of its file
-    Epoch epoch;       // of the primacy
+    Epoch epoch;       // of this primary
     Lsn first;         // first and last record of the segment
     Lsn last;
 };

@@ -119,8 +119,8 @@ Status Capturer::State::scan(uint32_t first, const WalIndexHeader& now) {
     return ok_status();
 }
 
-// If the VFS has no powersafe overwrite, SQLite repeats the commit frame up to the sector's end
-// (sqlite-facts 1.1). Such copies are one commit.
+// If the VFS has no powersafe overwrite, SQLite repeats the commit frame up to the sector's end.
+// Such copies are one commit.
 Status Capturer::State::merge_padding(uint32_t page_bytes) {
     std::vector<CommitMark> merged;
     uint64_t previous_hash = 0;

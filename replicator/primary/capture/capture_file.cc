@@ -1,11 +1,11 @@
-// Notices programs that change the database file past SQLite. SQLite itself writes the file only in
-// a checkpoint, and first says in the wal-index how far that will go.
+// Detects programs that write the database file without SQLite. SQLite itself writes the file only
+// in a checkpoint, and first stores that checkpoint's last frame in the wal-index.
 //
 // Setting a WAL aside takes commits back, so it needs proof of a restore: see OverwriteWatch.
 // Other changes never cost a commit. A commit or a checkpoint
 // after a restore makes one database of file and WAL, as it does in plain SQLite.
 //
-// The file `changed` tells the next engine of a change until a gap is logged for it.
+// The file `changed` records a change for the next engine, until a gap is logged for it.
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
 #include "replicator/primary/capture/capture_state.h"
@@ -24,7 +24,7 @@ std::optional<WalExtent> Capturer::State::wal_extent() const {
     return WalExtent{header->salt, header->max_frame, read_checkpoint_info(index).backfilled};
 }
 
-// True if no checkpoint has begun since.
+// True if no checkpoint has begun since `wal` was read.
 bool Capturer::State::file_is_as_of(const WalExtent& wal) const {
     const uint32_t attempted = read_checkpoint_info(index).backfill_attempted;
     const std::optional<WalExtent> now = wal_extent();
@@ -80,7 +80,7 @@ void Capturer::State::record_change(FileChange change, const WalExtent& at) {
     }
 }
 
-// A note that cannot be read fits no WAL, and so leads to a gap.
+// An unreadable note matches no WAL, so it causes a gap.
 void Capturer::State::resume_from_change() {
     const std::string path = Layout(handle.path()).changed();
     if (!path_exists(path)) return;

@@ -27,7 +27,7 @@ Status Capturer::State::look_for_foreign_commits(Instant now) {
         foreign.clear();
         return ok_status();
     }
-    if (!foreign.empty()) wal_judged_ns = 0;  // does that program still write?
+    if (!foreign.empty()) wal_judged_ns = 0;  // check whether that program still writes
     return judge_wal();
 }
 
@@ -82,8 +82,7 @@ Result<bool> Capturer::State::wal_ends_here(const WalIndexHeader& now) {
     return beyond->nothing();
 }
 
-// Call before the WAL file is cut: a program that has written nothing yet would go on behind its
-// end.
+// Call before truncating the WAL: a foreign writer that is idle now would later write past its end.
 Status Capturer::State::refuse_cut_beside_others() {
     foreign_looked_at = raw_header();
     TANIST_TRY(judge_wal());

@@ -64,7 +64,7 @@ Status Capturer::State::take_pin_again() {
     return look();
 }
 
-// If the log takes nothing, the WAL must not fill the application's disk.
+// If the log is full, the WAL must not fill the application's disk.
 void Capturer::State::let_wal_go_when_log_is_full() {
     const std::optional<WalIndexHeader> now = read_wal_index_header(index);
     if (!now || wal_is_let_go || now->max_frame == 0) return;

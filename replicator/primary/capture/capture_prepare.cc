@@ -121,8 +121,8 @@ Result<bool> Capturer::State::adopt_prepared(uint32_t first, const CommitMark& m
     return true;
 }
 
-// The writer's word under WRITE is enough. Without it, a process that does not know the slot may
-// have written other frames in the same place.
+// The phase `published`, set under WRITE, is proof. Without it, a process that does not know the
+// slot may have written other frames in the same place.
 Result<bool> Capturer::State::is_prepared(uint32_t first, const CommitMark& mark,
                                           const WalIndexHeader& now) {
     const ControlPrepare& slot = control->prepare;

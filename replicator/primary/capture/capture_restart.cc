@@ -11,7 +11,7 @@
 // find the lock taken and give up at once, as beside any other checkpointer. The engine writes back
 // instead, which costs the program nothing.
 //
-// Mostly the engine then finds the WAL written back whole, and restarts it within microseconds. A
+// Usually the engine then finds the WAL written back whole, and restarts it within microseconds. A
 // writer that never pauses also commits during the engine's fsyncs. That writer waits once for the
 // small rest, as it would for a checkpoint of its own.
 #include <algorithm>
@@ -149,7 +149,7 @@ Result<bool> Capturer::State::hold_checkpoint(Instant now, const WalCheckpointIn
     others_write_back |= begun;
     if (!others_write_back) return false;
     if (!checkpoint_lock.held()) {
-        // The last restart failed at this length. Nobody suffers until more is written.
+        // The last restart failed at this length. A retry can wait until more is written.
         if (known.wal.frame == gave_up_at_frame) return false;
         const Instant deadline = begun ? now + kCheckpointerPatience : now;
         Result<bool> taken = checkpoint_lock.take_before(deadline, kLockCheckpoint, 1);

@@ -1,5 +1,5 @@
 // Decides what a look at the wal-index means, given what the log holds: nothing new, frames to
-// take, or a gap. Pure. sqlite-facts section 3 has the measurements behind these rules.
+// take, or a gap. Pure.
 //
 // Three things identify a place in the history of a database in WAL mode:
 //  - the salts: every restart of the WAL draws new ones. Under one pair of salts frames are only
@@ -72,7 +72,7 @@ std::optional<CapturePoint> begun_point(const CapturePoint& known, const Control
 struct CommitMark {
     uint32_t last_frame = 0;
     uint32_t db_pages = 0;
-    WalChecksum checksum;  // as it stands in the WAL, which may be zero (sqlite-facts 0.9b)
+    WalChecksum checksum;  // from the WAL, where some SQLite versions leave zeros
 };
 
 // Compares the number of transactions found in the range with iChange. Returns "" if they fit, else

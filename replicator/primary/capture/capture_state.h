@@ -1,7 +1,8 @@
 // The internals of Capturer. capturer.cc starts, stops and looks at the wal-index.
 // capture_append.cc turns frames into records. capture_prepare.cc logs held-back commits and how
 // they ended. capture_maintain.cc holds the pin and marks iChange. capture_restart.cc restarts the
-// WAL. capture_foreign.cc finds commits that the wal-index does not know.
+// WAL. capture_file.cc detects overwrites. capture_foreign.cc finds commits that the wal-index does
+// not know.
 #pragma once
 
 #include <functional>
@@ -247,7 +248,7 @@ struct Capturer::State {
     Instant made_way_until;          // until then the pin may stay released
     uint32_t gave_up_at_frame = 0;
     Instant restartable_since;
-    // By the last write-back. Before the first one the disk counts as neither quick nor slow.
+    // Duration of the last write-back. The initial value counts as neither quick nor slow.
     Nanos write_back_took = std::chrono::milliseconds(50);
     Instant restart_not_before;
     Nanos restart_backoff{0};

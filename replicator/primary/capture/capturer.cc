@@ -264,7 +264,7 @@ Result<bool> Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) 
     // The engine died before it could empty the WAL, so the log has these commits.
     if (decision.ok() && decision->proved) return true;
     // The last engine marked a new wal-index after the stop. The note's iChange is of the earlier
-    // one, and would count commits that never were.
+    // one, and would count commits that never happened.
     const bool marked_since = known.wal.frame == 0 && is_marked(known.wal.change) &&
                               known.wal.change == now.change && now.change != stop->wal.change;
     known = {stop->wal, stop->page_bytes, false};

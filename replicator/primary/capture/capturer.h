@@ -1,6 +1,6 @@
 // Capture: from SQLite's wal-index to the log. The wal-index header is the truth about commits, not
-// the bytes of the WAL (sqlite-facts 0.1). There is one Capturer per database, on the engine's
-// capture thread. It owns the log's writing end while it lives.
+// the bytes of the WAL. There is one Capturer per database, on the engine's capture thread. It owns
+// the log's writing end while it lives.
 //
 // A writer may hold a commit back until replicas have it (control_block.h, ControlPrepare). Such a
 // commit is logged while it is invisible, and is always the last record. Before anything else is
@@ -24,7 +24,7 @@ namespace tanist {
 
 struct CaptureOptions {
     uint64_t wal_bytes_max = 64u << 20;  // beyond it the engine restarts the WAL itself
-    Epoch epoch;                         // of this primacy
+    Epoch epoch;                         // of this primary
     std::string clean_stop_path;         // Layout::clean_stop()
     // The database is exactly at the log's end: a replica that was just promoted, before anybody
     // may write. The WAL points in its log are another machine's.
@@ -40,12 +40,11 @@ struct CaptureOptions {
     std::shared_ptr<OverwriteWatch> overwrites = std::make_shared<OverwriteWatch>();
 };
 
-// A change that another program made to the database file, past SQLite.
+// A change that another program made to the database file without SQLite.
 enum class FileChange {
     none,
-    unknown,   // its pages may differ from the replicas'; the WAL counts
-    restored,  // another file was copied over it after the last commit; the WAL is the former
-               // file's
+    unknown,   // its pages may differ from the replicas'; the WAL stays valid
+    restored,  // another file was copied over it after the last commit; the WAL is stale
 };
 
 // The notice for a restore whose former WAL could not be set aside.
@@ -57,7 +56,7 @@ struct CaptureProgress {
     uint64_t commits = 0;  // appended by this call
     uint64_t bytes = 0;
     bool rebased = false;  // a gap was found: a GAP record was appended
-    std::string reason;    // why
+    std::string reason;    // of the gap
 };
 
 class Capturer {
@@ -89,7 +88,7 @@ class Capturer {
     // True if nothing was written since close_cleanly().
     bool is_clean() const;
     // Call when another program has the database open: write-backs then change the file, so it is
-    // no longer compared. Does nothing if the file is another one.
+    // no longer compared. Does nothing if the file was replaced.
     void sees_company();
     // True if the file must still be compared with what close_cleanly() noted.
     bool compares_file() const;

@@ -27,9 +27,9 @@ class SlotLock {
     int count_ = 0;
 };
 
-// Takes WRITE without refusing it to anybody: first READ0 to READ4, except the pin's. If one of
-// those is taken, SQLite retries by itself. If WRITE is taken, a program without a busy timeout
-// gets an error.
+// Takes WRITE without causing SQLITE_BUSY: first READ0 to READ4, except the pin's. If one of those
+// is taken, SQLite retries by itself. If WRITE is taken, a program without a busy timeout gets an
+// error.
 class PoliteWriteLock {
   public:
     explicit PoliteWriteLock(SqliteHandle& handle)

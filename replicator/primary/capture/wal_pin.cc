@@ -4,7 +4,7 @@ namespace tanist {
 
 Status WalPin::take() {
     if (held()) return ok_status();
-    // SQLite's readers look for a slot from 1 upwards, so they miss the last one least.
+    // SQLite's readers search from slot 1 upwards, so they need the last slot least often.
     for (int mark = kReadMarks - 1; mark >= 1; --mark) {
         Status status = take_slot(mark);
         if (status.ok()) end_guard();

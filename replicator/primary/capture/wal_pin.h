@@ -1,7 +1,7 @@
 // The pin: a SHARED lock on a reader slot whose mark is "not used". A restart of the WAL needs all
 // reader slots, so nothing overwrites the WAL while the pin is held. Nothing else is held up:
-// checkpoints look only at marks below their end, so they write back everything (sqlite-facts
-// section 3). The pin costs one of SQLite's four reader slots.
+// checkpoints look only at marks below their end, so they write back everything. The pin costs one
+// of SQLite's four reader slots.
 #pragma once
 
 #include "replicator/sqlite/sqlite_handle.h"
@@ -28,8 +28,8 @@ class WalPin {
     bool guard();
     void end_guard();
     void release_slot();
-    // Moves the pin off slot 1, whose mark a restart sets. Never unpinned. busy: no other slot is
-    // free.
+    // Moves the pin off slot 1, whose mark a restart sets. The WAL stays pinned meanwhile. busy: no
+    // other slot is free.
     Status leave_slot_1();
 
   private:

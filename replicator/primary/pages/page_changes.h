@@ -1,4 +1,4 @@
-// Which record of the log changed a page last. The verifier asks this to tell a page that is being
+// Finds the last record that changed a page. The verifier uses it to tell a page that is being
 // changed from one that differs. Memory: 16 bytes for each page that has changed.
 #pragma once
 

@@ -61,7 +61,7 @@ class SyncWorker {
     Mailbox<SyncWorkerAsk> asks_;
     Mailbox<SyncWorkerAnswer> answers_;
     PageAccess pages_;          // open while there is work
-    mutable std::mutex mutex_;  // guards the next but room_
+    mutable std::mutex mutex_;  // guards waiting_bytes_, cancelled_ and unanswered_
     std::condition_variable room_;
     uint64_t waiting_bytes_ = 0;
     std::map<SyncJob, bool> cancelled_;

@@ -224,7 +224,7 @@ void ReplicaProgress::State::pump() {
                                  log.committed, envelope()});
         return;
     }
-    // No record carries the news that more may be applied. Send it now: readers are waiting.
+    // No record carries the new committed LSN. Send it now: readers are waiting.
     if (has_news() && now >= log.news_waits_until) beat();
 }
 

@@ -27,12 +27,12 @@ namespace tanist {
 
 // The primary's log at this moment; part of every event.
 struct LogView {
-    LogPoint base;  // what precedes `first`
+    LogPoint base;  // the point before `first`
     Lsn first;
     LogPoint end;
     Lsn committed;  // records up to it may be applied; the others are held back by their writer
     uint64_t bytes = 0;  // running total of record bytes appended, for lag
-    // The news that more may be applied waits until this time for a record that carries it.
+    // Until this time, a new `committed` is sent only together with a record.
     Instant news_waits_until{0};
 };
 
@@ -69,7 +69,7 @@ struct SyncSourceFailed {
 struct SyncSourceEnded {
     Position end;
 };
-// Answers SendRecords, which sent as much as there was: how much, and where to go on.
+// Answers SendRecords: how much was sent, and where to continue.
 struct Sent {
     uint64_t body_bytes;  // of all chunks, prefixes included
     Lsn next;
@@ -94,7 +94,7 @@ struct Send {
 };
 struct LookUp {
     Lsn lsn;
-};  // what is the chain at this LSN?
+};  // asks for the chain at this LSN
 // Send chunks of records from (lsn, offset) on, while records exist, a whole chunk fits the budget,
 // and the link takes them. Answered with one Sent. Performed by primary/ship/record_sender.h.
 struct SendRecords {
