@@ -3,8 +3,7 @@
 // For each range of pages, the verifier sends its hashes to all replicas that stream. A replica
 // answers with the pages that differ, and with the last record that its database shows. Pages are
 // read at slightly different moments, so the log decides what a difference means:
-//   - A record after the replica's answer changes the page: the replica gets the whole page with
-//   it.
+//   - A record after the replica's answer changes the page: the replica will get the whole page.
 //   - A record changed the page after the verifier began to read and before the replica's answer:
 //     the range is compared again.
 //   - No record explains the difference: the page differs.

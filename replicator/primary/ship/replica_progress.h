@@ -3,8 +3,7 @@
 //
 //   idle --due--> connecting --welcome(following, history matches)--> streaming
 //                    |      \--welcome(empty | needs_sync | no match)--> syncing --streaming again
-//                    |                                                      when applied >= sync
-//                    end
+//                    |                                                  when applied >= sync end
 //                    \--refuse--> refused --due (backoff)--> connecting
 //   any --silence or close--> idle (backoff)
 //
