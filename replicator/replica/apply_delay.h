@@ -1,5 +1,5 @@
-// How much of its log a replica may apply if it lags on purpose: what has been in the log for the
-// whole delay. The boot clock counts, so no other clock can let a record through too early. After a
+// Delays a replica on purpose: a record may be applied after it has been in the log for the whole
+// delay. The boot clock counts, so no other clock can let a record through too early. After a
 // restart the delay begins anew for everything that was not applied. Pure.
 //
 // Memory: about a thousand entries. A record may therefore wait 0.1 % longer than the delay.
@@ -15,7 +15,8 @@ namespace tanist {
 class ApplyDelay {
   public:
     explicit ApplyDelay(Nanos delay);
-    // Records up to `end` could be applied now. Returns up to which they may be.
+    // `end`: the last record that could be applied without a delay. Returns the last one that is
+    // due.
     Lsn due(Lsn end, Instant now);
     // When the next record is due; far in the future if none waits.
     Instant next() const;

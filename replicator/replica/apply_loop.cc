@@ -19,15 +19,15 @@ using namespace std::chrono_literals;
 constexpr Nanos kIdle = 1s;     // then settle the database
 constexpr Nanos kRetry = 50ms;  // after a failed apply or install
 constexpr Nanos kLookEvery = 1s;
-// If records keep coming quickly, those of kApplyTogether make one local commit.
+// If records keep coming quickly, all that arrive within kApplyTogether form one local commit.
 constexpr Nanos kQuickTurn = 700us;
 constexpr int kQuickTurns = 3;
 constexpr Nanos kApplyTogether = 2ms;
 constexpr uint64_t kWorthAPause = 2;  // records
-// Compared at each look. Commits wait for this thread, and a start compares more.
+// Records compared at each check. They are fewer than at a start, because commits wait meanwhile.
 constexpr uint64_t kRecordsPerLook = 50;
 
-// For example, half of a copy. A sync replaces such a file. It must not replace a file that only
+// A sync replaces a damaged file, such as a partial copy. It must not replace a file that only
 // lacks permissions.
 bool means_damaged_file(const Error& error) { return error.code == Errc::corrupt; }
 
@@ -420,8 +420,7 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     }
     shared_.installing.store(false);
     shared_.control.set_problem("");
-    // After a kill, a reader would write the WAL back. No record proves yet that this is no
-    // restore.
+    // Checkpoint now. After a kill a reader would do it, which the next start takes for a restore.
     maintain(true);
     applied_to(at);
     progress_.end("done at " + to_string(at.position));

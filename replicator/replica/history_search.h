@@ -28,7 +28,7 @@ class HistorySearch {
     // other questions are ignored.
     void answer(const History& theirs, const std::optional<LogPoint>& ours);
     // After the search: the last common point. If it is not proved, it is the base of this log, and
-    // the histories may have parted before it.
+    // the histories may have diverged before it.
     const LogPoint& common() const { return common_; }
     bool proved() const { return proved_; }
     bool nothing_diverged() const { return proved_ && common_ == end_; }

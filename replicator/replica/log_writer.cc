@@ -151,8 +151,8 @@ void LogWriter::handle(store_command::Abandon&) {
     to_net_.push_back(receiver_event::AppendAbandoned{end});
 }
 
-// The earlier log stays, and its records are made durable if that is possible. It may be a log that
-// can no longer be written: a sync is the way to continue from there, too.
+// The earlier log stays, and its records are made durable if that is possible. A failure is
+// ignored, because a sync also repairs a log that cannot be written.
 void LogWriter::handle(store_command::BeginSyncLog& command) {
     if (appended_ && !failed_ && !open_) static_cast<void>(sync_appended());
     begin_other_log();
@@ -203,14 +203,14 @@ void LogWriter::handle(store_command::Create& command) {
     to_net_.push_back(receiver_event::Adopted{});
 }
 
-// Syncs first and applies then: only durable records may be applied.
+// Only durable records may be applied, so the sync comes first.
 void LogWriter::publish_durable() {
     const bool synced = make_durable();
     shared_.to_net.put_all(to_net_);
     if (synced) applies_now();
 }
 
-// If only a held-back commit has become durable, the net thread calls once that is settled.
+// A held-back commit alone causes no wake-up: the net thread sends one when it is settled.
 void LogWriter::applies_now() {
     const Lsn durable{shared_.durable_lsn.load()}, committed{shared_.committed_lsn.load()};
     const Lsn before = durable_told_.exchange(durable);

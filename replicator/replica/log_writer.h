@@ -30,7 +30,7 @@ class LogWriter {
     // events. The receiver counts records one by one, so all events must arrive in one order.
     bool append_here(std::deque<StoreCommand>& commands);
     void sync_here();
-    // Starts the apply thread, once the receiver has handled the events.
+    // Wakes the apply thread, once the receiver has handled the events.
     void applies_now();
 
   private:

@@ -75,7 +75,7 @@ Status Replica::State::open(bool replace) {
     shared.control.set_archive(ArchiveKind::command, {});
     // When this node becomes primary again, it archives everything that its log has then.
     TANIST_TRY(remove_path(shared.layout.archived()));
-    TANIST_TRY(remove_path(shared.layout.verified()));  // it speaks of this node's replicas
+    TANIST_TRY(remove_path(shared.layout.verified()));  // valid only on a primary
     if (shared.node.group.is_zero()) return ok_status();
     auto settled =
         settle_unfinished_sync(shared.api, shared.layout, shared.settings, shared.node.group);
@@ -114,7 +114,7 @@ Status Replica::State::run() {
     return ok_status();
 }
 
-// For a start without the primary, which may still hold the last commit back, or has taken it back.
+// The last settled record, as far as this log shows. The primary may still abort the last commit.
 Lsn Replica::State::settled_in_log(Lsn end) const {
     if (end.value == 0) return end;
     const std::optional<RecordHeader> last = unsettled_commit(*shared.log->reader(), end);

@@ -43,7 +43,7 @@ class Replica {
     Result<Lsn> hold(bool held);
     // The state of the log, for elections. Any thread, until the replica is stopped.
     failover::LogState log_state() const;
-    // The log leads the database to records that readers have not seen.
+    // True if the log has records that can be applied and that readers have not seen.
     bool hides_records() const;
     bool log_was_short() const;  // at the start; see ApplyLoop
     // At some time since the start, the log durably had everything that the primary's log had.

@@ -117,7 +117,7 @@ void ReplicaLoop::receive_all() {
     store_or_hand_over();
 }
 
-// Spares the apply thread to wake this one for each commit.
+// This thread polls soon, so the apply thread need not wake it for each commit.
 void ReplicaLoop::promise_look(const Envelope& data) {
     promised_look_ = boot_now() + kLazyAckAfter;
     shared_.net_looks_at.store((data.flags & kDataReceiptWanted) != 0 ? Instant{} : promised_look_);
@@ -172,7 +172,7 @@ bool ReplicaLoop::admitted(const Incoming& incoming, const Envelope& envelope, c
     const EpochGuard& guard = shared_.host->epoch_guard();
     if (!guard.votes() && envelope.epoch >= guard.promised()) return true;
     const auto* hello = std::get_if<Hello>(&body);
-    // The receiver refuses a stranger. Our epoch would end that one's role.
+    // The receiver refuses another cluster's primary. Answering with our epoch would fence it.
     if (hello != nullptr &&
         (hello->cluster != shared_.node.cluster || hello->group != shared_.node.group))
         return true;
@@ -193,7 +193,7 @@ bool ReplicaLoop::admitted(const Incoming& incoming, const Envelope& envelope, c
     return false;
 }
 
-// Rule A3: a message that tells how far this log is leaves only while no higher epoch is promised.
+// Rule A3: a message with this log's position is sent only while no higher epoch is promised.
 void ReplicaLoop::act(receiver_action::Send& action) {
     // The key may have been rotated since the receiver was created.
     auto* welcome = std::get_if<Welcome>(&action.message.body);
@@ -253,7 +253,7 @@ void ReplicaLoop::act(receiver_action::AppendAbandon&) {
 
 void ReplicaLoop::act(receiver_action::CommittedUpTo& action) {
     const Lsn before{shared_.committed_lsn.exchange(action.lsn.value)};
-    // If the records are not durable yet, the store thread starts the apply thread later.
+    // If the records are not durable yet, the store thread wakes the apply thread later.
     const Lsn durable{shared_.durable_lsn.load()};
     if (appliable(durable, action.lsn) > appliable(durable, before))
         shared_.to_apply.put(apply_command::Apply{});

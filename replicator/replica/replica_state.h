@@ -100,7 +100,6 @@ struct ReplicaShared {
     Mailbox<StoreCommand> to_store;
     Mailbox<ApplyCommand> to_apply;
     Mailbox<ReceiverEvent> to_net;
-    // Opens or creates the log.
     Status open_log(GroupId group);
     LogPoint log_end() const;  // any thread, once log_is_open
     // -- store thread, or the thread that has stopped it.
@@ -118,8 +117,7 @@ struct ReplicaShared {
     std::atomic<uint64_t> durable_lsn{0};       // store writes; of the log
     std::atomic<uint64_t> sync_durable_lsn{0};  // store writes; of the sync's log
     std::atomic<uint64_t> committed_lsn{0};     // net writes
-    // Net writes: no commit waits for the apply thread, and the net thread looks into to_net at
-    // this time.
+    // net writes: when the net thread next polls to_net. Zero: a commit waits, so wake it at once.
     std::atomic<Instant> net_looks_at{};
     std::atomic<uint64_t> keep_from_lsn{0};  // apply writes: the log is needed from here on
     // apply writes: the database is moving from the log to the sync's log.
@@ -127,7 +125,7 @@ struct ReplicaShared {
     std::atomic<bool> may_show_all{false};  // apply writes: see Applier::waits_for()
     std::atomic<bool> promoted{false};      // apply the whole log, settled or not
     std::atomic<bool> held{false};          // apply nothing, by order of an operator
-    std::atomic<bool> holding{false};       // apply writes: `held`, as it obeys it
+    std::atomic<bool> holding{false};       // apply writes: the value of `held` in force
     bool applies_late() const { return held.load() || settings.apply_delay.count() != 0; }
 
     // apply: the database is about to change in a way that the log does not describe. Waits until

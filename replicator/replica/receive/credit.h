@@ -1,6 +1,6 @@
-// How much the primary of a session may send. Counts bytes of message bodies from the session's
-// start. Credit is given back when the log has taken the bytes, so the queue before the log is
-// bounded. Pure.
+// Limits how much the primary of a session may send. Counts bytes of message bodies from the
+// session's start. Credit is given back when the log has taken the bytes, so the queue before the
+// log is bounded. Pure.
 #pragma once
 
 #include <algorithm>

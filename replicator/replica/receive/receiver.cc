@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 constexpr uint64_t kAckEveryBytes = 1u << 20;
 constexpr Nanos kAckCoalesce = 1ms;
-// A primary that lives is heard more often than this, also when it is idle.
+// A running primary sends more often than this, even when it is idle.
 constexpr Nanos kKilledAfter = limits::kHeartbeatIdleEvery + 250ms;
 // Nothing else detects that the sync connection alone was lost.
 constexpr Nanos kSyncStalledAfter = 10s;

@@ -113,7 +113,7 @@ struct Compared {
     Lsn at;
     std::optional<SyncPages> differing;  // without images; nothing: it cannot be compared now
 };
-// Whether the replica applies late on purpose has changed. A new session tells the primary.
+// The replica has begun or ceased to apply late on purpose. A new session tells the primary.
 struct Late {
     bool late;
 };
@@ -179,7 +179,7 @@ struct SyncComplete {
 struct SyncAborted {
     std::string reason;
 };  // session lost; staged pages are kept
-// The primary compares the databases: which pages have other hashes here?
+// Asks for the pages whose hashes differ from the primary's.
 struct Compare {
     uint64_t session;
     SyncAsk ask;
@@ -194,7 +194,7 @@ struct Report {
 };  // one line for the log and status
 struct Alarm {
     std::string what;
-};  // a sentence for the operator: somebody else acts as the primary
+};  // a sentence for the operator: a second process acts as the primary
 }  // namespace receiver_action
 using ReceiverAction = std::variant<
     receiver_action::Send, receiver_action::Adopt, receiver_action::PersistEpoch,
@@ -209,8 +209,8 @@ using ReceiverAction = std::variant<
 // shown.
 constexpr Nanos kRefusalShown = std::chrono::minutes(1);
 
-// News for which no commit waits may take this long to reach the primary. Mostly the next record's
-// acknowledgement carries it.
+// The longest delay of an acknowledgement for which no commit waits. Usually the next record's
+// acknowledgement replaces it.
 constexpr Nanos kLazyAckAfter = std::chrono::milliseconds(10);
 
 struct ReceiverView {

@@ -22,7 +22,7 @@ struct Receiver::State {
     NodeKey primary;           // of epoch `epoch`, once heard
     uint32_t process = 0;      // of that primary, from its session numbers
     Instant second_since{0};   // since when another process has the primary's identity
-    bool second_told = false;  // the operator knows
+    bool second_told = false;  // the alarm was raised
     Position primary_end;
     Lsn primary_base;
     Lsn rests_at;  // the primary's end if it last said that nobody uses its database; else zero
@@ -49,7 +49,7 @@ struct Receiver::State {
     int comparisons = 0;  // Compare not yet answered, of any session
     uint32_t last_ask = 0;
     Instant sync_heard, now, heard, last_ack, refused_at;
-    std::optional<receiver_event::NeedsSync> spoiled;  // came before SyncLogKept
+    std::optional<receiver_event::NeedsSync> spoiled;  // a request that came before SyncLogKept
     std::optional<Instant> ack_at;
     bool asked_all = false, stopping = false;
     std::vector<ReceiverAction> out;
@@ -76,7 +76,6 @@ struct Receiver::State {
         send(to, about.session, epoch_seen, Refuse{code, std::move(text)});
     }
 
-    // Drops the open record, if there is one.
     void abandon() {
         if (!assembly.open()) return;
         assembly.drop();
