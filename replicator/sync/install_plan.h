@@ -1,6 +1,6 @@
 // The plan of a delta sync's install. It is written to <base>/install before the install changes
-// anything. If the file exists at startup, the install is finished. Format: docs/log-format.md,
-// "Install".
+// anything. If the file exists at startup, the daemon finishes the install. Format:
+// docs/log-format.md, "Install".
 #pragma once
 
 #include <string>

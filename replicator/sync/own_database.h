@@ -24,8 +24,8 @@ struct DatabaseNote {
     uint64_t records_max = 1000;  // of the log, compared with the database
 };
 
-// The change to the database, as the end of a sentence that begins with its name. "" if it is
-// the database of the note, as far as `log` can tell. Requires: nothing writes to the database.
+// Returns what happened to the database, such as "was removed". "" if it is the database of the
+// note, as far as `log` can tell. Requires: nothing writes to the database.
 Result<std::string> why_not_ours(SqliteHandle& database, LogReader& log, const DatabaseNote& note);
 
 }  // namespace tanist

@@ -379,7 +379,7 @@ Status SyncSink::State::update_database(PageSource& pages, const LogPoint& end, 
     TANIST_TRY(writer.commit(pages, true, kInstallLockPatience));
     // Pages that the sync found in place may never have been synced to the disk.
     TANIST_TRY(old_copy->sync_db());
-    // The last close writes the WAL back. The intent must be younger than that change of the file.
+    // The last close writes the WAL back. The intent must be newer than that change of the file.
     current.reset();
     old_copy.reset();
     checkpoints->reset();
