@@ -23,7 +23,7 @@ std::string_view take_field(std::string_view& rest) {
     return field;
 }
 
-// A wrong field gives some number. Callers build the name again and compare.
+// A malformed field gives an arbitrary number. Callers rebuild the name and compare.
 uint64_t take_number(std::string_view& rest, int base) {
     const std::string_view field = take_field(rest);
     uint64_t value = 0;

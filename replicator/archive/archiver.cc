@@ -39,7 +39,7 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
     return history.write_origin(*origin);
 }
 
-// A setting that one node lacks must not put the data into the store as plain text.
+// A node that lacks encrypt_at_rest must not add plain text to an encrypted archive.
 Status refuse_plain_text(const HistoryFolder& history, const Catalog& catalog,
                          const std::string& db) {
     if (history.key() != 0) return ok_status();
@@ -144,8 +144,8 @@ void Archiver::run_log() {
     Nanos retry = kLogRetryFirst;
     for (Lock lock(mutex_); !stopping_;) {
         if (std::exchange(resume_due_, false)) after_.reset();
-        // Nothing after a GAP can be restored until it has a base. It is counted before it is
-        // published.
+        // Records after a GAP cannot be restored until a base follows. Capture counts a GAP before
+        // it publishes the record.
         if (const uint64_t now = control_->gaps.load(); std::exchange(gaps, now) != now) {
             urgent_ = std::max(urgent_, source.log.end().position.lsn.next());
         }
@@ -209,7 +209,7 @@ Status Archiver::archive_log() {
 
 Status Archiver::resume(LogReader& reader) {
     const Log& log = options_.primary->log;
-    Lsn archived(INT64_MAX);  // an archive that begins has lost nothing
+    Lsn archived(INT64_MAX);  // a new archive has lost nothing
     for (const HistoryFolder::Extent extent :
          {HistoryFolder::Extent::recent, HistoryFolder::Extent::all}) {
         Result<Catalog> catalog = history_.list(extent);
@@ -224,7 +224,7 @@ Status Archiver::resume(LogReader& reader) {
             const Result<ArchivePoint> ours = point_in_log(log, reader, file->last.lsn());
             if (!ours || *ours != file->last) continue;
             after_ = file->last.position;
-            // The archive ends with records that this node lacks. Only a new file can say so.
+            // The archive ends with records that this node lacks. Only a new file makes a branch.
             branches_ = file != files.rbegin();
             if (branches_ && after_->lsn == committed()) options_.primary->append_record();
             const Lock lock(mutex_);

@@ -1,7 +1,7 @@
 // The threads that write a node's history to its archive. No commit waits for them.
 //
 // On a primary one thread archives the log. A second one makes bases and removes expired files. On
-// a replica only the second one runs, and it only makes bases. Failed work is tried again for ever
+// a replica only the second one runs, and it only makes bases. Failed work is retried without limit
 // and shown in the status.
 //
 // The position of the archive is not stored here. After a start and after each failure, the archive
@@ -23,9 +23,9 @@ namespace tanist {
 // The archiver uses these parts of a primary. The functions are called on its threads.
 struct ArchivedLog {
     Log& log;
-    uint64_t file_bytes;                       // so many new bytes of records are archived at once
+    uint64_t file_bytes;                       // this many new bytes are archived without delay
     std::function<uint64_t()> bytes_appended;  // a running total
-    std::function<void()> append_record;       // soon; one without pages
+    std::function<void()> append_record;       // appends a record without pages soon
 };
 
 struct ArchiverOptions {
@@ -41,13 +41,13 @@ struct ArchiverOptions {
 // Any thread may call the methods.
 class Archiver {
   public:
-    // `control` and what `options` refer to must outlive stop().
+    // `control` and the objects that `options` refers to must outlive stop().
     Archiver(ArchiverOptions options, Control& control);
     ~Archiver() { stop(); }
     void start();
     // Waits until everything that is committed in the log now can be restored, or archiving fails.
     void drain(Nanos patience);
-    void stop();  // breaks off what is under way
+    void stop();  // cancels the work in progress
     // The oldest record that is not known to be archived. Retention of the log keeps it.
     Lsn needs() const { return Lsn(through_.load() + 1); }
     bool at_rest() const;  // everything is archived, and no base is due
@@ -59,13 +59,13 @@ class Archiver {
     void report(std::string& failure, const Status& outcome);  // requires mutex_
     void publish();                                            // requires mutex_
 
-    // archiver.cc: the thread of the log
+    // -- archiver.cc: the log thread
     void run_log();
     Status archive_log();
     Status resume(LogReader& reader);
     Status skip_to_end(LogReader& reader, Lsn archived);
 
-    // archiver_bases.cc: the other thread
+    // -- archiver_bases.cc: the base thread
     void run_bases();
     Status maintain_bases();
     Result<Survey> survey_and_publish();
@@ -86,20 +86,20 @@ class Archiver {
     std::atomic<uint64_t> through_{0};  // the last archived LSN; changed under mutex_
     std::atomic<bool> base_is_due_{true};
 
-    // Of the thread of the log.
+    // Log thread only.
     std::optional<Position> after_;  // the next file begins here; nothing: ask the archive
     uint64_t sequence_ = 0;          // of the last file
-    bool branches_ = false;          // the next file leaves the end of the archive behind
+    bool branches_ = false;          // the next file branches off before the archive's end
     Lsn skipped_;                    // the end of the last gap that was reported
-    // Of the other thread.
+    // Base thread only.
     BaseSchedule schedule_;
     int surveys_ = 0;       // since the last retention
-    size_t histories_ = 1;  // in the archive, when they last left no doubt
+    size_t histories_ = 1;  // their number at the last check without a conflict
     DamagedBases damaged_;
     Lsn awaited_;  // replica: its primary should have archived this record at `awaited_by_`
     Instant awaited_by_;
 
-    mutable std::mutex mutex_;  // guards what follows
+    mutable std::mutex mutex_;  // guards the members below
     std::condition_variable changed_;
     bool stopping_ = false;
     bool drains_ = false;               // try now, even if the last try has just failed

@@ -65,7 +65,7 @@ Status Archiver::maintain_bases() {
     }
     if (offered) found = survey_and_publish();
     if (!found) return std::move(found).error();
-    // Before the base, because the store may be full.
+    // Retention runs before the base is made, because the store may be full.
     const Status retained =
         maintain_histories(*found, offered || ++surveys_ >= kSurveysPerRetention);
     const auto verdict = schedule_.step(*found, patience, utc_now(), boot_now());
@@ -81,8 +81,8 @@ Status Archiver::maintain_bases() {
     return maintained;
 }
 
-// A replica only adds to a history that it can restore. Otherwise it has another key than its
-// primary.
+// A replica adds only to a history that it can restore. If it cannot, its key may differ from the
+// primary's.
 Status Archiver::assist_primary(const Survey& found) {
     const Lsn applied(control_->applied_lsn.load());
     const Lsn archived = found.catalog.logs.empty() ? Lsn(0) : found.catalog.tip()->last.lsn();
@@ -191,7 +191,7 @@ Result<LogPoint> Archiver::end_of_reading() {
     return Error{Errc::busy, "the log files do not reach the new base"};
 }
 
-// Asks what restore_if_missing would ask, so that the operator hears of a doubt before that day.
+// Also chooses a history as restore_if_missing would, so that the operator sees a conflict early.
 Status Archiver::maintain_histories(const Survey& found, bool expires) {
     const UtcTime now = utc_now();
     const UtcTime horizon = now - options_.settings.keep;

@@ -124,7 +124,7 @@ Result<std::vector<bool>> compare_pages(LiveDatabase& database, const HistoryFol
     FileReader in(history, hashes, std::move(*first));
     std::vector<bool> differing(1);
     const auto compare = [&](ByteView image) {
-        // A restore fills what lies beyond the base with zeros.
+        // A restore fills pages beyond the base with zeros.
         const bool in_base = differing.size() <= hashes.bytes / sizeof(uint64_t);
         const uint64_t theirs =
             in_base ? ByteReader(in.take(sizeof(uint64_t))).u64() : hash64(Bytes(image.size()));

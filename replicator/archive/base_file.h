@@ -1,11 +1,11 @@
-// Decides when a base is due and who makes it, and copies a live database into one.
+// Decides when a base is due and which node makes it, and copies a live database into one.
 //
-// A disk may have changed a page of a replica. So its base is an offer, which counts when the
-// primary has compared the hashes of its pages with its own.
+// A replica's disk may have damaged a page. So a replica's base is only an offer, until the primary
+// has compared the page hashes with its own.
 //
-// Nodes do not talk about bases. Each one lists the archive now and then. A replica begins a base
-// as soon as one is due; a primary with replicas waits for that first. Two bases at once cost
-// space, and nothing else.
+// Nodes exchange no messages about bases. Each one lists the archive now and then. A replica begins
+// a base as soon as one is due; a primary with replicas waits for that first. Two bases at once
+// cost space, and nothing else.
 #pragma once
 
 #include "replicator/archive/plan.h"
@@ -18,7 +18,7 @@ namespace tanist {
 // How often a node lists the archive.
 Nanos survey_interval(const ArchiveSettings& settings);
 
-// True if the error is about what the archive holds, so that another try would not help.
+// True if the archive's content caused the error, so a retry would not help.
 inline bool is_lasting(const Error& error) {
     return error.code == Errc::not_found || error.code == Errc::corrupt ||
            error.code == Errc::refused;
@@ -39,17 +39,17 @@ class BaseSchedule {
     enum class Verdict { not_due, leave_to_others, make };
     explicit BaseSchedule(std::chrono::milliseconds every) : every_(every) {}
     // A base is due when the last one is old, or when replaying the log takes longer than reading
-    // it. This node makes it if nobody else has worked on one for `patience`.
+    // it. This node makes it if no other node has worked on one for `patience`.
     Verdict step(const Survey& survey, Nanos patience, UtcTime today, Instant now);
 
   private:
     std::chrono::milliseconds every_;
     uint64_t due_after_ = 0;  // id of the base whose successor is due
-    Instant idle_since_;      // no other node was seen at work on it since
+    Instant idle_since_;      // when another node last worked on that successor
     size_t unfinished_ = 0;   // objects of such work at the last step
 };
 
-// Waits for a time. busy: the work is to be broken off.
+// Waits for the given time. busy: the caller must cancel its work.
 using Pause = std::function<Status(Nanos)>;
 
 // A database whose pages are read without a lock or a transaction (sync/page_source.h). busy: the
@@ -59,14 +59,14 @@ class LiveDatabase {
     virtual ~LiveDatabase() = default;
     // A point whose commits the database has. Called before the first page is read.
     virtual Result<LogPoint> at_least() = 0;
-    // Opens the database for one piece of work. It is closed while the store is waited for.
+    // Opens the database for one piece of work. It stays closed during requests to the store.
     virtual Status read(const std::function<Status(PageReader&)>& work) = 0;
-    // A point beyond which no page that was read can be. Called after the last one.
+    // A point that covers every page that was read. Called after the last page.
     virtual Result<LogPoint> at_most(const Pause& pause) = 0;
 };
 
-// Visits all pages that the database has at first; those that it gains are in the log. After each
-// few megabytes, `worked` gets the time that they took.
+// Visits all pages that the database has at the start; later pages are in the log. After every few
+// megabytes, calls `worked` with the time that they took.
 Status read_pages(LiveDatabase& database, const std::function<Status(ByteView image)>& visit,
                   const Pause& worked);
 // By page number: whether the page has another hash than in the file of `hashes`.

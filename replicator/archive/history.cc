@@ -95,8 +95,8 @@ Status HistoryFolder::list_folder(const std::string& folder, const std::string& 
     return ok_status();
 }
 
-// The folders are listed in the opposite order of writing, so that what a listed file needs is
-// listed, too.
+// The folders are listed in the reverse order of writing. So the listing includes every object that
+// a listed file needs.
 Result<Catalog> HistoryFolder::list(Extent extent) const {
     Catalog catalog;
     TANIST_TRY(list_folder("base", "", catalog));
@@ -208,7 +208,7 @@ Status FileWriter::write(ByteView content) {
 
 Status FileWriter::add_block() {
     if (part_.is_full()) TANIST_TRY(history_.write_part(file_.part_name(parts_written_++), part_));
-    // A writer that wakes on this processor would wait for the scheduler's next tick.
+    // Without yields, a writer that wakes on this processor waits for the scheduler's next tick.
     const bool yields = file_.kind == ArchivedFile::Kind::base;
     TANIST_TRY(part_.add(block_, yields ? +[] { std::this_thread::yield(); } : nullptr));
     block_.clear();

@@ -1,7 +1,7 @@
 // The folder of one cluster in an archive. It has the name of the cluster's group id, so two
 // clusters never write or remove each other's files by accident.
 //
-// Nobody remembers what a folder holds: writers and readers list it. Any thread.
+// The folder's content is not cached: writers and readers list it. Any thread.
 #pragma once
 
 #include <map>
@@ -13,7 +13,6 @@
 
 namespace tanist {
 
-// Where a history comes from.
 struct Origin {
     UtcTime began;
     std::string database;  // its path on the last primary
@@ -86,7 +85,7 @@ class FileWriter {
   public:
     // `history` must outlive the writer.
     FileWriter(const HistoryFolder& history, ArchivedFile::Kind kind);
-    // Removes the parts of an unfinished file, as far as the store lets it.
+    // Removes the parts of an unfinished file, until the first error.
     ~FileWriter();
     Status write(ByteView content);
     uint64_t bytes() const { return file_.bytes; }

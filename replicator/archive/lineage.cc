@@ -18,7 +18,7 @@ std::string mark_text(const std::string& path, GroupId history) {
     return to_string(history) + " " + std::to_string(file ? file->modified_ns : 0);
 }
 
-// The history from which all restores led to this one. It may have expired.
+// The oldest ancestor of this history. It may have expired.
 GroupId root_of(const std::vector<HistorySpan>& spans, const HistorySpan& span) {
     GroupId root = span.history.group();
     for (size_t step = 0; step < spans.size(); ++step) {

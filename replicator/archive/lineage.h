@@ -1,6 +1,6 @@
-// How the histories of one archive follow each other. A restored database begins a new cluster, and
-// so a new history, whose parent has usually ended by then. If both went on, or if a history was
-// not restored from the others at all, only a person knows which one counts.
+// Orders the histories of one archive. A restored database begins a new cluster, and so a new
+// history, whose parent has usually ended by then. If both went on, or if a history was not
+// restored from the others at all, the operator must choose.
 #pragma once
 
 #include "replicator/archive/plan.h"
@@ -23,11 +23,11 @@ struct HistorySpan {
 // Leaves out histories without files. The oldest comes first. A damaged origin is reported as a
 // note.
 Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& histories);
-// The histories of the database at this path, and all that restores connect with them. Pure.
+// The histories of the database at this path, and all histories linked to them by restores. Pure.
 std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,
                                     const std::string& database);
 // The history that was written last, of those that have a base and reach `target`. not_found: none
-// has a base. refused: another one may be meant. Requires: `spans` is not empty. Pure.
+// has a base. refused: the choice is ambiguous. Requires: `spans` is not empty. Pure.
 Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
                                           const RestoreTarget& target);
 

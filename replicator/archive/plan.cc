@@ -20,7 +20,7 @@ std::string say(const RecordMark& mark) {
     return to_string(mark.point.position) + " (" + to_string(mark.time) + ")";
 }
 
-// The file whose name allows that it has the record at `position`.
+// The file that may have the record at `position`, judged by its name.
 const ArchivedFile* file_at(const Timeline& timeline, Position position) {
     const auto found = std::ranges::partition_point(
         timeline.logs, [&](const ArchivedFile* file) { return file->last.lsn() < position.lsn; });
@@ -90,7 +90,7 @@ class Planner {
         return found;
     }
 
-    // Searches from the end, so that a clock that was once far ahead does not hide what came later.
+    // Searches from the end, so that a clock that was once far ahead does not hide later records.
     Result<std::optional<RecordMark>> find(const Timeline& timeline, UtcTime wanted) const {
         size_t count = timeline.logs.size();
         while (count > 0 && timeline.logs[count - 1]->time > wanted) --count;

@@ -14,11 +14,11 @@ namespace tanist {
 // A path through that tree, from a root to a leaf.
 struct Timeline {
     std::vector<const ArchivedFile*> logs;  // never empty; they point into the Catalog
-    // The first `shared` files belong to a later timeline, too. The history did not go on with the
-    // others.
+    // The first `shared` files belong to a later timeline, too. The other files are a discarded
+    // branch.
     size_t shared = 0;
 
-    // Whether the names allow that `base` belongs to this timeline. Only the records can prove it.
+    // Whether `base` may belong to this timeline, judged by names. Only the records can prove it.
     bool spans(const ArchivedFile& base) const;
     const ArchivedFile* first_base(const Catalog& catalog) const;  // that it spans; null: none
 };

@@ -18,7 +18,7 @@
 namespace tanist {
 namespace {
 
-// So many parts are under way at once, to use several processors and to hide a server's latency.
+// This many parts are read at once, to use several processors and to hide a server's latency.
 constexpr size_t kBasePartsAhead = 4;
 constexpr size_t kLogFilesAhead = 16;
 
@@ -35,7 +35,6 @@ Status in_order(size_t count, size_t ahead, Produce produce, Consume consume) {
     return ok_status();
 }
 
-// Carries one plan out.
 class Replay {
   public:
     Replay(const HistoryFolder& history, const RestorePlan& plan, File& out, Progress& progress)
@@ -78,7 +77,7 @@ class Replay {
                                                 to_string(file.from.position)};
             }));
         TANIST_TRY(out_.truncate(db_bytes));
-        // A fence marks page 1 as read-only by a commit.
+        // The archived page 1 may have the read-only mark of a fence.
         const uint8_t wal_mode[] = {2, 2};
         return out_.write_at(kWriteVersionAt, wal_mode);
     }
@@ -152,8 +151,7 @@ Status refuse_unmounted(const Location& archive) {
                                     "begin with an empty database"};
 }
 
-// Every reader of the database's directory could hold a lock on that, so the lock is a private
-// file.
+// The lock is a private file, because any reader of the database's directory could lock that.
 Result<File> wait_for_other_restores(const Layout& layout) {
     TANIST_TRY(check_place(layout));
     Result<File> file = File::open(layout.restore_lock(), File::Mode::create);

@@ -32,8 +32,8 @@ struct RestoreAsk {
 // error nothing is left.
 Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask);
 
-// The user of restore_if_missing. some_file: the extension, by the environment, which concerns
-// every file that a program opens. Then only a history of this very path counts.
+// The caller of restore_missing(). some_file: the extension, configured by the environment, which
+// applies to every file that a program opens. Then only a history of the same path counts.
 enum class RestoreFor { replica, primary, some_file };
 enum class Missing { not_missing, restored, archive_is_empty, of_another_path };
 // Restores the newest state, unless the path has a database, and sets a restored primary up.

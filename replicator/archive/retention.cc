@@ -15,7 +15,7 @@ Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, U
         if (!std::ranges::all_of(parts, is_old)) continue;
         for (const StoredObject& part : parts) TANIST_TRY(history.remove("part/" + part.name));
     }
-    // An offer goes before its hashes, because it would count without them.
+    // Remove an offer before its hashes: without them it counts as accepted.
     for (const auto* files : {&catalog.offers, &catalog.hashes}) {
         for (const ArchivedFile& file : *files) {
             if (file.time < before) TANIST_TRY(history.remove(file));
@@ -84,7 +84,7 @@ Status remove_history(const HistoryFolder& history) {
     for (const ArchivedFile& file : catalog->bases) TANIST_TRY(history.remove(file));
     for (const ArchivedFile& file : catalog->logs) TANIST_TRY(history.remove(file));
     TANIST_TRY(history.remove("origin"));
-    // In a directory the folders remain. They stay if somebody else has put a file there.
+    // A directory store leaves empty folders. A folder with foreign files stays.
     for (const char* folder : {"base", "hashes", "log", "part", ""})
         static_cast<void>(history.remove(folder));
     return ok_status();

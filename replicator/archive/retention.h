@@ -1,5 +1,5 @@
-// Removes what no restore to a moment after `horizon` needs. The last state of a history is never
-// removed by its own writer, however old it is.
+// Removes the files that no restore to a moment after `horizon` needs. The last state of a history
+// is never removed by its own writer, however old it is.
 #pragma once
 
 #include "replicator/archive/plan.h"
@@ -10,8 +10,8 @@ namespace tanist {
 // from the oldest on. If their removal is cut short, the rest has no gap. Pure.
 std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
                                         UtcTime horizon, UtcTime now);
-// Removes these files, and what writers left unfinished an hour ago. `recent` is a listing of
-// `history`. The base that takes their place must pass check_base() first.
+// Removes the expired files, and files that have been unfinished for an hour. `recent` is a listing
+// of `history`. The base that takes their place must pass check_base() first.
 Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
                       UtcTime now, DamagedBases& damaged);
 // Reads the whole base. corrupt: it is added to `damaged`.
