@@ -73,7 +73,7 @@ Status start(const SqliteApi& api, const std::string& path) {
     // The commit settings in the environment apply only to this application's connections.
     settings->commit = of_files.commit;
     settings->max_lag = of_files.max_lag;
-    // The extension has stored those of the archive, with what the URI says.
+    // The extension has stored the archive's settings, in which the URI overrides the environment.
     for (const char* name : kArchiveSettings)
         TANIST_TRY(apply_setting(*settings, name, setting_text(of_files, name)));
     set_note_level(settings->log_level);  // applies to all engines in this process

@@ -232,7 +232,6 @@ Status apply_options(const Arguments& arguments, Settings& settings) {
     return ok_status();
 }
 
-// Order of precedence: the files beside the database < --config < environment < options.
 Status check_authority(const FailoverSettings& failover) {
     if (failover.authority.empty() || failover.authority == "off") return ok_status();
     Result<AuthorityAddress> address = parse_authority_address(failover.authority);
@@ -251,7 +250,8 @@ Result<Settings> apply_given(Result<Settings> settings, Arguments& arguments) {
     return settings;
 }
 
-// Archiving ends by `archive = "off"`, not by a service that was started without a word about it.
+// Precedence: the files beside the database < --config < environment < options. Only `archive =
+// "off"` ends archiving; omitting the setting does not.
 Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arguments) {
     const Result<Settings> given = apply_given(Settings(), arguments);
     if (given && given->archive.location)
@@ -564,8 +564,7 @@ int serve(Arguments& arguments) {
             if (!detached) return fail(detached.error());
             if (!*detached) return kExitDone;
         }
-        // Process 1 of a container may be an application, which the end of this engine would leave
-        // with a dead child.
+        // In a container the engine never exits when idle: process 1 may not reap it.
         if (in_container()) settings->engine_idle_exit = kForEver;
     }
     Result<int> stop_fd = open_stop_signals();
