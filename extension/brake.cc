@@ -25,7 +25,7 @@ AtRisk at_risk(const DatabaseFile& file) {
     const CapturedPoint captured = control.captured();
     const auto header = read_wal_index_header(file.gate.region());
     if (header && file.in_group()) {
-        // If the packer hangs or is gone, nobody knows how much of this WAL it has.
+        // If the packer hangs or is gone, the whole WAL counts as at risk.
         const Nanos silent = now - Instant{control->group.beat_ns.load()};
         if (silent < kPackerSilent) return risk;
         risk.commits += header->change;

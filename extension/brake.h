@@ -8,7 +8,7 @@ namespace tanist {
 struct DatabaseFile;
 
 // The commits that would be lost with this node now. They are computed from the control block and
-// the wal-index, so it is known even if the engine does not answer.
+// the wal-index, so they are known even if the engine does not answer.
 AtRisk at_risk(const DatabaseFile& file);
 
 // Call before a writer takes WRITE. From half the bound on, the writer is slowed by milliseconds.

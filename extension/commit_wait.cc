@@ -19,7 +19,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// How often a waiter checks that the engine lives: nobody else would start another.
+// How often a waiter checks that the engine runs: no other process would restart it.
 constexpr Nanos kLookAfterEngine = 100ms;
 constexpr Nanos kAbortPatience = 2s;
 
@@ -44,8 +44,8 @@ bool take_header_back(DatabaseFile& file, const ControlPrepare& slot) {
 }
 
 // After a power cut the database may lack commits that were confirmed. The first engine of a boot
-// restores them, and until then nobody may write in their place. Databases whose commits never
-// waited need no such wait.
+// restores them, and until then writes must wait. Databases whose commits never waited need no such
+// wait.
 bool engine_has_compared(DatabaseFile& file) {
     // The first commit that waits must not create the file `waited` before the engine has looked.
     if (!file.settings.commit.rule.waits() && !path_exists(file.layout.waited())) return true;
@@ -232,7 +232,7 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
     if (policy_.rule.level == AckLevel::applied) want_applied(file.control);
     if (!durable) want_receipt(file.control);
     if (file.in_group()) {
-        // Asked under WRITE, so that a drain finds the request.
+        // Ask under WRITE, so that a drain finds the request.
         unconfirmed_ = Unconfirmed{{}, Lsn(0), {}, file.control->epoch.load()};
         unconfirmed_->question = file.ask_packer(false);
     } else if (header) {
@@ -444,7 +444,7 @@ bool CommitWait::await_abort(DatabaseFile& file) {
     }
 }
 
-// False: somebody has refused the commit meanwhile.
+// False: another process has refused the commit meanwhile.
 bool CommitWait::decide_slot(Control& control, PreparePhase phase) {
     return decide_commit(control->prepare, word_, phase);
 }

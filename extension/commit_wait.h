@@ -12,8 +12,7 @@
 //
 // pipelined. The commit waits in COMMIT_PHASETWO, after WRITE was released. If the rule asks for
 // durable copies, the WAL is also synced there, in NORMAL as in FULL, and many commits share one
-// sync. Until then the WAL is as durable as it always is in NORMAL, and nobody was told that the
-// commit happened.
+// sync. Until then the WAL is as durable as it always is in NORMAL, and COMMIT has not returned.
 //
 // A commit that is held back never blocks others for good. The next holder of WRITE finds an
 // abandoned commit in the control block and settles it (ControlPrepare).
@@ -114,7 +113,7 @@ class CommitWait {
     bool writing_ = false;    // between began() and ending()
     CommitPolicy policy_;     // of this transaction
     bool withholds_ = false;  // this transaction's commit will be held back
-    bool degraded_ = false;   // by its policy, this transaction waits for nobody
+    bool degraded_ = false;   // by its policy, this transaction does not wait
     bool urgent_ = false;     // this transaction's commit waits for replicas
     bool synced_ = false;     // SQLite's last operation on the WAL was a sync
     bool ended_ = false;      // this transaction's last frame is written

@@ -71,8 +71,8 @@ Status add_given_replicas(const DatabaseFile& file) {
     return wanted == *held ? ok_status() : change_member_list(file.layout, add);
 }
 
-// The environment concerns every file that the program opens, the output of VACUUM INTO too. So
-// there a file is restored only from a history of its own path.
+// The environment applies to every file that the program opens, even the output of VACUUM INTO. So
+// it restores a file only from a history of the same path.
 Status restore_if_missing(DatabaseFile& file) {
     if (file.in_group()) return ok_status();  // a missing file is a new database
     if (!file.settings.archive.restore_if_missing || !file.role_allows_write()) return ok_status();
@@ -189,7 +189,8 @@ bool DatabaseFile::may_commit() const {
 }
 
 void DatabaseFile::follow_control() {
-    // A program may have thousands of connections to a group. Its engine leaves a removed block.
+    // A program may have thousands of connections to a group, so they skip the check. A running
+    // engine leaves a removed block by itself.
     if (in_group() && control && engine_sign(*control) == EngineSign::at_work) return;
     const int64_t now_ns = coarse_now_ns();
     if (!control || now_ns - control_checked_ns < kEngineCheckEveryNs) return;
@@ -337,8 +338,8 @@ void DatabaseFile::has_closed() {
     await_last_close(control, mine, kClosePatience);
 }
 
-// The control block names the file that the engine finds at the path. Only if that is another one,
-// the file system is asked.
+// The control block names the file that the engine finds at the path. The file system is asked only
+// if that inode differs.
 bool DatabaseFile::is_replaced(sqlite3_file* real) const {
     if (!control || inode == 0) return false;
     const uint64_t found = control->database_inode.load(std::memory_order_relaxed);
@@ -348,7 +349,7 @@ bool DatabaseFile::is_replaced(sqlite3_file* real) const {
     return rc == SQLITE_OK && moved != 0;
 }
 
-// A look at the file system would cost a small commit 7 %.
+// The answer is cached, because a stat() would cost a small commit 7 %.
 bool DatabaseFile::has_left_group() {
     if (!in_group()) return false;
     std::optional<uint32_t> changes;

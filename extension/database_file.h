@@ -93,19 +93,18 @@ struct DatabaseFile {
     void obey_engine();
     // invalid: the rule can never be met; the message says why.
     Status check_rule(const AckRule& rule);
-    // Requires: a primary. Checks whether an engine lives, whatever its last beat says: it may have
-    // been killed since. If none lives, and none is in line to follow one that ends, starts one.
-    // True: an engine lives, or is about to.
+    // Requires: a primary. Checks the engine's lock, because the engine may have been killed since
+    // its last heartbeat. Starts an engine if none runs or waits in line. True: an engine runs, or
+    // is about to.
     bool ensure_engine();
     // Call after each commit: the application may never commit again. Reads in shared memory
     // whether an engine is at work. Calls ensure_engine() if it is not, if the last check is old,
     // or if the wake word woke nobody.
     void engine_after_commit(bool woke_engine);
-    // Requires: control. For a commit that is held back, alone under WRITE: the engine's ship
-    // thread captures it itself. Pipelined commits call it once per batch, or it would capture each
-    // of them separately.
+    // Wakes the engine's ship thread, which captures a waiting commit itself. Pipelined commits
+    // call it once per batch, so that they are captured together. Requires: control.
     void call_engine();
-    // True while the engine's beat is fresh. A stopped process lives but does not answer.
+    // True while the engine's heartbeat is fresh. A stopped process lives but does not answer.
     bool engine_answers() const;
     // Waits for at most 2 s until the engine watches the database that this connection has open.
     void wait_for_engine_to_watch();

@@ -97,8 +97,8 @@ class SpawnPlan {
 };
 
 // The daemon's environment lacks LD_PRELOAD, which would put the VFS into the engine. It also lacks
-// this application's settings for commits, because the engine serves all applications. It reads
-// those of the archive from a file, where the URI has gone before the environment.
+// this application's settings for commits, because the engine serves all applications. The
+// archive's settings come from a file, in which the URI has overridden the environment.
 std::vector<char*> daemon_environment() {
     static char path[] = "PATH=/usr/local/bin:/usr/bin:/bin";
     if (exceeds_caller()) return {path, nullptr};
@@ -230,7 +230,7 @@ StartingDaemon::~StartingDaemon() {
 
 Status StartingDaemon::start(const Layout& layout, const std::string& own_archive) {
     std::vector<std::string> options = {"--engine", "--detached", "--db", layout.db};
-    // The engine gives root's keys to no bucket that only the user's files name.
+    // The engine does not send root's keys to a bucket that only the user's files name.
     if (has_left_root() && own_archive.starts_with("s3://"))
         options.push_back("--archive=" + own_archive);
     const Result<File> log = File::open(layout.engine_log(), File::Mode::append);
@@ -241,7 +241,7 @@ Status StartingDaemon::start(const Layout& layout, const std::string& own_archiv
     return ok_status();
 }
 
-// The daemon closes its output in both cases.
+// The daemon closes its output when it is in line, or when it ends.
 bool StartingDaemon::wait() {
     if (output_ < 0) return true;
     pollfd closed{.fd = output_, .events = POLLIN, .revents = 0};

@@ -260,7 +260,7 @@ int WalGate::give_write(DatabaseFile& file, sqlite3_file* real) {
     if (region0_ != nullptr) file.commits.ending(file, committed);
     const int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
     if (file.in_group()) {
-        // The kernel tells the engine of the commit.
+        // The engine learns of the commit from its file watch.
         if (committed && file.control && file.role() == Role::primary &&
             engine_sign(*file.control) != EngineSign::at_work)
             file.engine_after_commit(true);
@@ -487,8 +487,8 @@ void WalGate::record_begun(DatabaseFile& file, uint32_t salt1, uint32_t salt2) c
         begun.after = {captured.change, captured.salt1, captured.salt2, captured.frame};
     }
     file.control.set_begun(begun);
-    // Without the record the commit is as good. The engine may refuse to start after a power cut
-    // just now.
+    // The commit does not depend on this file. Without it, the engine may refuse to start after a
+    // power cut.
     if (Status noted = record_wal_begun(file.layout, begun); !noted.ok()) {
         log_line(file, noted.error().message);
     }

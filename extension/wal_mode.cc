@@ -71,7 +71,7 @@ int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath)
     const std::string now = own.mode("PRAGMA journal_mode=WAL");
     if ((own.rc & 0xff) == SQLITE_BUSY) return keeps_journal(file, SQLITE_BUSY, now);
     if (own.rc != SQLITE_OK || now != "wal") return keeps_journal(file, kUnreplicated, now);
-    if (file.in_group()) return SQLITE_BUSY;  // as every new database there
+    if (file.in_group()) return SQLITE_BUSY;  // no log line: this is usual in a group
     log_line(file, file.opened_as + " was switched from journal_mode=" + before +
                        " to WAL, which replication needs");
     return SQLITE_BUSY;

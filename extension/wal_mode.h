@@ -1,6 +1,5 @@
-// A replicated database must be in WAL mode. The first connection that can switches it, when it
-// locks the database. An earlier switch would not be safe: the database may be in use at any
-// moment.
+// A replicated database must be in WAL mode. A writable connection switches it when it locks the
+// database. An earlier switch would not be safe: the database may be in use at any moment.
 //
 // SQLite takes the lock in the middle of a statement. So the switch runs on a connection of its
 // own, which exists only for that moment.

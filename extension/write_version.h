@@ -34,8 +34,8 @@ class WriteVersion {
 };
 
 // A copy of a replica keeps write version 3 without any files beside it that explain it. It is an
-// ordinary database, so it gets its 2 back, unless somebody else uses the file. Requires: `file`
-// was just opened for writing, and is no replica here.
+// ordinary database, so it gets its 2 back, unless another connection uses the file. Requires:
+// `file` was just opened for writing, and is no replica here.
 void mend_copy_of_replica(sqlite3_file* file);
 
 }  // namespace tanist
