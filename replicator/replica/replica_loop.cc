@@ -166,8 +166,7 @@ void ReplicaLoop::send(LinkId to, const Message& message) {
     if (!send_message(*link_, to, message)) shared_.to_net.put(receiver_event::SendFailed{to});
 }
 
-// Rule A1 of the failover protocol: only the holder of the epoch that this node promised is
-// admitted.
+// Only the leader of the epoch that this node promised is admitted.
 bool ReplicaLoop::admitted(const Incoming& incoming, const Envelope& envelope, const Body& body) {
     const EpochGuard& guard = shared_.host->epoch_guard();
     if (!guard.votes() && envelope.epoch >= guard.promised()) return true;
@@ -193,7 +192,7 @@ bool ReplicaLoop::admitted(const Incoming& incoming, const Envelope& envelope, c
     return false;
 }
 
-// Rule A3: a message with this log's position is sent only while no higher epoch is promised.
+// A message with this log's position is sent only while no higher epoch is promised.
 void ReplicaLoop::act(receiver_action::Send& action) {
     // The key may have been rotated since the receiver was created.
     auto* welcome = std::get_if<Welcome>(&action.message.body);
