@@ -14,11 +14,7 @@ ApplyDelay::ApplyDelay(Nanos delay) : delay_(delay) {}
 Lsn ApplyDelay::due(Lsn end, Instant now) {
     if (delay_ == Nanos(0)) return end;
     const Lsn newest = waiting_.empty() ? due_ : waiting_.back().end;
-    if (end < newest) {  // another log, after a delta sync
-        waiting_.clear();
-        due_ = Lsn(0);
-    }
-    if (end != newest) {
+    if (end > newest) {
         // Records that arrive close together count from the last of them.
         const bool joins = waiting_.size() > 1 &&
                            now - waiting_[waiting_.size() - 2].seen < delay_ / kArrivalsMost;
@@ -28,7 +24,7 @@ Lsn ApplyDelay::due(Lsn end, Instant now) {
     for (; !waiting_.empty() && now - waiting_.front().seen >= delay_; waiting_.pop_front()) {
         due_ = waiting_.front().end;
     }
-    return due_;
+    return std::min(due_, end);
 }
 
 Instant ApplyDelay::next() const {

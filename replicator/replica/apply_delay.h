@@ -16,7 +16,7 @@ class ApplyDelay {
   public:
     explicit ApplyDelay(Nanos delay);
     // `end`: the last record that could be applied without a delay. Returns the last one that is
-    // due.
+    // due. `end` may fall back for a moment (appliable()). Another log needs another object.
     Lsn due(Lsn end, Instant now);
     // When the next record is due; far in the future if none waits.
     Instant next() const;

@@ -406,6 +406,7 @@ void ApplyLoop::install_failed(const Error& error) {
 void ApplyLoop::handle(apply_command::SyncLogKept&) {
     if (!installed_) return;
     reader_ = shared_.log->reader();
+    delay_ = ApplyDelay(shared_.settings.apply_delay);
     const LogPoint at = *std::exchange(installed_, std::nullopt);
     syncing_ = false;
     stuck_ = false;

@@ -32,10 +32,14 @@ TEST_CASE("apply delay: a busy primary needs bounded memory, and nothing is due 
     }
 }
 
-TEST_CASE("apply delay: without a delay everything is due, and a new log begins anew") {
+TEST_CASE("apply delay: without a delay everything is due") {
     CHECK(ApplyDelay(0s).due(Lsn(7), at(0s)) == Lsn(7));
+}
+
+TEST_CASE("apply delay: records keep their age if the end falls back for a moment") {
     ApplyDelay delay(1h);
-    CHECK(delay.due(Lsn(100), at(0s)) == Lsn(0));
-    CHECK(delay.due(Lsn(20), at(2h)) == Lsn(0));
-    CHECK(delay.due(Lsn(20), at(3h)) == Lsn(20));
+    CHECK(delay.due(Lsn(10), at(0s)) == Lsn(0));
+    CHECK(delay.due(Lsn(9), at(59min)) == Lsn(0));
+    CHECK(delay.due(Lsn(9), at(1h)) == Lsn(9));
+    CHECK(delay.due(Lsn(11), at(1h)) == Lsn(10));
 }
