@@ -177,7 +177,7 @@ class ZmqLink final : public Link {
             Connector connector;
             connector.endpoint = endpoint;
             connector.search.emplace(endpoint, boot_now());
-            connector.socket = make_connector(context_);
+            connector.socket = make_connector(context_, connector.endpoint);
             look_for_server(connector);
             connectors_.emplace(++last_id_, std::move(connector));
             return last_id_;
@@ -333,7 +333,7 @@ class ZmqLink final : public Link {
         const std::optional<CurveKey> server = connector.search->look(now);
         if (!server) return std::max(connector.search->next_look() - now, Nanos(0));
         try {
-            connector.socket = make_connector(context_);
+            connector.socket = make_connector(context_, connector.endpoint);
             set_curve_client(connector.socket, loopback_.pair(), *server);
             connector.socket.connect(connector.endpoint);
         } catch (const zmq::error_t&) {  // the next lookup tries again
@@ -417,6 +417,7 @@ class ZmqLink final : public Link {
     zmq::socket_t make_binder(const Binder& binder) {
         zmq::socket_t socket(context_, zmq::socket_type::router);
         set_common(socket);
+        allow_address_of(socket, binder.endpoint);
         if (binder.guard == Guard::path) let_in_our_user(socket);
         if (binder.guard == Guard::loopback) {
             set_curve_server(socket, loopback_.pair(), kLoopbackDomain);
@@ -435,7 +436,7 @@ class ZmqLink final : public Link {
     Result<LinkId> connect_as(const std::string& endpoint, const CurveKey* server) {
         try {
             Connector connector;
-            connector.socket = make_connector(context_);
+            connector.socket = make_connector(context_, endpoint);
             if (server != nullptr) {
                 set_curve_client(connector.socket, own_, *server);
                 connector.server.kind = Caller::Kind::member;
@@ -470,7 +471,7 @@ class ZmqLink final : public Link {
         for (size_t i = 0; i < binders_.size(); ++i) renew(i);
         for (auto& [id, connector] : connectors_) {
             try {
-                connector.socket = make_connector(context_);
+                connector.socket = make_connector(context_, connector.endpoint);
             } catch (const zmq::error_t&) {  // no descriptor is left; the old socket stays
             }
             connector.connected = true;

@@ -27,9 +27,14 @@ void set_common(zmq::socket_t& socket) {
     socket.set(zmq::sockopt::tcp_keepalive_cnt, 3);
 }
 
-zmq::socket_t make_connector(zmq::context_t& context) {
+void allow_address_of(zmq::socket_t& socket, const std::string& endpoint) {
+    socket.set(zmq::sockopt::ipv6, endpoint.starts_with("tcp://["));
+}
+
+zmq::socket_t make_connector(zmq::context_t& context, const std::string& endpoint) {
     zmq::socket_t socket(context, zmq::socket_type::dealer);
     set_common(socket);
+    allow_address_of(socket, endpoint);
     socket.set(zmq::sockopt::immediate, 1);
     socket.set(zmq::sockopt::reconnect_ivl, 100);
     socket.set(zmq::sockopt::reconnect_ivl_max, 5000);

@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include <fstream>
 #include "replicator/os/event.h"
 #include "replicator/wire/message.h"
 #include "tests/support/temp_dir.h"
@@ -78,6 +79,13 @@ TEST_CASE(
         CHECK(answered->from == pair.to);
         CHECK(!answered->body);
     }
+}
+
+TEST_CASE("zmq_link: an IPv6 address carries messages" *
+          doctest::skip(std::ifstream("/proc/net/if_inet6").peek() == EOF)) {
+    Pair pair("tcp://[::1]:*");
+    CHECK(pair.client->send(pair.to, envelope_of(1), {}));
+    CHECK(pair.at_server());
 }
 
 TEST_CASE("zmq_link: the largest body travels whole") {
