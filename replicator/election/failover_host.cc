@@ -200,13 +200,13 @@ void FailoverHost::perform(failover::Actions& actions) {
 }
 
 void FailoverHost::act(failover::action::Send& action) {
-    link_.send(action.to, action.message, boot_now());
+    if (promise_.drop_stale()) link_.send(action.to, action.message, boot_now());
 }
 
 void FailoverHost::send_persisted() {
     std::erase_if(waiting_, [this](const auto& message) {
         const bool leaves = node_->voter().durable(message.serial);
-        if (leaves) link_.send(message.to, message.message, boot_now());
+        if (leaves && promise_.drop_stale()) link_.send(message.to, message.message, boot_now());
         return leaves;
     });
 }
@@ -214,6 +214,7 @@ void FailoverHost::send_persisted() {
 void FailoverHost::act(failover::action::NotePromise& action) {
     if (manual()) return;
     if (auto kept = promise_.write({action.leader, action.epoch, action.until}); !kept) {
+        promise_.drop_stale();
         note(NoteLevel::warning, "a promise is not noted", {{"reason", kept.error().message}});
     }
 }

@@ -50,7 +50,14 @@ Status PromiseFile::write(const failover::Promise& promise) {
     out.u64(promise.epoch.value);
     out.i64(promise.until.ns);
     out.u64(hash64(bytes));
-    return file_.write_at(0, bytes);
+    Status written = file_.write_at(0, bytes);
+    is_stale_ = !written;
+    return written;
+}
+
+bool PromiseFile::drop_stale() {
+    is_stale_ = is_stale_ && !file_.truncate(0);
+    return !is_stale_;
 }
 
 }  // namespace tanist

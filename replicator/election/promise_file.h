@@ -17,9 +17,13 @@ class PromiseFile {
     // Nothing: there is no promise of this boot.
     std::optional<failover::Promise> read() const;
     Status write(const failover::Promise& promise);
+    // After a failed write(), a restarted voter would believe the older promise. This empties the
+    // file then, so that voter waits for a whole lease. False: the older promise is still there.
+    bool drop_stale();
 
   private:
     File file_;
+    bool is_stale_ = false;
 };
 
 }  // namespace tanist

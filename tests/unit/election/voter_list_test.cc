@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include <sys/resource.h>
+#include <csignal>
 #include "failover/core/values/epoch_parts.h"
 #include "replicator/election/promise_file.h"
 #include "tests/support/temp_dir.h"
@@ -123,6 +125,19 @@ TEST_CASE("voter list: a manual election meets every confirmed commit, and is a 
     CHECK(needed(5, "durable:4") == 3);
     CHECK(needed(2, "durable:1", false) == 1);
     CHECK(needed(4, "durable:1", false) == 3);
+}
+
+TEST_CASE("promise: an older one does not outlive a failed write") {
+    TempDir dir;
+    auto file = PromiseFile::open(dir.path("promise"));
+    REQUIRE(file->write({}).ok());
+    const rlimit none{0, RLIM_INFINITY}, any{RLIM_INFINITY, RLIM_INFINITY};
+    std::signal(SIGXFSZ, SIG_IGN);
+    ::setrlimit(RLIMIT_FSIZE, &none);
+    const bool failed = !file->write({});
+    ::setrlimit(RLIMIT_FSIZE, &any);
+    CHECK((failed && file->drop_stale()));
+    CHECK_FALSE(file->read());
 }
 
 TEST_CASE("promise file: what is noted is read again in this boot") {
