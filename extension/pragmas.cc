@@ -83,7 +83,9 @@ Result<std::string> position_text(DatabaseFile& file) {
         file.control = std::move(*control);
     }
     if (file.role() == Role::replica) {
-        const Epoch epoch{file.control->epoch.load(std::memory_order_acquire)};
+        // A diverged replica hears of a new epoch while it still shows the old history.
+        const uint64_t applied = file.control->applied_epoch.load();
+        const Epoch epoch{applied != 0 ? applied : file.control->epoch.load()};
         const Lsn lsn{file.in_group() ? file.control->group.shown_lsn.load()
                                       : file.control->applied_lsn.load()};
         if (file.has_left_group()) return Error{Errc::refused, file.why_replaced()};

@@ -230,6 +230,7 @@ void ApplyLoop::handle(apply_command::Apply&) {}
 
 void ApplyLoop::applied_to(const LogPoint& point) {
     shared_.control->applied_lsn.store(point.position.lsn.value, std::memory_order_relaxed);
+    shared_.control->applied_epoch.store(point.position.epoch.value);
     shared_.keep_from_lsn.store(applier_ ? applier_->durable().position.lsn.value : 0);
     shared_.may_show_all.store(applier_ && applier_->waits_for());
     futex_wake_all(&shared_.control->captured_tick);

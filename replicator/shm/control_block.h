@@ -294,7 +294,9 @@ struct ControlBlock {
     // The engine's notice of its death (os/death_notice.h).
     std::atomic<uint32_t> engine_life;
 
-    uint8_t reserved6[1028];
+    uint8_t reserved6[1020];
+    // Replica: the epoch of the record at applied_lsn; stored after that. 0: an older daemon.
+    std::atomic<uint64_t> applied_epoch;
 
     // Boot clock: when a committer last began to wait for `received` acknowledgements. Set before
     // the committer wakes the engine, so that the ship thread asks for receipts at once.
