@@ -44,9 +44,10 @@ Result<failover::Config> config_of(const MemberList& list) {
 void show_list_write(const Layout& layout, const Status& outcome) {
     const std::string problem = "the member list is not stored: ";
     Result<Control> control = Control::open(layout.control(), true, false);
-    if (!control || !(control->problem().empty() || control->problem().starts_with(problem)))
+    if (!control ||
+        !(control->problem().empty() || (*control)->problem_topic == Topic::member_list))
         return;
-    control->set_problem(outcome ? "" : problem + outcome.error().message);
+    control->set_problem(outcome ? "" : problem + outcome.error().message, Topic::member_list);
 }
 
 PeerAuth::PeerAuth(Layout layout, const Settings& settings)

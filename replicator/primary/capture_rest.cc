@@ -223,14 +223,15 @@ void CaptureLoop::find_stale_wal_at_rest() {
     };
     if (is_older && !is_moved && !was_truncated && !is_rewritten()) return;  // no proof yet
     stood_at_ns_ = 0;
-    if (is_older || (is_kept && (is_moved || was_truncated))) control_.set_notice(kRestoredInUse);
+    if (is_older || (is_kept && (is_moved || was_truncated)))
+        control_.set_notice(kRestoredInUse, Topic::restore);
     if (!is_older || has_connections()) return;
     if (auto kept = File::open_unchecked(db + "-wal", File::Mode::read)) wal_ = std::move(*kept);
     if (!is_moved) drop_wal();  // otherwise wal_is_of_file() decides
 }
 
 void CaptureLoop::end_restore_notice() {
-    if (control_.notice() == kRestoredInUse) control_.set_notice("");
+    if (control_->notice_topic == Topic::restore) control_.set_notice("");
 }
 
 // The WAL is kept under another name until the next removal.
@@ -248,7 +249,7 @@ Result<bool> CaptureLoop::remove_wal() {
         note(NoteLevel::warning, "the database file was restored; its former WAL is set aside",
              {{"database", options_.layout.db}});
     } else {
-        control_.set_notice(kRestoredInUse);
+        control_.set_notice(kRestoredInUse, Topic::restore);
     }
     return removed;
 }

@@ -236,7 +236,8 @@ void Control::set_commit_rule(const CommitPolicy& policy, const LagBound& max_la
     block_->commit_policy.store(pack(policy), std::memory_order_release);
 }
 
-void Control::set_problem(const std::string& sentence) {
+void Control::set_problem(const std::string& sentence, Topic topic) {
+    block_->problem_topic.store(topic);
     SequenceWriter writer(block_->problem_sequence);
     set_text(block_->problem, sizeof(block_->problem), sentence);
 }
@@ -249,7 +250,8 @@ std::string Control::problem() const {
     return whole ? sentence : std::string();
 }
 
-void Control::set_notice(const std::string& sentence) {
+void Control::set_notice(const std::string& sentence, Topic topic) {
+    block_->notice_topic.store(topic);
     SequenceWriter writer(block_->notice_sequence);
     set_text(block_->notice, sizeof(block_->notice), sentence);
 }

@@ -179,6 +179,9 @@ struct ControlGroup {
     std::atomic<uint64_t> databases, pending, problems, found, renamed, removed;  // for status
 };
 
+// The subject of a problem or notice, for code that withdraws only its own.
+enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2 };
+
 struct ControlBlock {
     std::atomic<uint32_t> magic;
     std::atomic<uint32_t> version;
@@ -313,7 +316,7 @@ struct ControlBlock {
     // at rest or in use.
     std::atomic<uint32_t> last_closes;
     std::atomic<uint32_t> last_closes_done;
-    uint32_t reserved4;
+    std::atomic<Topic> problem_topic;
     // Inode of the file that the engine finds at the database's path. kNoDatabase: no file is
     // there. 0: no engine has looked. A connection to another inode has a replaced file open.
     std::atomic<uint64_t> database_inode;
@@ -326,7 +329,7 @@ struct ControlBlock {
     // Replica: the apply_delay in force, and 1 while an operator holds the replica.
     std::atomic<uint64_t> apply_delay_ns;
     std::atomic<uint32_t> held;
-    uint32_t reserved5;
+    std::atomic<Topic> notice_topic;
     // Primary: bit i is set if the replica in peer[i] applies late on purpose.
     std::atomic<uint64_t> late_peers;
     static_assert(limits::kMembersMax <= 64);
@@ -439,7 +442,7 @@ class Control {
     bool batch_is_complete() const;
     // Engine. Connections follow these settings from their next transaction on.
     void set_commit_rule(const CommitPolicy& policy, const LagBound& max_lag) const;
-    void set_problem(const std::string& sentence);  // engine
+    void set_problem(const std::string& sentence, Topic topic = Topic::other);  // engine
     std::string problem() const;
     // Engine. Wakes committers that wait for a confirmation. `durable`: something became durable.
     // Otherwise only those waiters matter that wait for more than durability.
@@ -454,7 +457,7 @@ class Control {
     void set_commit_lsn(const WalMoment& moment, Lsn lsn);  // engine
     // Nothing: the commit is not captured yet, or its entry was overwritten.
     std::optional<Lsn> find_commit_lsn(const WalMoment& moment) const;
-    void set_notice(const std::string& sentence);  // engine
+    void set_notice(const std::string& sentence, Topic topic = Topic::other);  // engine
     std::string notice() const;
     void set_failover(const std::string& json);  // the failover host
     std::string failover() const;

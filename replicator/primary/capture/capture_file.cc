@@ -108,7 +108,7 @@ FileChange Capturer::State::check_file(bool in_use) {
         const bool is_joined =
             end != file_checked_at && wal_is_newer(handle.path(), file_checked_ns, in_use);
         record_change(found, is_joined ? WalExtent{} : *end);
-        if (end->frames > 0) control.set_notice(kRestoredInUse);
+        if (end->frames > 0) control.set_notice(kRestoredInUse, Topic::restore);
         file_seen.reset();
     } else if (found == FileChange::unknown && file_change == FileChange::none) {
         record_change(found, {});
