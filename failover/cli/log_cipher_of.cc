@@ -1,5 +1,6 @@
 #include "failover/cli/log_cipher_of.h"
 
+#include "replicator/config/commit_settings.h"
 #include "replicator/members/log_key.h"
 #include "replicator/os/file.h"
 
@@ -12,7 +13,7 @@ Result<std::shared_ptr<const LogCipher>> log_cipher_of(const std::string& direct
     const size_t at = real.rfind("-tanist/");
     if (at == std::string::npos) return std::shared_ptr<const LogCipher>();
     const Layout layout(real.substr(0, at));
-    Result<Settings> settings = read_settings(layout.settings());
+    Result<Settings> settings = read_settings_with_rule(layout);
     if (!settings) return std::move(settings).error();
     return find_log_cipher(layout, *settings);
 }
