@@ -78,6 +78,10 @@ int run_diverged_show(const DivergedOptions& options) {
     if (!cipher) return print_error(cipher.error(), options.json);
     Result<LogWalk> walk = walk_log(
         directory, *cipher, false, [&](const std::string&, uint64_t, const RecordHeader& record) {
+            if (record.kind == RecordKind::abort && !commits.empty()) {
+                commits.erase(commits.size() - 1);
+                rows.pop_back();
+            }
             if (record.kind != RecordKind::commit) return true;
             commits.push_back({{"position", to_string(record.position())},
                                {"pages", record.page_count},

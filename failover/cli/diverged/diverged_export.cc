@@ -47,6 +47,9 @@ Status write_commits(SqliteHandle& out, Log& tail, std::map<uint32_t, LastImage>
         Result<RecordHeader> record = log->header_of(lsn);
         if (!record) return std::move(record).error();
         if (record->kind != RecordKind::commit) continue;
+        const Result<bool> aborted = log->is_aborted(*record);
+        if (!aborted) return aborted.error();
+        if (*aborted) continue;
         TANIST_TRY(out.run(
             "INSERT INTO tanist_commit VALUES(" + std::to_string(record->epoch.value) + "," +
             std::to_string(lsn.value) + "," + std::to_string(record->commit_time_ns) + "," +

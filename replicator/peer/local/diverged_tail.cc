@@ -197,6 +197,7 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
         auto record = reader->header_of(lsn);
         if (!record) return std::move(record).error();
         tail.commits += record->kind == RecordKind::commit;
+        tail.commits -= record->kind == RecordKind::abort && tail.commits > 0;
         tail.has_all_commits &= record->kind != RecordKind::gap;
         tail.bytes += record->record_bytes();
     }
