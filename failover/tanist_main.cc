@@ -51,12 +51,15 @@ void finish_group(CLI::App& group, const char* examples) {
     group.footer(std::string("\nExamples:\n") + examples + kExitCodes);
 }
 
+bool wants_json(int argc, char** argv) {
+    return std::find(argv, argv + argc, std::string_view("--json")) != argv + argc;
+}
+
 // If --json is on the line, the error is JSON even if the line cannot be parsed.
 int wrong_usage(const CLI::App& app, const CLI::ParseError& error, int argc, char** argv) {
     const bool asked = error.get_exit_code() == 0;  // --help, --version
-    const bool json = std::any_of(
-        argv, argv + argc, [](const char* word) { return std::string_view(word) == "--json"; });
-    if (!asked && json) return print_error({Errc::invalid, error.what()}, true, kExitUsage);
+    if (!asked && wants_json(argc, argv))
+        return print_error({Errc::invalid, error.what()}, true, kExitUsage);
     return app.exit(error) == 0 ? kExitDone : kExitUsage;
 }
 
@@ -496,7 +499,7 @@ int run(int argc, char** argv) {
         const bool takes_copy = place == options.init.db || place == options.status.target;
         Status entered = takes_copy ? enter_place(place) : enter_node(place);
         if (entered && options.move.db.empty()) entered = refuse_file_of_group(Layout(place));
-        if (!entered) return print_error(entered.error(), options.init.json);
+        if (!entered) return print_error(entered.error(), wants_json(argc, argv));
     }
     try {
         return chosen();
@@ -504,7 +507,7 @@ int run(int argc, char** argv) {
         // A node of another version may answer with values of unexpected types.
         return print_error(
             {Errc::corrupt, std::string("an answer was not understood: ") + unexpected.what()},
-            false);
+            wants_json(argc, argv));
     }
 }
 

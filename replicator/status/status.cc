@@ -482,7 +482,7 @@ std::string status_json(const Layout& layout) {
     auto node = read_node_file(layout.node());
     if (!node) {
         json["problem"] = node.error().message;
-        return json.dump();
+        return json.dump(-1, ' ', false, Json::error_handler_t::replace);
     }
     json["role"] = to_string(node->role);
     json["epoch"] = node->epoch.value;
