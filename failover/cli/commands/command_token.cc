@@ -89,8 +89,7 @@ void print_token(const Token& token) {
     print_line("  history  continues at " + to_string(terms.base.position));
     if (token.release) print_line("  released by " + to_string(token.release->leader));
     if (token.order) {
-        print_line("  ordered by " + to_string(token.order->by) + ", who was told that " +
-                   std::to_string(token.order->loss_records) + " commits may be lost");
+        print_line("  ordered by " + to_string(token.order->by));
     }
     std::vector<std::vector<std::string>> rows = {{"  GRANTED BY", "DATA"}};
     for (const Grant& grant : token.grants) {
