@@ -24,7 +24,8 @@ Status append_line(const std::string& path, const std::string& line) {
         return Error{Errc::io, "cannot append to " + path + ": " + std::strerror(errno)};
     }
     // Records about an attack must survive a power failure.
-    return file->sync_data();
+    const bool is_pipe = ::lseek(file->fd(), 0, SEEK_CUR) < 0;
+    return is_pipe ? ok_status() : file->sync_data();
 }
 
 std::string local_user() {
