@@ -151,7 +151,8 @@ void append(std::vector<CommandAction>& out, std::vector<CommandAction> more) {
 
 // Reads what the ended process wrote, without waiting for others that may still write.
 void read_the_rest(int output, CommandRun& run, std::vector<CommandAction>& out) {
-    while (read_some(output, run, out)) {
+    constexpr int kReadsMax = 256;  // a child may keep the pipe full
+    for (int reads = 0; reads < kReadsMax && read_some(output, run, out); ++reads) {
         pollfd more{output, POLLIN, 0};
         if (::poll(&more, 1, 0) <= 0) return;
     }
