@@ -447,7 +447,9 @@ const Row kRows[] = {
     {"nofailover", Role::unknown, false, "This node is never elected, unless an operator names it.",
      "false",
      [](Settings& s, const std::string& text) {
-         return set_parsed(s.failover.nofailover, parse_flag, text);
+         Status set = set_parsed(s.failover.nofailover, parse_flag, text);
+         s.failover.nofailover |= s.apply_delay.count() > 0;
+         return set;
      }},
 };
 
@@ -489,7 +491,8 @@ Result<std::string> text_of(const Row& row, const TomlValue& value) {
     }
     if (is_flag) return invalid("is true or false");
     bool is_size = std::string_view(row.name).find("_bytes") != std::string_view::npos;
-    if (const auto* number = std::get_if<int64_t>(&value); number != nullptr && is_size) {
+    const bool is_number = is_size || std::string_view(row.name) == "priority";
+    if (const auto* number = std::get_if<int64_t>(&value); number != nullptr && is_number) {
         return std::to_string(*number);
     }
     return invalid(is_size ? "is a number of bytes or a \"string\" like \"16MiB\""

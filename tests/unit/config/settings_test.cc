@@ -236,3 +236,11 @@ TEST_CASE("settings: a wait for a confirmation is bounded, and written as it is 
         CHECK(duration_text(*parse_ack_timeout(text)) == text);
     }
 }
+
+TEST_CASE("settings: a delayed replica is never elected, whatever follows in its file") {
+    CHECK(SettingsFile().read("apply_delay = '1h'\nnofailover = false\n")->failover.nofailover);
+}
+
+TEST_CASE("settings: a priority may be a number") {
+    CHECK(SettingsFile().read("priority = 7\n").ok());
+}
