@@ -69,8 +69,11 @@ Result<File> Log::State::make_segment(const std::string& name, const LogPoint& p
         return file;
     };
     Result<File> file = fill();
-    if (!file.ok()) static_cast<void>(remove_path(fresh).ok());
-    if (file.ok()) deltas = has_deltas ? std::optional(StoredDeltas()) : std::nullopt;
+    if (!file.ok()) {
+        static_cast<void>(remove_path(fresh).ok());
+        return file;
+    }
+    deltas = has_deltas ? std::optional(StoredDeltas()) : std::nullopt;
     mark_place = 1;
     synced_at = kRecordsAt;
     // Deltas may have used only the start of a spare.
@@ -164,6 +167,7 @@ Status Log::State::begin_form() {
         make_segment(segment_name(previous.position.lsn.next()), previous, options.segment_bytes);
     if (!made.ok()) return std::move(made).error();
     tail = *std::move(made);
+    std::lock_guard lock(mutex);
     segments.back() = {previous, options.segment_bytes, kRecordsAt, new_form()};
     return ok_status();
 }
