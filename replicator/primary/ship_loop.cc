@@ -441,6 +441,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::StartSync&) {
     auto base = settled_point(peer);
     auto link = peer_auth_->connect(*link_, peer.member.endpoint, peer.server);
     if (!link || !base) {
+        if (link) link_->close(*link);
         pending_.emplace_back(&peer, replica_progress_event::SyncSourceFailed{
                                          (link ? base.error() : link.error()).message});
         return;
