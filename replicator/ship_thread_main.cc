@@ -18,6 +18,7 @@
 #include "replicator/primary/engine.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/process/signals.h"
+#include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_host.h"
 #include "replicator/wire/limits/heap_guard.h"
 
