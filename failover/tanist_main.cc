@@ -9,7 +9,6 @@
 #include "failover/cli/groups.h"
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
-#include "replicator/config/patterns.h"
 
 namespace tanist {
 namespace {
@@ -498,7 +497,7 @@ int run(int argc, char** argv) {
     if (const std::string place = place_of(options); !place.empty()) {
         const bool takes_copy = place == options.init.db || place == options.status.target;
         Status entered = takes_copy ? enter_place(place) : enter_node(place);
-        if (entered && options.move.db.empty()) entered = refuse_file_of_group(Layout(place));
+        if (entered && options.move.db.empty()) entered = refuse_other_than_group(place);
         if (!entered) return print_error(entered.error(), wants_json(argc, argv));
     }
     try {

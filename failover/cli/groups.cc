@@ -51,6 +51,10 @@ void print_whole_group(const std::string& directory) {
     std::fprintf(stderr, "This concerns all databases of %s.\n", printable(directory).c_str());
 }
 
+Status refuse_other_than_group(const std::string& place) {
+    return refuse_file_of_group(Layout(place));
+}
+
 Status set_up_group(const Layout& layout, const InitOptions& options) {
     const std::vector<std::string>& patterns = options.patterns;
     const Result<Patterns> wanted = Patterns::of(patterns);

@@ -12,6 +12,9 @@ namespace tanist {
 // If `target` is a database of a group, replaces it by the group's directory and returns its name.
 std::string name_its_group(std::string& target);
 void print_whole_group(const std::string& directory);
+// refused: `place` is one database of a group.
+Status refuse_other_than_group(const std::string& place);
+
 Status set_up_group(const Layout& layout, const InitOptions& options);
 void print_patterns(const Layout& layout);
 // Compares this machine's files with its pack. Without --json, also prints the result.
