@@ -29,7 +29,6 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/local/ship_lock.h"
-#include "replicator/process/background.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_api.h"
@@ -72,43 +71,42 @@ settings; 3 refused for safety.)";
 
 // Options that set the setting of the same name: --log-bytes-max sets log_bytes_max.
 struct SettingOption {
-    const char* option;
     const char* setting;
     const char* help;
 };
 constexpr auto kSettingOptions = std::to_array<SettingOption>({
-    {"--log-level", "log_level", "info, warning or error"},
-    {"--log-segment-bytes", "log_segment_bytes", "size of one file of the log"},
-    {"--log-bytes-max", "log_bytes_max", "most that the log may hold"},
-    {"--wal-bytes-max", "wal_bytes_max", "the WAL is started anew beyond this (primary)"},
-    {"--engine-idle-exit", "engine_idle_exit", "an engine leaves after this time unused"},
-    {"--curve", "curve", "true: keys on ipc and loopback, too"},
-    {"--status-open", "status_open", "whether anybody may ask for the status"},
-    {"--invite-expires", "invite_expires", "how long a new replica's invitation is good"},
-    {"--http", "http", "HOST:PORT: answer /metrics, /health, /primary, /replica, /status there"},
-    {"--encrypt-at-rest", "encrypt_at_rest", "true: seal the log and a sync's pages on the disk"},
-    {"--encrypt-at-rest-key", "encrypt_at_rest_key", "absolute path of their key's file"},
-    {"--on-promote", "on_promote", "run this when the node has become the primary"},
-    {"--on-demote", "on_demote", "run this when it has become a replica"},
-    {"--on-fence", "on_fence", "run this when it refuses writes from now on"},
-    {"--hook-timeout", "hook_timeout", "end a hook that runs longer"},
-    {"--archive", "archive", "keep the history here: DIR, or s3://BUCKET/PREFIX?endpoint=URL"},
-    {"--archive-every", "archive_every", "send a commit to the archive at most this late: 10s"},
-    {"--base-every", "base_every", "copy the database to the archive at least this often: 1d"},
-    {"--keep", "keep", "how far back the archive can restore: 30d"},
-    {"--restore-if-missing", "restore_if_missing", "true: restore a missing database first"},
-    {"--archive-command", "archive_command", "run this for each closed file of the log (%p, %n)"},
-    {"--archive-timeout", "archive_timeout", "end one that runs longer, and try again"},
-    {"--verify-every", "verify_every", "compare the replicas with the primary: 24h, or off"},
-    {"--apply-delay", "apply_delay", "apply each commit so much later (replica): 1h"},
-    {"--failover", "failover", "manual or automatic"},
-    {"--authority", "authority", "one more vote: s3://..., kubernetes://..., etcd://..., or off"},
-    {"--failover-profile", "failover_profile", "default, lan or wan"},
-    {"--lease-mode", "lease_mode", "full or writes_only"},
-    {"--on-app-exit", "on_app_exit", "keep or release"},
-    {"--max-lag-on-failover", "max_lag_on_failover", "what an election may lose: \"1000 commits\""},
-    {"--priority", "priority", "of this node in elections, 0 to 1000"},
-    {"--nofailover", "nofailover", "true: this node is never elected"},
+    {"log_level", "info, warning or error"},
+    {"log_segment_bytes", "size of one file of the log"},
+    {"log_bytes_max", "most that the log may hold"},
+    {"wal_bytes_max", "the WAL is started anew beyond this (primary)"},
+    {"engine_idle_exit", "an engine leaves after this time unused"},
+    {"curve", "true: keys on ipc and loopback, too"},
+    {"status_open", "whether anybody may ask for the status"},
+    {"invite_expires", "how long a new replica's invitation is good"},
+    {"http", "HOST:PORT: answer /metrics, /health, /primary, /replica, /status there"},
+    {"encrypt_at_rest", "true: seal the log and a sync's pages on the disk"},
+    {"encrypt_at_rest_key", "absolute path of their key's file"},
+    {"on_promote", "run this when the node has become the primary"},
+    {"on_demote", "run this when it has become a replica"},
+    {"on_fence", "run this when it refuses writes from now on"},
+    {"hook_timeout", "end a hook that runs longer"},
+    {"archive", "keep the history here: DIR, or s3://BUCKET/PREFIX?endpoint=URL"},
+    {"archive_every", "send a commit to the archive at most this late: 10s"},
+    {"base_every", "copy the database to the archive at least this often: 1d"},
+    {"keep", "how far back the archive can restore: 30d"},
+    {"restore_if_missing", "true: restore a missing database first"},
+    {"archive_command", "run this for each closed file of the log (%p, %n)"},
+    {"archive_timeout", "end one that runs longer, and try again"},
+    {"verify_every", "compare the replicas with the primary: 24h, or off"},
+    {"apply_delay", "apply each commit so much later (replica): 1h"},
+    {"failover", "manual or automatic"},
+    {"authority", "one more vote: s3://..., kubernetes://..., etcd://..., or off"},
+    {"failover_profile", "default, lan or wan"},
+    {"lease_mode", "full or writes_only"},
+    {"on_app_exit", "keep or release"},
+    {"max_lag_on_failover", "what an election may lose: \"1000 commits\""},
+    {"priority", "of this node in elections, 0 to 1000"},
+    {"nofailover", "true: this node is never elected"},
 });
 
 struct Arguments {
@@ -132,12 +130,6 @@ int fail(const Error& error, int code) {
 }
 int fail(const Error& error) { return fail(error, exit_code_of(error)); }
 
-std::string join(const std::vector<std::string>& texts) {
-    std::string joined;
-    for (const std::string& text : texts) joined += (joined.empty() ? "" : ",") + text;
-    return joined;
-}
-
 void define_options(CLI::App& app, Arguments& arguments) {
     app.add_option("--db", arguments.db, "the database, or a directory of databases")
         ->type_name("PATH");
@@ -157,7 +149,8 @@ void define_options(CLI::App& app, Arguments& arguments) {
         ->group("");
     app.add_option("--restore-only", arguments.restore_only, "for the extension")->group("");
     for (size_t i = 0; i < kSettingOptions.size(); ++i) {
-        app.add_option(kSettingOptions[i].option, arguments.settings[i], kSettingOptions[i].help)
+        app.add_option(option_name(kSettingOptions[i].setting), arguments.settings[i],
+                       kSettingOptions[i].help)
             ->type_name("VALUE");
     }
     app.set_version_flag("--version", std::string("tanistd ") + TANIST_VERSION);
@@ -169,12 +162,8 @@ void define_options(CLI::App& app, Arguments& arguments) {
 Status read_config(Arguments& arguments) {
     const std::string& path = arguments.config;
     if (!path_exists(path)) return Error{Errc::not_found, path + " does not exist"};
-    Result<std::vector<TomlEntry>> entries = read_named_toml(path);
-    if (!entries) return std::move(entries).error();
-    Result<std::optional<Patterns>> patterns = take_group(path, *entries);
-    if (!patterns) return patterns.error();
-    arguments.patterns = std::move(*patterns);
-    arguments.config_entries = std::move(*entries);
+    arguments.config_entries = TANIST_TRY(read_named_toml(path));
+    arguments.patterns = TANIST_TRY(take_group(path, arguments.config_entries));
     return ok_status();
 }
 
@@ -192,16 +181,7 @@ Status apply_config(Arguments& arguments, Settings& settings) {
                               "a second [[database]] needs a [group] table with the settings of "
                               "all, or another tanistd");
         }
-        std::string value;
-        if (const auto* list = std::get_if<std::vector<std::string>>(&entry.value)) {
-            value = join(*list);
-        } else if (const auto* text = std::get_if<std::string>(&entry.value)) {
-            value = *text;
-        } else if (const auto* number = std::get_if<int64_t>(&entry.value)) {
-            value = std::to_string(*number);
-        } else {
-            value = std::get<bool>(entry.value) ? "true" : "false";
-        }
+        const std::string value = plain_text(entry.value);
         if (entry.key == "path") {
             if (arguments.db.empty()) arguments.db = value;
             continue;
@@ -209,16 +189,16 @@ Status apply_config(Arguments& arguments, Settings& settings) {
         Status set = apply_setting(settings, entry.key, value);
         if (!set) return toml_error(path, entry.line, set.error().message);
     }
-    if (arguments.db.empty()) return Error{Errc::invalid, path + " names no database"};
+    if (arguments.db.empty()) return invalid(path + " names no database");
     return ok_status();
 }
 
 Status apply_options(const Arguments& arguments, Settings& settings) {
     if (!arguments.listen.empty()) {
-        TANIST_TRY(apply_setting(settings, "listen", join(arguments.listen)));
+        TANIST_TRY(apply_setting(settings, "listen", plain_text(arguments.listen)));
     }
     if (!arguments.replicas.empty()) {
-        TANIST_TRY(apply_setting(settings, "replicas", join(arguments.replicas)));
+        TANIST_TRY(apply_setting(settings, "replicas", plain_text(arguments.replicas)));
     }
     for (size_t i = 0; i < kSettingOptions.size(); ++i) {
         if (arguments.settings[i].empty()) continue;
@@ -345,13 +325,12 @@ bool holder_suffices(const Layout& layout, const ControlBlock& control) {
 // until the kernel has ended it. A draining engine keeps it for less than kTurnPatience. A process
 // that keeps it longer is not about to end.
 Result<bool> wait_for_turn(const Layout& layout, int stop_fd) {
-    Result<Control> control = Control::open(layout.control(), true, false);
-    if (!control) return std::move(control).error();
+    Control control = TANIST_TRY(Control::open(layout.control(), true, false));
     const Instant give_up = boot_now() + kTurnPatience;
     Nanos pause = 1ms;
     while (engine_lives(layout.ship_lock())) {
-        if (holder_suffices(layout, **control)) return false;
-        const bool dying = life_sign((*control)->engine_life.load()) == LifeSign::died;
+        if (holder_suffices(layout, *control)) return false;
+        const bool dying = life_sign(control->engine_life.load()) == LifeSign::died;
         if (!dying && boot_now() >= give_up) return false;
         if (wait_readable(stop_fd, pause)) return false;
         pause = std::min(pause * 2, kTurnLookEvery);
@@ -365,9 +344,7 @@ Result<std::unique_ptr<Node>> start_in_turn(const Layout& layout, const NodeOpti
                                             int stop_fd) {
     std::string reason = "another one is at work, or none is needed any more";
     for (;;) {
-        Result<bool> turn = wait_for_turn(layout, stop_fd);
-        if (!turn) return std::move(turn).error();
-        if (!*turn) break;
+        if (!TANIST_TRY(wait_for_turn(layout, stop_fd))) break;
         Result<std::unique_ptr<Node>> node = Node::start(linked_sqlite(), options);
         if (node || node.error().code != Errc::refused) return node;
         // Either another engine took the lock first, and may die before it works. Or the refusal
@@ -425,7 +402,7 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
     place.reset();
     Result<std::unique_ptr<HttpServer>> http = serve_http(layout, settings);
     if (!http) return fail(http.error());
-    const std::string endpoints = join((*node)->endpoints());
+    const std::string endpoints = plain_text((*node)->endpoints());
     const Role serves = (*node)->role();
     if (serves == Role::replica || serves == Role::witness) {
         say_ready(std::string(to_string(serves)) + " " + layout.named() + " ready on " + endpoints);
@@ -478,16 +455,15 @@ std::optional<Error> why_unfit(const Layout& layout, const NodeFile& node,
                                                            layout.db)};
     }
     if (settings.listen.empty()) {
-        return Error{Errc::invalid,
-                     role == Role::replica
-                         ? "where can its primary reach it? give --listen tcp://127.0.0.1:PORT"
-                         : layout.db +
-                               " is neither primary nor replica yet: `tanist init` makes a "
-                               "primary of it, --listen ENDPOINT a replica"};
+        return invalid(role == Role::replica
+                           ? "where can its primary reach it? give --listen tcp://127.0.0.1:PORT"
+                           : layout.db +
+                                 " is neither primary nor replica yet: `tanist init` makes a "
+                                 "primary of it, --listen ENDPOINT a replica");
     }
     if (!arguments.replicas.empty() && role_of_settings(node) == Role::replica) {
-        return Error{Errc::invalid, "--replicas is for a primary, and " + layout.named() +
-                                        " is none; `tanist init` makes it one"};
+        return invalid("--replicas is for a primary, and " + layout.named() +
+                       " is none; `tanist init` makes it one");
     }
     return std::nullopt;
 }
@@ -510,7 +486,8 @@ Status enter_place(std::string& db) {
     return is_directory ? make_directory(db) : refuse_file_of_group(Layout(db));
 }
 
-int serve(Arguments& arguments) {
+// Returns the exit code. The caller reports an error with exit_code_of().
+Result<int> serve(Arguments& arguments) {
     if (!arguments.config.empty()) {
         Settings ignored;
         Status named = read_config(arguments);
@@ -520,11 +497,10 @@ int serve(Arguments& arguments) {
     if (arguments.db.empty()) {
         return fail({Errc::invalid, "which database? give --db PATH (see --help)"}, kExitUsage);
     }
-    if (Status entered = enter_place(arguments.db); !entered) return fail(entered.error());
+    TANIST_TRY(enter_place(arguments.db));
     const Layout layout(arguments.db);
-    Result<NodeFile> node = find_node(layout);
-    if (!node) return fail(node.error());
-    Result<Settings> settings = gather_settings(layout, role_of_settings(*node), arguments);
+    NodeFile node = TANIST_TRY(find_node(layout));
+    Result<Settings> settings = gather_settings(layout, role_of_settings(node), arguments);
     if (!settings) {
         const bool unsafe = settings.error().code == Errc::refused;
         return fail(settings.error(), unsafe ? kExitRefused : kExitUsage);
@@ -536,40 +512,32 @@ int serve(Arguments& arguments) {
         return restore_for_extension(layout, *settings, arguments.restore_only == "path");
     }
     if (settings->archive.restore_if_missing && !arguments.engine && !arguments.witness) {
-        node = fill_empty_machine(layout, *node, *settings);
-        if (!node) return fail(node.error());
+        node = TANIST_TRY(fill_empty_machine(layout, node, *settings));
     }
-    if (std::optional<Error> unfit = why_unfit(layout, *node, arguments, *settings)) {
+    if (std::optional<Error> unfit = why_unfit(layout, node, arguments, *settings)) {
         return fail(*unfit, unfit->code == Errc::refused ? kExitRefused : kExitUsage);
     }
-    if (node->role == Role::unknown) {
-        node = arguments.witness ? set_up_witness(layout)
-                                 : become_new_replica(layout, arguments.replace);
+    if (node.role == Role::unknown) {
+        node = TANIST_TRY(arguments.witness ? set_up_witness(layout)
+                                            : become_new_replica(layout, arguments.replace));
     }
-    if (!node) return fail(node.error());
-    if (Status left = leave_image_layer(layout, node->role); !left) return fail(left.error());
+    TANIST_TRY(leave_image_layer(layout, node.role));
     std::optional<WaiterLock> place;
     if (arguments.engine) {
         // Take the place before this process ends or detaches, so that the process that started it
         // can see it.
-        Result<std::optional<WaiterLock>> taken = WaiterLock::take(layout.ship_lock());
-        if (!taken) return fail(taken.error());
-        if (!*taken) return kExitDone;
-        place = std::move(*taken);
+        place = TANIST_TRY(WaiterLock::take(layout.ship_lock()));
+        if (!place) return kExitDone;
         if (arguments.detached) {
-            Status left = leave_caller(layout.engine_log(), place->fd());
-            if (!left) return fail(left.error());
-        } else {
-            Result<bool> detached = detach(layout.engine_log(), place->fd());
-            if (!detached) return fail(detached.error());
-            if (!*detached) return kExitDone;
+            TANIST_TRY(leave_caller(layout.engine_log(), place->fd()));
+        } else if (!TANIST_TRY(detach(layout.engine_log(), place->fd()))) {
+            return kExitDone;
         }
         // In a container the engine never exits when idle: process 1 may not reap it.
         if (in_container()) settings->engine_idle_exit = kForEver;
     }
-    Result<int> stop_fd = open_stop_signals();
-    if (!stop_fd) return fail(stop_fd.error());
-    return serve_node(layout, arguments, *settings, *stop_fd, std::move(place));
+    const int stop_fd = TANIST_TRY(open_stop_signals());
+    return serve_node(layout, arguments, *settings, stop_fd, std::move(place));
 }
 
 }  // namespace
@@ -587,5 +555,6 @@ int main(int argc, char** argv) {
     } catch (const CLI::ParseError& error) {
         return app.exit(error) == 0 ? tanist::kExitDone : tanist::kExitUsage;
     }
-    return tanist::serve(arguments);
+    const tanist::Result<int> code = tanist::serve(arguments);
+    return code ? *code : tanist::fail(code.error());
 }

@@ -35,7 +35,6 @@ class Applier {
     // log cannot complete the interrupted commit, open() succeeds and apply() returns needs_sync.
     static Result<std::unique_ptr<Applier>> open(const SqliteApi& api, const std::string& db_path,
                                                  IntentFile& intent, LogReader& log);
-    ~Applier();
     // Applies (applied, up_to] in one or more local commits of about kMergedBytesMax of payload
     // each (a single record may be larger), with passive checkpoints between them. Returns
     // needs_sync before a GAP, a change of the page size, a record that was dropped, or one that
@@ -45,7 +44,7 @@ class Applier {
                                const std::function<bool()>& goes_on = {});
     // After a power failure: the log's unsettled_commit(). The database may be at that record, so
     // the replay waits until apply() may include it.
-    std::optional<RecordHeader> waits_for() const;
+    std::optional<RecordHeader> waits_for() const { return waits_for_; }
     // For a database that is not at waits_for(): replays all records before that one.
     Status replay_without_last(LogReader& log);
     // For a replica that lags on purpose: from now on a power failure makes open() replay no record
@@ -55,11 +54,11 @@ class Applier {
     // sync/sync_sink.h. busy: the database is unchanged. After any other error the intent says
     // syncing, and only the same install or another sync can continue.
     Status install(PageSource& pages, const LogPoint& point);
-    LogPoint applied() const;
+    LogPoint applied() const { return applied_; }
     // The point that survives a power failure. The log keeps its records from here on.
-    LogPoint durable() const;
-    SqliteHandle& handle();
-    SqliteHandle& checkpoints();
+    LogPoint durable() const { return durable_; }
+    SqliteHandle& handle() { return *handle_; }
+    SqliteHandle& checkpoints() { return *checkpoints_; }
     // Runs passive checkpoints, syncs the database and advances durable(). Call it after applying.
     // `briefly`: more and shorter checkpoints, for a database whose writes are scattered.
     Status maintain(bool briefly = false);
@@ -68,9 +67,35 @@ class Applier {
     Status settle();
 
   private:
-    struct State;
-    explicit Applier(std::unique_ptr<State> state);
-    std::unique_ptr<State> state_;
+    struct Batch;
+    Applier(IntentFile& intent, std::unique_ptr<SqliteHandle> handle,
+            std::unique_ptr<SqliteHandle> checkpoints)
+        : intent_(intent),
+          handle_(std::move(handle)),
+          checkpoints_(std::move(checkpoints)),
+          writer_(*handle_, *checkpoints_) {}
+    Status recover(LogReader& log, const Intent& last);
+    Status replay(LogReader& log);
+    void lend_memory(Lsn up_to);
+    Status gather(LogReader& log, Lsn up_to, Batch& batch);
+    std::string why_not_next(const RecordHeader& record, const LogPoint& after) const;
+    Status commit(Batch& batch);
+    Status take_install_back();
+    Status make_durable();
+
+    IntentFile& intent_;
+    std::unique_ptr<SqliteHandle> handle_;
+    std::unique_ptr<SqliteHandle> checkpoints_;
+    WalWriter writer_;
+    Bytes kept_;  // payloads of the batch
+    uint32_t page_bytes_ = 0;
+    LogPoint applied_;
+    LogPoint durable_;
+    LogPoint settled_;
+    bool syncing_ = false;  // only a sync can continue
+    Lsn cover_;             // the next commit must reach at least this record
+    std::optional<RecordHeader> waits_for_;
+    Instant synced_at_;
 };
 
 }  // namespace tanist

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "replicator/base/hash.h"
-#include "replicator/base/log_point.h"
 #include "replicator/os/event.h"
 
 namespace tanist {
@@ -22,58 +20,46 @@ constexpr int kSlots = 4;  // 0 and 1: without fsync; 2 and 3: with
 struct Slot {
     uint64_t generation = 0;
     Intent intent;
+    int index = 0;  // where it was found; not stored
 };
 
+void transfer(auto& io, Is<Slot> auto& slot) {
+    auto& intent = slot.intent;
+    io.fields(slot.generation, intent.done, intent.target, intent.durable, intent.boot,
+              intent.inode);
+    io.checksum();
+}
+
 Bytes encode_slot(const Slot& slot) {
-    Bytes bytes;
-    ByteWriter out(bytes);
-    out.u32(kIntentMagic);
-    out.u16(kIntentVersion);
-    out.u16(static_cast<uint16_t>((slot.intent.syncing ? kIntentSyncing : 0) |
-                                  (slot.intent.bounded ? kIntentBounded : 0)));
-    out.u64(slot.generation);
-    encode(slot.intent.done, out);
-    encode(slot.intent.target, out);
-    encode(slot.intent.durable, out);
-    out.from(slot.intent.boot.bytes);
-    out.u64(slot.intent.inode);
-    out.u64(hash64(bytes));
+    const uint16_t flags =
+        (slot.intent.syncing ? kIntentSyncing : 0) | (slot.intent.bounded ? kIntentBounded : 0);
+    Bytes bytes(kSlotBytes);
+    SpanWriter out(bytes);
+    out.fields(kIntentMagic, kIntentVersion, flags);
+    transfer(out, slot);
     return bytes;
 }
 
-std::optional<Slot> decode_slot(ByteView bytes) {
+std::optional<Slot> read_slot(const File& file, int index) {
+    Bytes bytes(kSlotBytes);
+    if (!file.read_exactly_at(uint64_t(index) * kSlotStride, bytes)) return std::nullopt;
     ByteReader in(bytes);
-    Slot slot;
-    const uint32_t magic = in.u32();
-    const uint16_t version = in.u16();
+    if (in.u32() != kIntentMagic || in.u16() != kIntentVersion) return std::nullopt;
     const uint16_t flags = in.u16();
-    slot.generation = in.u64();
-    slot.intent.syncing = (flags & kIntentSyncing) != 0;
-    slot.intent.bounded = (flags & kIntentBounded) != 0;
-    slot.intent.done = decode_log_point(in);
-    slot.intent.target = decode_log_point(in);
-    slot.intent.durable = decode_log_point(in);
-    in.into(slot.intent.boot.bytes);
-    slot.intent.inode = in.u64();
-    const size_t hashed = in.at();
-    const uint64_t hash = in.u64();
-    if (!in.ok() || magic != kIntentMagic || version != kIntentVersion) return std::nullopt;
-    if ((flags & ~(kIntentSyncing | kIntentBounded)) != 0) return std::nullopt;
-    if (hash != hash64(bytes.first(hashed))) return std::nullopt;
+    Slot slot{0,
+              {.syncing = (flags & kIntentSyncing) != 0, .bounded = (flags & kIntentBounded) != 0},
+              index};
+    transfer(in, slot);
+    if (!in.ok() || (flags & ~(kIntentSyncing | kIntentBounded)) != 0) return std::nullopt;
     return slot;
 }
 
-// The newest valid slot of [first, first + count). `where` receives its index.
-std::optional<Slot> newest_slot(const File& file, int first, int count, int* where) {
+// The newest valid slot of [first, first + count).
+std::optional<Slot> newest_slot(const File& file, int first, int count) {
     std::optional<Slot> newest;
     for (int index = first; index < first + count; ++index) {
-        Bytes bytes(kSlotBytes);
-        Result<size_t> found = file.read_at(uint64_t(index) * kSlotStride, bytes);
-        if (!found || *found != kSlotBytes) continue;
-        std::optional<Slot> slot = decode_slot(bytes);
-        if (!slot || (newest && newest->generation >= slot->generation)) continue;
-        newest = slot;
-        *where = index;
+        const std::optional<Slot> slot = read_slot(file, index);
+        if (slot && (!newest || slot->generation > newest->generation)) newest = slot;
     }
     return newest;
 }
@@ -81,18 +67,16 @@ std::optional<Slot> newest_slot(const File& file, int first, int count, int* whe
 }  // namespace
 
 Result<IntentFile> IntentFile::open(const std::string& path) {
-    Result<File> file = File::open(path, File::Mode::create);
-    if (!file) return std::move(file).error();
+    File file = TANIST_TRY(File::open(path, File::Mode::create));
     TANIST_TRY(sync_file_and_name(path));
-    IntentFile intent(std::move(file).value());
+    IntentFile intent(std::move(file));
     intent.boot_ = boot_id();
     for (int kind = 0; kind < 2; ++kind) {
-        int where = 0;
-        std::optional<Slot> newest = newest_slot(intent.file_, 2 * kind, 2, &where);
+        std::optional<Slot> newest = newest_slot(intent.file_, 2 * kind, 2);
         if (!newest) continue;
         intent.generation_ = std::max(intent.generation_, newest->generation);
         // The next write goes to the other slot, so a torn write cannot destroy the newest one.
-        intent.writes_[kind] = uint64_t(where % 2) + 1;
+        intent.writes_[kind] = uint64_t(newest->index % 2) + 1;
     }
     const std::optional<Intent> last = intent.read();
     intent.bounded_ = last && last->bounded;
@@ -100,8 +84,7 @@ Result<IntentFile> IntentFile::open(const std::string& path) {
 }
 
 std::optional<Intent> IntentFile::read() const {
-    int where = 0;
-    std::optional<Slot> newest = newest_slot(file_, 0, kSlots, &where);
+    std::optional<Slot> newest = newest_slot(file_, 0, kSlots);
     if (!newest) return std::nullopt;
     return newest->intent;
 }

@@ -25,8 +25,6 @@
 
 namespace tanist {
 
-using BootId = Id128<struct BootTag>;
-
 struct Intent {
     LogPoint done = {};
     LogPoint target = {};   // equal to `done` if no commit is in progress
@@ -39,6 +37,10 @@ struct Intent {
     uint64_t inode = 0;  // of the database file; set by IntentFile::write; 0: unknown
     BootId boot = {};    // set by IntentFile::write
     bool operator==(const Intent&) const = default;
+    // No commit is in progress.
+    static Intent at(const LogPoint& done, const LogPoint& durable) {
+        return {done, done, durable};
+    }
 };
 
 class IntentFile {

@@ -38,9 +38,7 @@ Result<std::vector<Pgno>> LogPages::check_payload(const RecordHeader& record) {
         at += bytes;
     }
     if (hasher.digest() != record.payload_hash) return wrong_payload(record);
-    Bytes list(size_t{record.page_count} * 4);
-    TANIST_TRY(log_.read(record.lsn, kRecordHeaderBytes, list));
-    return decode_page_list(record, list);
+    return log_.page_list(record);
 }
 
 Status LogPages::add(const RecordHeader& record) {
@@ -48,13 +46,12 @@ Status LogPages::add(const RecordHeader& record) {
         return Error{Errc::version, "the record's encoding is not known"};
     }
     ByteView kept;
-    Result<std::vector<Pgno>> pages =
-        record.payload_bytes <= room() ? take_payload(record, &kept) : check_payload(record);
-    if (!pages) return std::move(pages).error();
+    const std::vector<Pgno> pages = TANIST_TRY(
+        record.payload_bytes <= room() ? take_payload(record, &kept) : check_payload(record));
 
     const uint32_t number = static_cast<uint32_t>(records_.size());
     records_.push_back({record.lsn, record.page_count, kept});
-    for (uint32_t i = 0; i < pages->size(); ++i) places_[(*pages)[i].value] = {number, i};
+    for (uint32_t i = 0; i < pages.size(); ++i) places_[pages[i].value] = {number, i};
     page_bytes_ = record.page_bytes;
     db_pages_ = record.db_pages;
     return ok_status();

@@ -1,7 +1,6 @@
 #include "replicator/apply/wal_writer.h"
 
 #include <algorithm>
-#include <atomic>
 #include <bit>
 
 #include "replicator/base/limits.h"
@@ -55,12 +54,10 @@ WalWriter::WalWriter(SqliteHandle& handle, SqliteHandle& checkpoints)
     : handle_(handle), checkpoints_(checkpoints) {}
 
 Result<uint32_t> WalWriter::page_bytes() {
-    Result<std::optional<WalIndexHeader>> header = handle_.header();
-    if (!header) return std::move(header).error();
-    if (*header && (*header)->max_frame != 0) return (*header)->page_bytes;
+    const std::optional<WalIndexHeader> header = TANIST_TRY(handle_.header());
+    if (header && header->max_frame != 0) return header->page_bytes;
     uint8_t start[18];
-    Result<size_t> found = handle_.read_db(0, start);
-    if (!found) return std::move(found).error();
+    TANIST_TRY(handle_.read_db(0, start));
     const uint32_t stored = load_be16(start + 16);
     return stored == 1 ? limits::kPageBytesMax : stored;
 }
@@ -90,33 +87,27 @@ Result<WalIndexHeader> WalWriter::lock_for_write(Instant deadline) {
 
 Status WalWriter::commit(PageSource& pages, bool sync, Nanos patience) {
     if (pages.page_count() == 0) return ok_status();
-    Result<uint32_t> bytes = page_bytes();
-    if (!bytes) return std::move(bytes).error();
-    if (*bytes != pages.page_bytes()) {
-        return Error{Errc::invalid, handle_.path() + " has pages of " + std::to_string(*bytes) +
-                                        " bytes, the commit of " +
-                                        std::to_string(pages.page_bytes())};
+    const uint32_t bytes = TANIST_TRY(page_bytes());
+    if (bytes != pages.page_bytes()) {
+        return invalid(handle_.path() + " has pages of " + std::to_string(bytes) +
+                       " bytes, the commit of " + std::to_string(pages.page_bytes()));
     }
-    Result<WalIndexHeader> header = lock_for_write(boot_now() + patience);
-    if (!header) return std::move(header).error();
+    const WalIndexHeader header = TANIST_TRY(lock_for_write(boot_now() + patience));
     const Held write(handle_, kLockWrite, 1);
-    if (primary_at_ && *header != *primary_at_) {
+    if (primary_at_ && header != *primary_at_) {
         return Error{Errc::busy, handle_.path() + ": somebody else has written meanwhile"};
     }
-    return commit_locked(pages, *header, sync);
+    return commit_locked(pages, header, sync);
 }
 
 Status WalWriter::commit_under_lock(PageSource& pages, bool sync) {
-    Result<std::optional<WalIndexHeader>> header = handle_.header();
-    if (!header) return std::move(header).error();
-    if (!*header) return Error{Errc::busy, handle_.path() + ": the wal-index does not settle"};
-    return commit_locked(pages, **header, sync);
+    const std::optional<WalIndexHeader> header = TANIST_TRY(handle_.header());
+    if (!header) return Error{Errc::busy, handle_.path() + ": the wal-index does not settle"};
+    return commit_locked(pages, *header, sync);
 }
 
 Status WalWriter::commit_locked(PageSource& pages, WalIndexHeader header, bool sync) {
-    Result<WalIndexHeader> restarted = restart_if_written_back(header);
-    if (!restarted) return std::move(restarted).error();
-    header = *restarted;
+    header = TANIST_TRY(restart_if_written_back(header));
     header.page_bytes = pages.page_bytes();
     if (header.max_frame == 0) TANIST_TRY(start_wal(header));
 
@@ -124,12 +115,11 @@ Status WalWriter::commit_locked(PageSource& pages, WalIndexHeader header, bool s
     TANIST_TRY(write_frames(pages, header));
     if (sync) TANIST_TRY(handle_.sync_wal());
     TANIST_TRY(enter_frames(first, written_));
-    Result<volatile void*> region = handle_.region(0, true);
-    if (!region) return std::move(region).error();
+    volatile void* region = TANIST_TRY(handle_.region(0, true));
     header.version = kWalIndexVersion;
     header.db_pages = pages.db_pages();
     header.change += 1;
-    write_wal_index_header(*region, header);
+    write_wal_index_header(region, header);
     refresh_read_mark(header.max_frame);
     return ok_status();
 }
@@ -138,9 +128,8 @@ Status WalWriter::commit_locked(PageSource& pages, WalIndexHeader header, bool s
 // takes the CHECKPOINT lock: otherwise a checkpointer with the old header could store a backfill
 // count that belongs to the old WAL (SQLite's WAL-reset bug).
 Result<WalIndexHeader> WalWriter::restart_if_written_back(const WalIndexHeader& header) {
-    Result<volatile void*> region = handle_.region(0, true);
-    if (!region) return std::move(region).error();
-    if (header.max_frame == 0 || read_checkpoint_info(*region).backfilled != header.max_frame) {
+    volatile void* region = TANIST_TRY(handle_.region(0, true));
+    if (header.max_frame == 0 || read_checkpoint_info(region).backfilled != header.max_frame) {
         return header;
     }
     Status checkpoint = handle_.lock(kLockCheckpoint, 1, true);
@@ -149,14 +138,14 @@ Result<WalIndexHeader> WalWriter::restart_if_written_back(const WalIndexHeader& 
         return std::move(checkpoint).error();
     }
     const Held held_checkpoint(handle_, kLockCheckpoint, 1);
-    if (read_checkpoint_info(*region).backfilled != header.max_frame) return header;
+    if (read_checkpoint_info(region).backfilled != header.max_frame) return header;
     Status readers = handle_.lock(lock_read(1), kReadMarks - 1, true);
     if (!readers.ok()) {
         if (readers.error().code == Errc::busy) return header;
         return std::move(readers).error();
     }
     const Held held_readers(handle_, lock_read(1), kReadMarks - 1);
-    return restart_wal_index(*region, header, static_cast<uint32_t>(random_u64()));
+    return restart_wal_index(region, header, static_cast<uint32_t>(random_u64()));
 }
 
 // Writes the WAL's own header with the salts of the wal-index. Draws new salts if there are none.
@@ -170,9 +159,8 @@ Status WalWriter::start_wal(WalIndexHeader& header) {
     }
     wal.salt = header.salt;
     uint8_t bytes[kWalHeaderBytes];
-    Result<size_t> found = handle_.read_wal(0, bytes);
-    if (!found) return std::move(found).error();
-    if (*found == sizeof bytes) {
+    const size_t found = TANIST_TRY(handle_.read_wal(0, bytes));
+    if (found == sizeof bytes) {
         Result<WalHeader> before = decode_wal_header(bytes);
         if (before.ok()) wal.checkpoint_sequence = before->checkpoint_sequence + 1;
     }
@@ -199,15 +187,14 @@ Status WalWriter::write_frames(PageSource& pages, WalIndexHeader& header) {
         for (uint32_t i = 0; i < part; ++i) {
             MutableBytes frame = MutableBytes(chunk_).subspan(i * frame_bytes, frame_bytes);
             MutableBytes image = frame.subspan(kWalFrameHeaderBytes);
-            Result<Pgno> pgno = pages.page(done + i, image);
-            if (!pgno) return std::move(pgno).error();
+            const Pgno pgno = TANIST_TRY(pages.page(done + i, image));
             const bool replica = !primary_at_ && !pages.keeps_write_version();
-            if (pgno->value == 1 && replica) set_replica_page_1(image);
+            if (pgno.value == 1 && replica) set_replica_page_1(image);
             const bool last = done + i + 1 == count;
-            encode_wal_frame_header(*pgno, last ? pages.db_pages() : 0, header.salt,
+            encode_wal_frame_header(pgno, last ? pages.db_pages() : 0, header.salt,
                                     header.big_endian_checksums, image, header.frame_checksum,
                                     frame.first(kWalFrameHeaderBytes));
-            written_.push_back(*pgno);
+            written_.push_back(pgno);
         }
         TANIST_TRY(handle_.write_wal(wal_frame_offset(header.max_frame + 1, header.page_bytes),
                                      ByteView(chunk_).first(part * frame_bytes)));
@@ -224,12 +211,10 @@ Status WalWriter::enter_frames(uint32_t first, const std::vector<Pgno>& entered)
         const uint32_t frame = first + i;
         if (memory == nullptr || region_of_frame(frame) != mapped) {
             mapped = region_of_frame(frame);
-            Result<volatile void*> region = handle_.region(mapped, true);
-            if (!region) return std::move(region).error();
-            memory = *region;
+            memory = TANIST_TRY(handle_.region(mapped, true));
         }
         if (!append_frame_page(memory, frame, entered[i])) {
-            return Error{Errc::corrupt, handle_.path() + "-shm: the hash table is damaged"};
+            return corrupt(handle_.path() + "-shm: the hash table is damaged");
         }
     }
     return ok_status();
@@ -245,11 +230,9 @@ void WalWriter::refresh_read_mark(uint32_t frame) {
 }
 
 Status WalWriter::checkpoint_if_longer_than(uint32_t frames) {
-    Result<std::optional<WalIndexHeader>> header = handle_.header();
-    if (!header) return std::move(header).error();
-    Result<WalCheckpointInfo> info = handle_.checkpoint_info();
-    if (!info) return std::move(info).error();
-    if (!header->has_value() || (*header)->max_frame < info->backfilled + uint64_t{frames}) {
+    const std::optional<WalIndexHeader> header = TANIST_TRY(handle_.header());
+    const WalCheckpointInfo info = TANIST_TRY(handle_.checkpoint_info());
+    if (!header.has_value() || header->max_frame < info.backfilled + uint64_t{frames}) {
         return ok_status();
     }
     Result<SqliteHandle::Checkpointed> done = checkpoints_.checkpoint_passive();
@@ -258,12 +241,10 @@ Status WalWriter::checkpoint_if_longer_than(uint32_t frames) {
 }
 
 Status WalWriter::empty_wal(Nanos patience) {
-    Result<WalIndexHeader> header = lock_for_write(boot_now() + patience);
-    if (!header) return std::move(header).error();
+    const WalIndexHeader header = TANIST_TRY(lock_for_write(boot_now() + patience));
     const Held write(handle_, kLockWrite, 1);
-    Result<WalIndexHeader> now = restart_if_written_back(*header);
-    if (!now) return std::move(now).error();
-    return now->max_frame == 0 ? handle_.truncate_wal() : ok_status();
+    const WalIndexHeader now = TANIST_TRY(restart_if_written_back(header));
+    return now.max_frame == 0 ? handle_.truncate_wal() : ok_status();
 }
 
 }  // namespace tanist

@@ -21,9 +21,8 @@ constexpr Nanos kLogRetryLast = 10s;
 
 Result<ArchivePoint> point_in_log(const Log& log, LogReader& reader, Lsn lsn) {
     if (const LogPoint base = log.base(); base.position.lsn == lsn) return ArchivePoint::of(base);
-    const Result<RecordHeader> record = reader.header_of(lsn);
-    if (!record) return record.error();
-    return point_of(*record);
+    const RecordHeader record = TANIST_TRY(reader.header_of(lsn));
+    return point_of(record);
 }
 
 // A lost origin is written again with the time of the oldest base, so that histories keep their
@@ -44,11 +43,11 @@ Status refuse_plain_text(const HistoryFolder& history, const Catalog& catalog,
                          const std::string& db) {
     if (history.key() != 0) return ok_status();
     const GroupId parent = read_restored_mark(db).history;
-    const Result<Catalog> before = catalog.logs.empty() && !parent.is_zero()
-                                       ? history.sibling(parent).list(HistoryFolder::Extent::recent)
-                                       : catalog;
-    if (!before) return before.error();
-    if (before->logs.empty() || before->tip()->key == 0) return ok_status();
+    const Catalog before =
+        TANIST_TRY(catalog.logs.empty() && !parent.is_zero()
+                       ? history.sibling(parent).list(HistoryFolder::Extent::recent)
+                       : catalog);
+    if (before.logs.empty() || before.tip()->key == 0) return ok_status();
     return Error{Errc::refused,
                  "the archive is encrypted, and this node would write plain text; set "
                  "encrypt_at_rest = true, or name another archive"};
@@ -212,13 +211,12 @@ Status Archiver::resume(LogReader& reader) {
     Lsn archived(INT64_MAX);  // a new archive has lost nothing
     for (const HistoryFolder::Extent extent :
          {HistoryFolder::Extent::recent, HistoryFolder::Extent::all}) {
-        Result<Catalog> catalog = history_.list(extent);
-        if (!catalog) return std::move(catalog).error();
-        TANIST_TRY(refuse_plain_text(history_, *catalog, options_.db));
-        TANIST_TRY(ensure_origin(history_, *catalog, options_.db));
-        std::vector<ArchivedFile> files = catalog->complete().logs;
+        Catalog catalog = TANIST_TRY(history_.list(extent));
+        TANIST_TRY(refuse_plain_text(history_, catalog, options_.db));
+        TANIST_TRY(ensure_origin(history_, catalog, options_.db));
+        std::vector<ArchivedFile> files = catalog.complete().logs;
         std::ranges::sort(files, precedes);
-        for (const ArchivedFile& file : catalog->logs)
+        for (const ArchivedFile& file : catalog.logs)
             sequence_ = std::max(sequence_, file.sequence);
         for (auto file = files.rbegin(); file != files.rend(); ++file) {
             const Result<ArchivePoint> ours = point_in_log(log, reader, file->last.lsn());
@@ -239,9 +237,8 @@ Status Archiver::resume(LogReader& reader) {
 // Goes on with the last committed record. Earlier ones are useless without a base before them.
 Status Archiver::skip_to_end(LogReader& reader, Lsn archived) {
     const Lsn before(committed().value - 1);
-    const Result<ArchivePoint> point = point_in_log(options_.primary->log, reader, before);
-    if (!point) return point.error();
-    after_ = point->position;
+    const ArchivePoint point = TANIST_TRY(point_in_log(options_.primary->log, reader, before));
+    after_ = point.position;
     const Lsn first = std::max(archived, std::exchange(skipped_, before)).next();
     if (first > before) return ok_status();
     note(NoteLevel::error, "the archive has a gap; a new base follows it",

@@ -52,31 +52,26 @@ void Archiver::run_bases() {
 }
 
 Status Archiver::maintain_bases() {
-    Result<Survey> found = survey_and_publish();
-    if (!found) return std::move(found).error();
-    if (!options_.primary) return assist_primary(*found);
+    Survey found = TANIST_TRY(survey_and_publish());
+    if (!options_.primary) return assist_primary(found);
     Nanos patience = patience_for_replicas();
-    const bool offered = !found->catalog.offers.empty();
+    const bool offered = !found.catalog.offers.empty();
     if (offered) base_is_due_ = true;
-    for (const ArchivedFile& offer : found->catalog.offers) {
-        const Result<bool> accepted = judge_offer(found->catalog, offer);
-        if (!accepted) return accepted.error();
-        if (!*accepted) patience = Nanos(0);
+    for (const ArchivedFile& offer : found.catalog.offers) {
+        if (!TANIST_TRY(judge_offer(found.catalog, offer))) patience = Nanos(0);
     }
-    if (offered) found = survey_and_publish();
-    if (!found) return std::move(found).error();
+    if (offered) found = TANIST_TRY(survey_and_publish());
     // Retention runs before the base is made, because the store may be full.
     const Status retained =
-        maintain_histories(*found, offered || ++surveys_ >= kSurveysPerRetention);
-    const auto verdict = schedule_.step(*found, patience, utc_now(), boot_now());
+        maintain_histories(found, offered || ++surveys_ >= kSurveysPerRetention);
+    const auto verdict = schedule_.step(found, patience, utc_now(), boot_now());
     base_is_due_ = verdict != BaseSchedule::Verdict::not_due;
     if (!base_is_due_ || (verdict != BaseSchedule::Verdict::make && patience > Nanos(0)))
         return retained;
     TANIST_TRY(make_base());
-    found = survey_and_publish();
-    if (!found) return std::move(found).error();
+    found = TANIST_TRY(survey_and_publish());
     // An engine that the extension starts may end before its next survey.
-    const Status maintained = maintain_histories(*found, true);
+    const Status maintained = maintain_histories(found, true);
     base_is_due_ = false;
     return maintained;
 }
@@ -137,7 +132,7 @@ Result<Survey> Archiver::survey_and_publish() {
     }
     if (tip == nullptr || tip->sequence < written) {
         resume_due_ = true;
-        return Error{Errc::corrupt, history_.where() + " has lost files that were written to it"};
+        return corrupt(history_.where() + " has lost files that were written to it");
     }
     if (found->latest) base_ = found->latest->base;
     surveyed_ = breaks;
@@ -154,8 +149,7 @@ Pause Archiver::yielding_to_commits() {
 }
 
 Status Archiver::make_base() {
-    const Result<LogPoint> from = options_.database->at_least();
-    if (!from) return from.error();
+    const LogPoint from = TANIST_TRY(options_.database->at_least());
     FileWriter pages(history_, ArchivedFile::Kind::base);
     FileWriter hashes(history_, ArchivedFile::Kind::hashes);
     const auto copy = [&](ByteView image) -> Status {
@@ -165,16 +159,14 @@ Status Archiver::make_base() {
         return pages.write(image);
     };
     TANIST_TRY(read_pages(*options_.database, copy, yielding_to_commits()));
-    const Result<LogPoint> last = end_of_reading();
-    if (!last) return last.error();
+    const LogPoint last = TANIST_TRY(end_of_reading());
     const auto finish = [&, now = utc_now()](FileWriter& file, uint64_t hashes_id) {
-        return file.finish(ArchivePoint::of(*from), ArchivePoint::of(*last), now, hashes_id);
+        return file.finish(ArchivePoint::of(from), ArchivePoint::of(last), now, hashes_id);
     };
-    const Result<ArchivedFile> offered = options_.primary ? ArchivedFile() : finish(hashes, 0);
-    if (!offered) return offered.error();
-    TANIST_TRY(finish(pages, offered->id));
+    const ArchivedFile offered = TANIST_TRY(options_.primary ? ArchivedFile() : finish(hashes, 0));
+    TANIST_TRY(finish(pages, offered.id));
     note(NoteLevel::info, "a base is archived",
-         {{"archive", history_.where()}, {"position", to_string(last->position)}});
+         {{"archive", history_.where()}, {"position", to_string(last.position)}});
     return ok_status();
 }
 
@@ -198,12 +190,10 @@ Status Archiver::maintain_histories(const Survey& found, bool expires) {
     if (expires) TANIST_TRY(remove_expired(history_, found.catalog, horizon, now, damaged_));
     if (expires) surveys_ = 0;
     if (!found.latest) return ok_status();
-    const Result<std::vector<HistoryFolder>> histories = history_.siblings();
-    if (!histories) return histories.error();
-    if (!expires && histories->size() == histories_) return ok_status();
-    const Result<std::vector<HistorySpan>> all = read_spans(*histories);
-    if (!all) return all.error();
-    const std::vector<HistorySpan> spans = lineage_of(*all, options_.db);
+    const std::vector<HistoryFolder> histories = TANIST_TRY(history_.siblings());
+    if (!expires && histories.size() == histories_) return ok_status();
+    const std::vector<HistorySpan> all = TANIST_TRY(read_spans(histories));
+    const std::vector<HistorySpan> spans = lineage_of(all, options_.db);
     const auto own = std::ranges::find(
         spans, history_.group(), [](const HistorySpan& span) { return span.history.group(); });
     if (own == spans.end()) return ok_status();
@@ -213,7 +203,7 @@ Status Archiver::maintain_histories(const Survey& found, bool expires) {
         now - (*chosen)->origin.began > kSurveysOfOverlap * survey_interval(options_.settings)) {
         options_.primary->append_record();
     }
-    histories_ = chosen && &*own == &spans.back() ? all->size() : 0;
+    histories_ = chosen && &*own == &spans.back() ? all.size() : 0;
     const std::vector<const HistorySpan*> expired = expired_histories(spans, *own, horizon);
     if (chosen && !expired.empty()) {
         TANIST_TRY(check_base(history_, found.latest->base, damaged_));

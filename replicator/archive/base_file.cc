@@ -60,13 +60,11 @@ Nanos survey_interval(const ArchiveSettings& settings) {
 }
 
 Result<Survey> survey(const HistoryFolder& history, const DamagedBases& damaged, uint64_t written) {
-    Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
-    if (catalog && (catalog->logs.empty() ? 0 : catalog->tip()->sequence) < written) {
-        catalog = history.list(HistoryFolder::Extent::all);
-    }
-    if (!catalog) return std::move(catalog).error();
-    Result<RestorePlan> plan = plan_restore(history, catalog->complete(damaged), Latest{});
-    Survey found{std::move(*catalog), {}};
+    Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::recent));
+    if ((catalog.logs.empty() ? 0 : catalog.tip()->sequence) < written)
+        catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
+    Result<RestorePlan> plan = plan_restore(history, catalog.complete(damaged), Latest{});
+    Survey found{std::move(catalog), {}};
     if (!plan) {
         if (is_lasting(plan.error())) return found;
         return std::move(plan).error();
@@ -119,9 +117,8 @@ Status read_pages(LiveDatabase& database, const std::function<Status(ByteView im
 
 Result<std::vector<bool>> compare_pages(LiveDatabase& database, const HistoryFolder& history,
                                         const ArchivedFile& hashes, const Pause& worked) {
-    Result<PartReader> first = history.read_part(hashes.part_name(0));
-    if (!first) return std::move(first).error();
-    FileReader in(history, hashes, std::move(*first));
+    PartReader first = TANIST_TRY(history.read_part(hashes.part_name(0)));
+    FileReader in(history, hashes, std::move(first));
     std::vector<bool> differing(1);
     const auto compare = [&](ByteView image) {
         // A restore fills pages beyond the base with zeros.
@@ -137,18 +134,16 @@ Result<std::vector<bool>> compare_pages(LiveDatabase& database, const HistoryFol
 
 Result<Pgno> first_unexplained(const HistoryFolder& history, const ArchivedFile& offer,
                                std::vector<bool> differing) {
-    Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
-    if (!catalog) return std::move(catalog).error();
-    catalog->bases = {offer};
-    const Result<RestorePlan> plan = plan_restore(history, *catalog, Latest{});
-    if (!plan) return plan.error();
+    Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::recent));
+    catalog.bases = {offer};
+    const RestorePlan plan = TANIST_TRY(plan_restore(history, catalog, Latest{}));
     const LogVisitor visitor{.page = [&](const RecordHeader& record, Pgno page, ByteView) {
         if (record.lsn <= offer.from.lsn()) return ok_status();
         differing.resize(std::min(differing.size(), size_t{record.db_pages} + 1));
         if (page.value < differing.size()) differing[page.value] = false;
         return ok_status();
     }};
-    for (const ArchivedFile& file : plan->logs) {
+    for (const ArchivedFile& file : plan.logs) {
         TANIST_TRY(read_log_file(history, file, history.read_part(file.part_name(0)), visitor));
     }
     const auto found = std::find(differing.begin(), differing.end(), true);

@@ -64,13 +64,10 @@ std::string HistoryFolder::where(const std::string& name) const {
 }
 
 Result<std::vector<HistoryFolder>> HistoryFolder::siblings() const {
-    const Result<std::vector<StoredObject>> folders = store_->list("", "");
-    if (!folders) return folders.error();
+    const std::vector<StoredObject> folders = TANIST_TRY(store_->list("", ""));
     std::vector<HistoryFolder> histories;
-    for (const StoredObject& folder : *folders) {
-        GroupId group;
-        if (!parse_hex(folder.name, group.bytes.data(), group.bytes.size())) continue;
-        histories.push_back(sibling(group));
+    for (const StoredObject& folder : folders) {
+        if (const auto group = from_hex<GroupId>(folder.name)) histories.push_back(sibling(*group));
     }
     return histories;
 }
@@ -78,9 +75,8 @@ Result<std::vector<HistoryFolder>> HistoryFolder::siblings() const {
 // Objects with unknown names are not ours, and are left alone.
 Status HistoryFolder::list_folder(const std::string& folder, const std::string& after,
                                   Catalog& catalog) const {
-    const auto objects = store_->list(to_string(group_) + "/" + folder, after);
-    if (!objects) return objects.error();
-    for (const StoredObject& object : *objects) {
+    const auto objects = TANIST_TRY(store_->list(to_string(group_) + "/" + folder, after));
+    for (const StoredObject& object : objects) {
         const std::string name = folder + "/" + object.name;
         catalog.stored_bytes += object.bytes;
         if (const std::optional<ArchivedFile> file = parse_archived_name(name)) {
@@ -124,7 +120,7 @@ Result<Catalog> HistoryFolder::list(Extent extent) const {
 Result<PartReader> HistoryFolder::read_part(const std::string& name) const {
     Result<Bytes> object = store_->get(to_string(group_) + "/" + name, kPartBytesMax);
     if (!object && object.error().code == Errc::not_found) {
-        return Error{Errc::corrupt, where(name) + " is missing"};
+        return corrupt(where(name) + " is missing");
     }
     if (!object) return std::move(object).error();
     Result<PartReader> part = PartReader::open(std::move(*object), name, keys_);
@@ -146,16 +142,15 @@ Status HistoryFolder::write_part(const std::string& name, PartBuilder& part) con
 }
 
 Result<Origin> HistoryFolder::read_origin() const {
-    Result<PartReader> part = read_part(kOriginName);
-    if (!part) return std::move(part).error();
+    PartReader part = TANIST_TRY(read_part(kOriginName));
     Bytes content;
-    const bool has_content = !part->at_end() && part->next(content);
+    const bool has_content = !part.at_end() && part.next(content);
     ByteReader in(content);
     Origin origin;
     origin.began = utc_time_of(in.i64());
     in.into(origin.parent.bytes);
     origin.database = in.text(kPathBytesMax);
-    if (!has_content || !in.ok()) return Error{Errc::corrupt, where(kOriginName) + " is damaged"};
+    if (!has_content || !in.ok()) return corrupt(where(kOriginName) + " is damaged");
     return origin;
 }
 
@@ -163,8 +158,7 @@ Result<Origin> HistoryFolder::read_origin() const {
 Status HistoryFolder::write_origin(const Origin& origin) const {
     Bytes content;
     ByteWriter out(content);
-    out.i64(Nanos(origin.began.time_since_epoch()).count());
-    out.from(origin.parent.bytes);
+    out.fields(int64_t{Nanos(origin.began.time_since_epoch()).count()}, origin.parent);
     out.text(origin.database);
     PartBuilder part(kBaseLevel);
     TANIST_TRY(part.add(content));
@@ -231,7 +225,7 @@ Result<ArchivedFile> FileWriter::finish(ArchivePoint from, ArchivePoint last, Ut
 }
 
 void FileReader::fail(const std::string& how) {
-    if (status_) status_ = Error{Errc::corrupt, history_.where(file_.name()) + " " + how};
+    if (status_) status_ = corrupt(history_.where(file_.name()) + " " + how);
 }
 
 ByteView FileReader::take(size_t count) {

@@ -40,17 +40,16 @@ std::string describe(const HistorySpan& span) {
 Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& histories) {
     std::vector<HistorySpan> spans;
     for (const HistoryFolder& history : histories) {
-        const Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
-        if (!catalog) return catalog.error();
-        const bool has_base = !catalog->bases.empty();
-        if (!has_base && catalog->logs.empty()) continue;
+        const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::recent));
+        const bool has_base = !catalog.bases.empty();
+        if (!has_base && catalog.logs.empty()) continue;
         Result<Origin> origin = history.read_origin();
         if (!origin && origin.error().code != Errc::corrupt) return origin.error();
         if (!origin) {
             note(NoteLevel::warning, origin.error().message + "; it holds no data");
-            origin = Origin{(has_base ? catalog->bases : catalog->logs).front().time, "", {}};
+            origin = Origin{(has_base ? catalog.bases : catalog.logs).front().time, "", {}};
         }
-        const ArchivedFile& last = catalog->logs.empty() ? catalog->bases.back() : *catalog->tip();
+        const ArchivedFile& last = catalog.logs.empty() ? catalog.bases.back() : *catalog.tip();
         spans.push_back(
             {history, *origin, std::max(last.time, origin->began), has_base, last.last.position});
     }
@@ -135,12 +134,10 @@ RestoredMark read_restored_mark(const std::string& path) {
         kept && text.empty()) {
         text.assign(kept->begin(), kept->end());
     }
-    GroupId history;
-    if (!parse_hex(text.substr(0, text.find(' ')), history.bytes.data(), history.bytes.size())) {
-        return {};
-    }
+    const std::optional<GroupId> history = from_hex<GroupId>(text.substr(0, text.find(' ')));
+    if (!history) return {};
     const Result<FileStat> wal = stat_path(path + "-wal");
-    return {history, text == mark_text(path, history) && (!wal || wal->bytes == 0)};
+    return {*history, text == mark_text(path, *history) && (!wal || wal->bytes == 0)};
 }
 
 }  // namespace tanist

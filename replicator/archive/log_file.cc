@@ -59,8 +59,7 @@ Status copy_payload(LogReader& log, const RecordHeader& record, Bytes& piece, Fi
         TANIST_TRY(out.write(piece));
     }
     if (hasher.digest() == record.payload_hash) return ok_status();
-    return Error{Errc::corrupt,
-                 "record " + to_string(record.position()) + " of the log is damaged"};
+    return corrupt("record " + to_string(record.position()) + " of the log is damaged");
 }
 
 uint64_t take_change(FileReader& in) {
@@ -112,17 +111,15 @@ Result<ArchivedFile> write_log_file(const HistoryFolder& history, LogReader& log
     Bytes piece;
     const Lsn first = after.lsn.next();
     for (Lsn lsn = first; lsn <= last && out.bytes() < kFileFullAtBytes; lsn = lsn.next()) {
-        const Result<RecordHeader> header = log.header_of(lsn);
-        if (!header) return header.error();
-        const bool is_gap = header->kind == RecordKind::gap;
+        const RecordHeader header = TANIST_TRY(log.header_of(lsn));
+        const bool is_gap = header.kind == RecordKind::gap;
         if (lsn != first && is_gap) break;
-        if (lsn == first && !is_gap) from = ArchivePoint::of({after, header->previous});
-        if (lsn == first) TANIST_TRY(out.write(header->previous.bytes));
-        const Result<bool> aborted = log.is_aborted(*header);
-        if (!aborted) return aborted.error();
-        const ArchivedRecord record{*header, *aborted};
+        if (lsn == first && !is_gap) from = ArchivePoint::of({after, header.previous});
+        if (lsn == first) TANIST_TRY(out.write(header.previous.bytes));
+        const bool aborted = TANIST_TRY(log.is_aborted(header));
+        const ArchivedRecord record{header, aborted};
         TANIST_TRY(out.write(encode_fields(record, before)));
-        TANIST_TRY(copy_payload(log, *header, piece, out));
+        TANIST_TRY(copy_payload(log, header, piece, out));
         before = record;
     }
     return out.finish(from, point_of(before.header), utc_time_of(before.header.commit_time_ns),

@@ -11,7 +11,7 @@
 namespace tanist {
 
 inline ArchivePoint point_of(const RecordHeader& record) {
-    return ArchivePoint::of({record.position(), record.chain});
+    return ArchivePoint::of(record.point());
 }
 
 // Archives the records after `after`, at most through `last`. The file ends before a GAP, or when

@@ -71,17 +71,11 @@ bool PartBuilder::is_full() const {
 
 Bytes PartBuilder::finish(const std::string& name, const LogCipher* cipher,
                           const SealNonce& nonce) {
-    Bytes header;
-    ByteWriter out(header);
-    out.u32(kSkippableMagic);
-    out.u32(kPartHeaderBytes - 8);
-    out.u32(kPartMagic);
-    out.u32(kPartVersion);
-    out.u64(offset_);
-    out.u64(cipher != nullptr ? cipher->id() : 0);
-    out.from(cipher != nullptr ? nonce.bytes : SealNonce().bytes);
-    std::ranges::copy(header, part_.begin());
+    SpanWriter header(part_);
+    header.fields(kSkippableMagic, uint32_t{kPartHeaderBytes - 8}, kPartMagic, kPartVersion,
+                  offset_);
     if (cipher != nullptr) {
+        header.fields(cipher->id(), nonce);  // zeros in a plain part
         const size_t plain_bytes = part_.size() - kPartHeaderBytes;
         part_.resize(part_.size() + kSealTagBytes);
         const MutableBytes body = MutableBytes(part_).subspan(kPartHeaderBytes);
@@ -105,8 +99,7 @@ Result<PartReader> PartReader::open(Bytes object, const std::string& name,
     const uint64_t key = in.u64();
     SealNonce nonce;
     Hash128 checksum;
-    in.into(nonce.bytes);
-    in.into(checksum.bytes);
+    in.fields(nonce, checksum);
     if (!in.ok() || checksum != checksum_of(object, name)) {
         return damaged_part("its checksum is wrong");
     }

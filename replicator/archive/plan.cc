@@ -43,9 +43,7 @@ class Planner {
 
     Result<RestorePlan> operator()(Position wanted) const {
         for (const Timeline& timeline : timelines_) {
-            const Result<std::optional<RecordMark>> mark = find(timeline, wanted);
-            if (!mark) return mark.error();
-            if (*mark) return plan(timeline, **mark);
+            if (const auto mark = TANIST_TRY(find(timeline, wanted))) return plan(timeline, *mark);
         }
         for (const ArchivedFile& base : catalog_.bases) {
             const bool exact = base.from == base.last && base.last.position == wanted;
@@ -62,9 +60,7 @@ class Planner {
         for (const Timeline& timeline : timelines_) {
             if (timeline.shared != 0) continue;
             if (later != nullptr && timeline.logs.back()->time < wanted) break;
-            const Result<std::optional<RecordMark>> mark = find(timeline, wanted);
-            if (!mark) return mark.error();
-            if (*mark) return plan(timeline, **mark);
+            if (const auto mark = TANIST_TRY(find(timeline, wanted))) return plan(timeline, *mark);
             later = &timeline;
         }
         return later == nullptr ? missing("has no log files") : gap_before(*later);
@@ -109,9 +105,9 @@ class Planner {
         for (const ArchivedFile& base : bases | std::views::reverse) {
             if (base.last.lsn() > target.point.lsn() || !timeline.spans(base)) continue;
             if (base.last != timeline.logs.front()->from) {
-                const Result<std::optional<RecordMark>> mark = find(timeline, base.last.position);
-                if (!mark) return mark.error();
-                if (!*mark || (*mark)->point != base.last) continue;
+                const std::optional<RecordMark> mark =
+                    TANIST_TRY(find(timeline, base.last.position));
+                if (!mark || mark->point != base.last) continue;
             }
             RestorePlan plan{base, {}, target.point.position, target.time};
             for (const ArchivedFile* file : timeline.logs) {

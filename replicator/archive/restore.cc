@@ -51,7 +51,7 @@ class Replay {
                 return bytes ? advance(*bytes) : bytes.error();
             }));
         if (done_ == plan_.base.bytes) return ok_status();
-        return Error{Errc::corrupt, history_.where(plan_.base.name()) + " has a wrong length"};
+        return corrupt(history_.where(plan_.base.name()) + " has a wrong length");
     }
 
     // The file keeps its greatest length until the end, as the primary's does between checkpoints.
@@ -72,9 +72,8 @@ class Replay {
                 const Status read = read_log_file(history_, file, std::move(first), visitor);
                 if (read) return advance(file.bytes);
                 if (read.error().code != Errc::corrupt) return read;
-                return Error{Errc::corrupt, read.error().message +
-                                                "; the last position before it is " +
-                                                to_string(file.from.position)};
+                return corrupt(read.error().message + "; the last position before it is " +
+                               to_string(file.from.position));
             }));
         TANIST_TRY(out_.truncate(db_bytes));
         // The archived page 1 may have the read-only mark of a fence.
@@ -87,18 +86,16 @@ class Replay {
     Result<uint64_t> copy_part(size_t index) {
         pin_to_processor(static_cast<unsigned>(index));
         const std::string name = plan_.base.part_name(index);
-        Result<PartReader> part = history_.read_part(name);
-        if (!part) return std::move(part).error();
-        const uint64_t first = part->offset();
+        PartReader part = TANIST_TRY(history_.read_part(name));
+        const uint64_t first = part.offset();
         DirectWriter writer(out_, kBlockBytesMax);
-        while (!part->at_end() && part->offset() < plan_.base.bytes) {
-            const uint64_t at = part->offset();
-            const Result<ByteView> block = part->next_into(writer.buffer());
-            if (!block)
-                return Error{Errc::corrupt, history_.where(name) + " " + block.error().message};
+        while (!part.at_end() && part.offset() < plan_.base.bytes) {
+            const uint64_t at = part.offset();
+            const Result<ByteView> block = part.next_into(writer.buffer());
+            if (!block) return corrupt(history_.where(name) + " " + block.error().message);
             TANIST_TRY(writer.write_at(at, block->size()));
         }
-        return part->offset() - first;
+        return part.offset() - first;
     }
 
     Status advance(uint64_t bytes) {
@@ -117,17 +114,16 @@ class Replay {
 
 Result<RestorePlan> restore_into(const HistoryFolder& history, const RestoreTarget& target,
                                  File& out, Progress& progress) {
-    Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
-    if (!catalog) return std::move(catalog).error();
+    Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
     for (std::optional<Error> damage;;) {
-        Result<RestorePlan> plan = plan_restore(history, *catalog, target);
+        Result<RestorePlan> plan = plan_restore(history, catalog, target);
         if (!plan) return damage.value_or(plan.error());
         if (damage) note(NoteLevel::warning, damage->message + "; an earlier base is taken");
         Replay replay(history, *plan, out, progress);
         const Status copied = replay.copy_base();
         if (!copied && copied.error().code == Errc::corrupt) {
             damage = copied.error();
-            std::erase(catalog->bases, plan->base);
+            std::erase(catalog.bases, plan->base);
             continue;
         }
         TANIST_TRY(copied);
@@ -156,9 +152,7 @@ Result<File> wait_for_other_restores(const Layout& layout) {
     TANIST_TRY(check_place(layout));
     Result<File> file = File::open(layout.restore_lock(), File::Mode::create);
     for (; file; std::this_thread::sleep_for(std::chrono::milliseconds(10))) {
-        const Result<bool> locked = file->try_lock(true);
-        if (!locked) return locked.error();
-        if (*locked) break;
+        if (TANIST_TRY(file->try_lock(true))) break;
     }
     return file;
 }
@@ -167,9 +161,8 @@ Result<File> wait_for_other_restores(const Layout& layout) {
 Status refuse_newer_copies(const Layout& layout, const Settings& settings, const ArchiveKeys& keys,
                            const HistorySpan& span) {
     const std::string by_hand = "tanist restore '" + span.history.where() + "' " + layout.db;
-    const auto members = read_other_members(layout);
-    if (!members) return members.error();
-    if (!settings.replicas.empty() || !members->empty()) {
+    const auto members = TANIST_TRY(read_other_members(layout));
+    if (!settings.replicas.empty() || !members.empty()) {
         return Error{
             Errc::refused,
             "the replicas of " + layout.db +
@@ -197,20 +190,16 @@ Status refuse_newer_copies(const Layout& layout, const Settings& settings, const
 Result<OpenArchive> open_archive(const Location& source, const ArchiveKeys& keys) {
     Location archive = source;
     OpenArchive open{open_store(archive, -1), {}};
-    Result<std::vector<HistoryFolder>> histories =
-        HistoryFolder(*open.store, archive, {}, keys).siblings();
-    if (!histories) return std::move(histories).error();
+    std::vector<HistoryFolder> histories =
+        TANIST_TRY(HistoryFolder(*open.store, archive, {}, keys).siblings());
     const size_t name_at = source.path.rfind('/') + 1;  // npos + 1 is 0
-    GroupId group;
-    if (histories->empty() &&
-        parse_hex(source.path.substr(name_at), group.bytes.data(), group.bytes.size())) {
+    const std::optional<GroupId> group = from_hex<GroupId>(source.path.substr(name_at));
+    if (histories.empty() && group) {
         archive.path.resize(name_at == 0 ? 0 : name_at - 1);
         open.store = open_store(archive, -1);
-        histories->emplace_back(*open.store, archive, group, keys);
+        histories.emplace_back(*open.store, archive, *group, keys);
     }
-    Result<std::vector<HistorySpan>> spans = read_spans(*histories);
-    if (!spans) return std::move(spans).error();
-    open.histories = std::move(*spans);
+    open.histories = TANIST_TRY(read_spans(histories));
     return open;
 }
 
@@ -228,10 +217,9 @@ Result<const HistorySpan*> history_for(const std::vector<HistorySpan>& histories
 Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask) {
     if (acting_user() == 0) TANIST_TRY(owner_of(ask.out));
     std::optional<ActingAsOwner> owner(std::in_place, ask.out);
-    Result<std::unique_ptr<UnfinishedFile>> copy = UnfinishedFile::create(ask.out);
-    if (!copy) return std::move(copy).error();
+    std::unique_ptr<UnfinishedFile> copy = TANIST_TRY(UnfinishedFile::create(ask.out));
     owner.reset();  // the archive and its credentials may be root's
-    File& file = (*copy)->file();
+    File& file = copy->file();
     Progress progress;
     progress.begin("restore of " + ask.out);
     Result<RestorePlan> plan = restore_into(history, ask.target, file, progress);
@@ -240,7 +228,7 @@ Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask)
     if (!plan) return plan;
     if (ask.accept) TANIST_TRY(ask.accept(file.path()));
     mark_restored(file, history.group());
-    TANIST_TRY((*copy)->finish());
+    TANIST_TRY(copy->finish());
     return plan;
 }
 
@@ -250,9 +238,8 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     if (!settings.archive.location) return invalid("restore_if_missing needs the setting archive");
     const Location location = settings.archive.location_for(layout.db);
     TANIST_TRY(refuse_unmounted(location));
-    const auto key = find_log_cipher(layout, settings);
-    if (!key) return key.error();
-    const ArchiveKeys keys = *key ? ArchiveKeys{*key} : ArchiveKeys{};
+    const auto key = TANIST_TRY(find_log_cipher(layout, settings));
+    const ArchiveKeys keys = key ? ArchiveKeys{key} : ArchiveKeys{};
     const Result<OpenArchive> archive = open_archive(location, keys);
     if (has_content(layout.db)) return Missing::not_missing;
     if (!archive) return archive.error();
@@ -263,16 +250,14 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     }
     const std::vector<HistorySpan> own = lineage_of(archive->histories, layout.db);
     if (own.empty() && whom == RestoreFor::some_file) return Missing::of_another_path;
-    const auto chosen = history_for(own.empty() ? archive->histories : own, Latest{});
-    if (!chosen) return chosen.error();
-    const HistoryFolder& history = (*chosen)->history;
-    if ((*chosen)->origin.database.ends_with(Layout::kPack) && !layout.is_group())
+    const auto chosen = TANIST_TRY(history_for(own.empty() ? archive->histories : own, Latest{}));
+    const HistoryFolder& history = chosen->history;
+    if (chosen->origin.database.ends_with(Layout::kPack) && !layout.is_group())
         return invalid(to_string(location) +
                        " is the archive of a group; restore it to a directory");
-    const Result<File> lock = wait_for_other_restores(layout);
-    if (!lock) return lock.error();
+    const File lock = TANIST_TRY(wait_for_other_restores(layout));
     if (has_content(layout.db)) return Missing::not_missing;
-    TANIST_TRY(refuse_newer_copies(layout, settings, keys, **chosen));
+    TANIST_TRY(refuse_newer_copies(layout, settings, keys, *chosen));
     TANIST_TRY(remove_path(layout.db));
     const auto set_up = [&](const std::string& copy) -> Status {
         if (whom == RestoreFor::replica) return ok_status();

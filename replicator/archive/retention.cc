@@ -63,13 +63,12 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
     if (!has_old_base && recent.unfinished().empty() && recent.temporary.empty() &&
         recent.hashes.empty())
         return ok_status();
-    const Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
-    if (!catalog) return catalog.error();
-    TANIST_TRY(remove_unfinished(history, *catalog, now - kAbandonedAfter));
+    const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
+    TANIST_TRY(remove_unfinished(history, catalog, now - kAbandonedAfter));
     // If the horizon lies in a gap, or in files that cannot be read, everything stays for now.
-    const Result<RestorePlan> oldest = plan_restore(history, catalog->complete(damaged), horizon);
+    const Result<RestorePlan> oldest = plan_restore(history, catalog.complete(damaged), horizon);
     if (!oldest) return ok_status();
-    const std::vector<ArchivedFile> expired = expired_files(*catalog, *oldest, horizon, now);
+    const std::vector<ArchivedFile> expired = expired_files(catalog, *oldest, horizon, now);
     if (expired.empty()) return ok_status();
     const Status checked = check_base(history, oldest->base, damaged);
     if (!checked) return checked.error().code == Errc::refused ? ok_status() : checked;
@@ -78,11 +77,10 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
 }
 
 Status remove_history(const HistoryFolder& history) {
-    const Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
-    if (!catalog) return catalog.error();
-    TANIST_TRY(remove_unfinished(history, *catalog, UtcTime::max()));
-    for (const ArchivedFile& file : catalog->bases) TANIST_TRY(history.remove(file));
-    for (const ArchivedFile& file : catalog->logs) TANIST_TRY(history.remove(file));
+    const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
+    TANIST_TRY(remove_unfinished(history, catalog, UtcTime::max()));
+    for (const ArchivedFile& file : catalog.bases) TANIST_TRY(history.remove(file));
+    for (const ArchivedFile& file : catalog.logs) TANIST_TRY(history.remove(file));
     TANIST_TRY(history.remove("origin"));
     // A directory store leaves empty folders. A folder with foreign files stays.
     for (const char* folder : {"base", "hashes", "log", "part", ""})

@@ -2,25 +2,18 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
-#include <string_view>
+
+#include "replicator/base/choice.h"
+#include "replicator/base/text/number.h"
 
 namespace tanist {
 namespace {
 
 constexpr uint32_t kMajorityBit = 1u << 24;
 
-struct LevelName {
-    const char* name;
-    AckLevel level;
-};
-constexpr std::array<LevelName, 3> kLevels = {{{"received", AckLevel::received},
-                                               {"durable", AckLevel::durable},
-                                               {"applied", AckLevel::applied}}};
-
-Error not_one_of(const std::string& text, const char* allowed) {
-    return Error{Errc::invalid, "\"" + text + "\" is none of " + allowed};
-}
+constexpr std::array kLevelNames = {"async", "received", "durable", "applied"};
+constexpr std::array kCommitModeNames = {"before_visible", "pipelined"};
+constexpr std::array kOnTimeoutNames = {"fail", "degrade", "wait"};
 
 Lsn reached(const AckRule& rule, const AckPoint& point) {
     switch (rule.level) {
@@ -36,63 +29,41 @@ Lsn reached(const AckRule& rule, const AckPoint& point) {
     return Lsn(0);
 }
 
+uint32_t replicas_at(const AckRule& rule, std::span<const AckPoint> points, Lsn lsn) {
+    const auto has_it = [&](const AckPoint& point) { return reached(rule, point) >= lsn; };
+    return static_cast<uint32_t>(std::count_if(points.begin(), points.end(), has_it));
+}
+
 }  // namespace
 
 Result<AckRule> parse_ack_rule(const std::string& text) {
-    constexpr char kAllowed[] =
-        "async, received:K, durable:K, applied:K, durable:majority (K replicas, at least 1)";
     if (text == "async") return AckRule{};
     if (text == "durable:majority") return AckRule{AckLevel::durable, 0, true};
-    for (const LevelName& level : kLevels) {
-        const std::string prefix = std::string(level.name) + ":";
-        if (!text.starts_with(prefix)) continue;
-        const char* from = text.data() + prefix.size();
-        const char* end = text.data() + text.size();
-        uint16_t replicas = 0;
-        const auto [at, error] = std::from_chars(from, end, replicas);
-        if (error != std::errc{} || at != end || replicas == 0) break;
-        return AckRule{level.level, replicas, false};
-    }
-    return not_one_of(text, kAllowed);
+    const size_t colon = text.find(':');
+    const Result<AckLevel> level = parse_choice<AckLevel>(kLevelNames, text.substr(0, colon));
+    const uint16_t replicas = parse_number<uint16_t>(text.substr(colon + 1)).value_or(0);
+    if (level && *level != AckLevel::async && replicas > 0) return AckRule{*level, replicas, false};
+    return invalid("\"" + text +
+                   "\" is none of async, received:K, durable:K, applied:K, durable:majority (K "
+                   "replicas, at least 1)");
 }
 
 Result<CommitMode> parse_commit_mode(const std::string& text) {
-    if (text == "before_visible") return CommitMode::before_visible;
-    if (text == "pipelined") return CommitMode::pipelined;
-    return not_one_of(text, "before_visible, pipelined");
+    return parse_choice<CommitMode>(kCommitModeNames, text);
 }
 
 Result<OnTimeout> parse_on_timeout(const std::string& text) {
-    if (text == "fail") return OnTimeout::fail;
-    if (text == "degrade") return OnTimeout::degrade;
-    if (text == "wait") return OnTimeout::wait;
-    return not_one_of(text, "fail, degrade, wait");
+    return parse_choice<OnTimeout>(kOnTimeoutNames, text);
 }
 
 std::string to_string(const AckRule& rule) {
     if (rule.majority) return "durable:majority";
-    for (const LevelName& level : kLevels) {
-        if (level.level != rule.level) continue;
-        return std::string(level.name) + ":" + std::to_string(rule.replicas);
-    }
-    return "async";
+    const std::string level = name_in(kLevelNames, rule.level);
+    return rule.waits() ? level + ":" + std::to_string(rule.replicas) : level;
 }
 
-const char* to_string(CommitMode mode) {
-    return mode == CommitMode::pipelined ? "pipelined" : "before_visible";
-}
-
-const char* to_string(OnTimeout on_timeout) {
-    switch (on_timeout) {
-        case OnTimeout::fail:
-            return "fail";
-        case OnTimeout::degrade:
-            return "degrade";
-        case OnTimeout::wait:
-            return "wait";
-    }
-    return "?";
-}
+const char* to_string(CommitMode mode) { return name_in(kCommitModeNames, mode); }
+const char* to_string(OnTimeout on_timeout) { return name_in(kOnTimeoutNames, on_timeout); }
 
 uint32_t pack(const AckRule& rule) {
     return rule.replicas | static_cast<uint32_t>(rule.level) << 16 |
@@ -121,18 +92,9 @@ CommitPolicy unpack_commit_policy(uint64_t word) {
 }
 
 std::string to_string(const LagBound& bound) {
-    const std::string amount = std::to_string(bound.amount);
-    switch (bound.unit) {
-        case LagBound::Unit::bytes:
-            return amount + "B";
-        case LagBound::Unit::milliseconds:
-            return amount + "ms";
-        case LagBound::Unit::commits:
-            return amount + " commits";
-        case LagBound::Unit::none:
-            break;
-    }
-    return "off";
+    constexpr std::array kUnits = {"", "B", "ms", " commits"};
+    if (bound.unit == LagBound::Unit::none) return "off";
+    return std::to_string(bound.amount) + name_in(kUnits, bound.unit);
 }
 
 uint64_t pack(const LagBound& bound) {
@@ -165,20 +127,13 @@ Lsn confirmed(const AckRule& rule, std::span<const AckPoint> points, uint32_t re
     Lsn best(0);
     for (const AckPoint& candidate : points) {
         const Lsn lsn = reached(rule, candidate);
-        const auto as_far = std::count_if(points.begin(), points.end(), [&](const AckPoint& point) {
-            return reached(rule, point) >= lsn;
-        });
-        if (as_far >= needed) best = std::max(best, lsn);
+        if (replicas_at(rule, points, lsn) >= needed) best = std::max(best, lsn);
     }
     return best;
 }
 
 bool satisfied(const AckRule& rule, std::span<const AckPoint> points, uint32_t replicas, Lsn lsn) {
-    const uint32_t needed = std::max(1u, replicas_needed(rule, replicas));
-    const auto there = std::count_if(points.begin(), points.end(), [&](const AckPoint& point) {
-        return reached(rule, point) >= lsn;
-    });
-    return there >= needed;
+    return replicas_at(rule, points, lsn) >= std::max(1u, replicas_needed(rule, replicas));
 }
 
 uint32_t used_percent(const LagBound& bound, const AtRisk& risk) {

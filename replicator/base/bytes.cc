@@ -1,6 +1,6 @@
 #include "replicator/base/bytes.h"
 
-#include <algorithm>
+#include "replicator/base/hash.h"
 
 namespace tanist {
 
@@ -17,16 +17,23 @@ ByteView ByteReader::raw(size_t count) {
 std::string ByteReader::text(size_t bytes_max) {
     size_t count = u16();
     if (count > bytes_max) ok_ = false;
-    ByteView got = raw(count);
-    return {reinterpret_cast<const char*>(got.data()), got.size()};
+    return std::string(as_text(raw(count)));
 }
+
+void ByteReader::checksum() {
+    const uint64_t expected = hash64(bytes_.first(at_));
+    if (u64() != expected) fail();
+}
+
+void ByteWriter::checksum() { u64(hash64(out_)); }
+void SpanWriter::checksum() { number(hash64(out_.first(at_))); }
 
 void ByteWriter::integer(uint64_t v, size_t count) {
     for (size_t i = 0; i < count; ++i) out_.push_back(static_cast<uint8_t>(v >> (8 * i)));
 }
 
-void ByteWriter::text(std::string_view text) {
-    text = text.substr(0, 65535);
+void ByteWriter::text(std::string_view text, uint16_t bytes_max) {
+    text = text.substr(0, bytes_max);
     u16(static_cast<uint16_t>(text.size()));
     raw(view_of(text));
 }

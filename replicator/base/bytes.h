@@ -1,10 +1,18 @@
 // Little-endian fields in byte ranges, always with bounds checks. No format uses packed structs or
 // memcpy of structs. A reader that has passed its end stays failed and returns zeros, so a decoder
 // checks ok() once, at the end.
+//
+// Readers and writers share the names fields(), text() and checksum(). So one function can list the
+// fields of a format for both directions:
+//
+//   void transfer(auto& io, Is<Ack> auto& ack) { io.fields(ack.received, ack.durable); }
+//
+// A field takes as many bytes as its type has. Changing that type changes the format.
 #pragma once
 
 #include <array>
 #include <bit>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -25,6 +33,39 @@ inline ByteView view_of(std::string_view text) {
     return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
 }
 
+inline std::string_view as_text(ByteView bytes) {
+    return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+// `Type`, const or not.
+template <class T, class Type>
+concept Is = std::same_as<std::remove_const_t<T>, Type>;
+
+template <class T>
+concept WholeNumber = std::is_integral_v<T> || std::is_enum_v<T>;
+
+// Reduces an identifier of ids.h or keys.h to numbers and arrays of bytes.
+template <class Io, class Field>
+void transfer_field(Io& io, Field& field) {
+    if constexpr (Is<Field, LogPoint>) {
+        io.fields(field.position, field.chain);
+    } else if constexpr (Is<Field, Position>) {
+        io.fields(field.epoch, field.lsn);
+    } else if constexpr (requires { field.value; }) {
+        static_assert(sizeof field == sizeof field.value);
+        io.number(field.value);
+    } else if constexpr (requires { field.bytes; }) {
+        static_assert(sizeof field == sizeof field.bytes);
+        io.fields(field.bytes);
+    } else if constexpr (WholeNumber<Field>) {
+        io.number(field);
+    } else if constexpr (std::is_const_v<Field>) {
+        io.raw(field);
+    } else {
+        io.into(field);
+    }
+}
+
 class ByteReader {
   public:
     explicit ByteReader(ByteView bytes) : bytes_(bytes) {}
@@ -33,6 +74,11 @@ class ByteReader {
     uint32_t u32() { return static_cast<uint32_t>(integer(4)); }
     uint64_t u64() { return integer(8); }
     int64_t i64() { return static_cast<int64_t>(integer(8)); }
+    template <WholeNumber Number>
+    void number(Number& out) {
+        out = static_cast<Number>(integer(sizeof out));
+    }
+    void fields(auto&... out) { (transfer_field(*this, out), ...); }
     // The view points into the bytes given to the constructor.
     ByteView raw(size_t count);
     template <size_t N>
@@ -42,6 +88,10 @@ class ByteReader {
     }
     // A u16 length, then that many bytes.
     std::string text(size_t bytes_max);
+    void text(std::string& out, size_t bytes_max) { out = text(bytes_max); }
+    // Fails unless the next u64 is the hash64 of all bytes before it.
+    void checksum();
+    void fail() { ok_ = false; }  // for a value that the format does not allow
     bool ok() const { return ok_; }
     size_t left() const { return bytes_.size() - at_; }
     size_t at() const { return at_; }
@@ -65,18 +115,42 @@ class ByteWriter {
     void u32(uint32_t v) { integer(v, 4); }
     void u64(uint64_t v) { integer(v, 8); }
     void i64(int64_t v) { integer(static_cast<uint64_t>(v), 8); }
+    void number(WholeNumber auto v) { integer(static_cast<uint64_t>(v), sizeof v); }
+    void fields(const auto&... values) { (transfer_field(*this, values), ...); }
     void raw(ByteView bytes) { out_.insert(out_.end(), bytes.begin(), bytes.end()); }
     template <size_t N>
     void from(const std::array<uint8_t, N>& bytes) {
         raw(bytes);
     }
-    // Cuts the text at 65535 bytes.
-    void text(std::string_view text);
+    // Cuts a longer text.
+    void text(std::string_view text, uint16_t bytes_max = UINT16_MAX);
+    // Appends the hash64 of all bytes in `out`.
+    void checksum();
     size_t size() const { return out_.size(); }
 
   private:
     void integer(uint64_t v, size_t count);
     Bytes& out_;
+};
+
+// Writes in place, without allocating. Requires: everything fits into `out`.
+class SpanWriter {
+  public:
+    explicit SpanWriter(MutableBytes out) : out_(out) {}
+    void number(WholeNumber auto v) {
+        for (size_t i = 0; i < sizeof v; ++i)
+            out_[at_++] = static_cast<uint8_t>(static_cast<uint64_t>(v) >> (8 * i));
+    }
+    void fields(const auto&... values) { (transfer_field(*this, values), ...); }
+    void raw(ByteView bytes) {
+        std::memcpy(&out_[at_], bytes.data(), bytes.size());
+        at_ += bytes.size();
+    }
+    void checksum();
+
+  private:
+    MutableBytes out_;
+    size_t at_ = 0;
 };
 
 uint32_t load_be32(const uint8_t* at);

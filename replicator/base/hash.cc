@@ -20,21 +20,14 @@ uint64_t hash64(ByteView bytes) { return XXH3_64bits(bytes.data(), bytes.size())
 
 Hash128 hash128(ByteView bytes) { return from_xxh(XXH3_128bits(bytes.data(), bytes.size())); }
 
-struct Hasher128::State {
-    struct Free {
-        void operator()(XXH3_state_t* state) const { XXH3_freeState(state); }
-    };
-    std::unique_ptr<XXH3_state_t, Free> xxh{XXH3_createState()};
-};
-
-Hasher128::Hasher128() : state_(std::make_unique<State>()) { reset(); }
-Hasher128::~Hasher128() = default;
-Hasher128::Hasher128(Hasher128&&) noexcept = default;
-Hasher128& Hasher128::operator=(Hasher128&&) noexcept = default;
-void Hasher128::reset() { XXH3_128bits_reset(state_->xxh.get()); }
-void Hasher128::update(ByteView bytes) {
-    XXH3_128bits_update(state_->xxh.get(), bytes.data(), bytes.size());
+Hasher128::Hasher128()
+    : state_(XXH3_createState(), [](XXH3_state_t* state) { XXH3_freeState(state); }) {
+    reset();
 }
-Hash128 Hasher128::digest() const { return from_xxh(XXH3_128bits_digest(state_->xxh.get())); }
+void Hasher128::reset() { XXH3_128bits_reset(state_.get()); }
+void Hasher128::update(ByteView bytes) {
+    XXH3_128bits_update(state_.get(), bytes.data(), bytes.size());
+}
+Hash128 Hasher128::digest() const { return from_xxh(XXH3_128bits_digest(state_.get())); }
 
 }  // namespace tanist

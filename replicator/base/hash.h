@@ -7,6 +7,8 @@
 
 #include "replicator/base/bytes.h"
 
+struct XXH3_state_s;
+
 namespace tanist {
 
 uint64_t hash64(ByteView bytes);
@@ -16,16 +18,12 @@ Hash128 hash128(ByteView bytes);
 class Hasher128 {
   public:
     Hasher128();
-    ~Hasher128();
-    Hasher128(Hasher128&&) noexcept;
-    Hasher128& operator=(Hasher128&&) noexcept;
     void reset();
     void update(ByteView bytes);
     Hash128 digest() const;
 
   private:
-    struct State;
-    std::unique_ptr<State> state_;
+    std::unique_ptr<XXH3_state_s, void (*)(XXH3_state_s*)> state_;
 };
 
 }  // namespace tanist

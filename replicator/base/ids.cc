@@ -2,6 +2,8 @@
 
 #include <charconv>
 
+#include "replicator/base/text/number.h"
+
 namespace tanist {
 
 std::string to_string(Position position) {
@@ -11,14 +13,10 @@ std::string to_string(Position position) {
 std::optional<Position> parse_position(std::string_view text) {
     size_t colon = text.find(':');
     if (colon == std::string_view::npos) return std::nullopt;
-    auto number = [](std::string_view part, uint64_t& out) {
-        auto [end, error] = std::from_chars(part.data(), part.data() + part.size(), out);
-        return error == std::errc{} && end == part.data() + part.size() && !part.empty();
-    };
-    Position position;
-    if (!number(text.substr(0, colon), position.epoch.value)) return std::nullopt;
-    if (!number(text.substr(colon + 1), position.lsn.value)) return std::nullopt;
-    return position;
+    const auto epoch = parse_number<uint64_t>(text.substr(0, colon));
+    const auto lsn = parse_number<uint64_t>(text.substr(colon + 1));
+    if (!epoch || !lsn) return std::nullopt;
+    return Position{Epoch(*epoch), Lsn(*lsn)};
 }
 
 std::string hex(const uint8_t* bytes, size_t count) {
@@ -34,16 +32,9 @@ std::string hex(const uint8_t* bytes, size_t count) {
 
 bool parse_hex(std::string_view text, uint8_t* out, size_t count) {
     if (text.size() != count * 2) return false;
-    auto digit = [](char c) {
-        if (c >= '0' && c <= '9') return c - '0';
-        if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-        return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-    };
     for (size_t i = 0; i < count; ++i) {
-        int high = digit(text[2 * i]);
-        int low = digit(text[2 * i + 1]);
-        if (high < 0 || low < 0) return false;
-        out[i] = static_cast<uint8_t>(high * 16 + low);
+        const char* digits = text.data() + 2 * i;
+        if (std::from_chars(digits, digits + 2, out[i], 16).ptr != digits + 2) return false;
     }
     return true;
 }

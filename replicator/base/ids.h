@@ -53,6 +53,9 @@ using Chain = Id128<struct ChainTag>;
 // Content hash (XXH3-128): detects accidents, not malice.
 using Hash128 = Id128<struct HashTag>;
 
+// Changes with every boot of a machine.
+using BootId = Id128<struct BootTag>;
+
 // A point of the history: the position of a record, and the chain after the record.
 struct LogPoint {
     Position position;
@@ -69,6 +72,12 @@ struct NodeKey {
 
 std::string hex(const uint8_t* bytes, size_t count);
 bool parse_hex(std::string_view text, uint8_t* out, size_t count);
+// An id or a key from its text form.
+template <class Id>
+std::optional<Id> from_hex(std::string_view text) {
+    Id id;
+    return parse_hex(text, id.bytes.data(), id.bytes.size()) ? std::optional(id) : std::nullopt;
+}
 template <class Tag>
 std::string to_string(const Id128<Tag>& id) {
     return hex(id.bytes.data(), id.bytes.size());

@@ -12,6 +12,9 @@ using namespace std::chrono_literals;
 // SQLite's own bounds (fileformat2.html, section 1.3).
 constexpr uint32_t kPageBytesMin = 512;
 constexpr uint32_t kPageBytesMax = 65536;
+constexpr bool is_page_size(uint32_t bytes) {
+    return bytes >= kPageBytesMin && bytes <= kPageBytesMax && (bytes & (bytes - 1)) == 0;
+}
 
 // Log.
 constexpr uint64_t kSegmentBytes = 16u << 20;

@@ -1,21 +1,12 @@
 #include "replicator/base/peer_state.h"
 
+#include "replicator/base/choice.h"
+
 namespace tanist {
 
 const char* to_string(PeerState state) {
-    switch (state) {
-        case PeerState::none:
-            return "none";
-        case PeerState::connecting:
-            return "connecting";
-        case PeerState::refused:
-            return "refused";
-        case PeerState::syncing:
-            return "syncing";
-        case PeerState::streaming:
-            return "streaming";
-    }
-    return "?";
+    constexpr const char* kNames[] = {"none", "connecting", "refused", "syncing", "streaming"};
+    return name_in(kNames, state);
 }
 
 std::string to_string(ReplicaCondition condition) {

@@ -35,6 +35,7 @@ struct Error {
 };
 
 inline Error invalid(std::string sentence) { return {Errc::invalid, std::move(sentence)}; }
+inline Error corrupt(std::string sentence) { return {Errc::corrupt, std::move(sentence)}; }
 
 // Throws std::logic_error.
 [[noreturn]] void throw_bad_result_access();
@@ -95,10 +96,14 @@ struct Unit {};
 using Status = Result<Unit>;
 inline Status ok_status() { return Unit{}; }
 
-// Returns the error of `expr` to the caller.
-#define TANIST_TRY(expr)                                                                         \
-    do {                                                                                         \
-        if (auto try_status_ = (expr); !try_status_.ok()) return std::move(try_status_).error(); \
-    } while (0)
+// The value of a Result. If there is none, returns the error to the caller. A statement expression
+// is an extension of g++ and clang. Use it as a statement, a condition, or the whole right side of
+// `=`: g++ may not destroy the finished parts of a larger expression.
+#define TANIST_TRY(expr)                                              \
+    __extension__({                                                   \
+        auto try_result_ = (expr);                                    \
+        if (!try_result_.ok()) return std::move(try_result_).error(); \
+        std::move(try_result_).value();                               \
+    })
 
 }  // namespace tanist

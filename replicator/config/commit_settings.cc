@@ -14,14 +14,13 @@ using Names = std::span<const char* const>;
 constexpr const char* kFileHashKey = "tanist_toml";  // its hash when the rule was written
 
 Status apply_rule(const std::string& path, Names names, Settings& settings) {
-    Result<std::vector<TomlEntry>> entries = read_toml(path);
-    if (!entries) return std::move(entries).error();
+    const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(path));
     bool file_changed = false;
-    for (const TomlEntry& entry : *entries) {
+    for (const TomlEntry& entry : entries) {
         if (entry.key != kFileHashKey) continue;
         file_changed = entry.value != TomlValue(std::to_string(archive_settings_hash(settings)));
     }
-    for (const TomlEntry& entry : *entries) {
+    for (const TomlEntry& entry : entries) {
         if (entry.key == kFileHashKey) continue;
         const auto* text = std::get_if<std::string>(&entry.value);
         if (text == nullptr || std::find(names.begin(), names.end(), entry.key) == names.end()) {
@@ -83,10 +82,9 @@ Status keep_rule(const Layout& layout, const Settings& service) {
 }
 
 Status keep_archive_rule(const Layout& layout, const Settings& settings) {
-    const Result<Settings> file = read_settings(layout.settings());
-    if (!file) return file.error();
-    const std::string hash = toml_quote(std::to_string(archive_settings_hash(*file)));
-    return keep_differences(layout.archive_rule(), kArchiveSettings, *file, settings,
+    const Settings file = TANIST_TRY(read_settings(layout.settings()));
+    const std::string hash = toml_quote(std::to_string(archive_settings_hash(file)));
+    return keep_differences(layout.archive_rule(), kArchiveSettings, file, settings,
                             kFileHashKey + (" = " + hash + "\n"));
 }
 

@@ -1,6 +1,6 @@
 // Checks endpoints in settings and members files.
-#include <charconv>
 
+#include "replicator/base/text/number.h"
 #include "replicator/config/settings.h"
 
 namespace tanist {
@@ -9,25 +9,14 @@ namespace {
 // sun_path has 108 bytes, including the terminating zero.
 constexpr size_t kIpcPathBytesMax = 107;
 
-bool is_port(std::string_view text) {
-    if (text == "*") return true;
-    unsigned port = 0;
-    auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-    return error == std::errc{} && end == text.data() + text.size() && port >= 1 && port <= 65535;
-}
-
 // Four numbers from 0 to 255.
 bool is_ipv4(std::string_view host) {
-    for (int part = 0; part < 4; ++part) {
-        unsigned number = 0;
-        auto [end, error] = std::from_chars(host.data(), host.data() + host.size(), number);
-        if (error != std::errc{} || number > 255) return false;
-        host.remove_prefix(static_cast<size_t>(end - host.data()));
-        if (part == 3) return host.empty();
-        if (!host.starts_with('.')) return false;
-        host.remove_prefix(1);
+    for (int part = 0; part < 3; ++part) {
+        const size_t dot = host.find('.');
+        if (dot == host.npos || !parse_number<uint8_t>(host.substr(0, dot))) return false;
+        host.remove_prefix(dot + 1);
     }
-    return false;
+    return parse_number<uint8_t>(host).has_value();
 }
 
 Status check_tcp(const std::string& endpoint, std::string_view address) {
@@ -42,6 +31,10 @@ Status check_tcp(const std::string& endpoint, std::string_view address) {
 }
 
 }  // namespace
+
+bool is_port(std::string_view text) {
+    return text == "*" || parse_number<uint16_t>(text).value_or(0) != 0;
+}
 
 Status check_endpoint(const std::string& endpoint) {
     TANIST_TRY(check_any_endpoint(endpoint));

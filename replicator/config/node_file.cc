@@ -1,5 +1,7 @@
 #include "replicator/config/node_file.h"
 
+#include <map>
+
 #include "replicator/base/bytes.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/config/trust.h"
@@ -10,98 +12,64 @@ namespace {
 
 constexpr int64_t kNodeFileVersion = 1;
 
-// The fields as text and numbers of the file.
-struct NodeFields {
-    std::string role, name, cluster, group, place, boot;
-    int64_t epoch = 0;
-    int64_t superseded_by = 0;
-    int64_t mark_pending = 0;
-    int64_t moved = 0;
-    int64_t behind = 0;
-    int64_t version = 0;
-};
+// All fields by name. An absent one is "" or 0.
+using NodeFields = std::map<std::string, TomlValue>;
 
-Status take_entry(const std::string& path, const TomlEntry& entry, NodeFields& fields) {
-    std::string* text = entry.key == "role"      ? &fields.role
-                        : entry.key == "name"    ? &fields.name
-                        : entry.key == "cluster" ? &fields.cluster
-                        : entry.key == "group"   ? &fields.group
-                        : entry.key == "place"   ? &fields.place
-                        : entry.key == "boot"    ? &fields.boot
-                                                 : nullptr;
-    int64_t* number = entry.key == "epoch"           ? &fields.epoch
-                      : entry.key == "superseded_by" ? &fields.superseded_by
-                      : entry.key == "mark_pending"  ? &fields.mark_pending
-                      : entry.key == "moved"         ? &fields.moved
-                      : entry.key == "behind"        ? &fields.behind
-                      : entry.key == "version"       ? &fields.version
-                                                     : nullptr;
-    if (!entry.table.empty() || (text == nullptr && number == nullptr)) {
-        return toml_error(path, entry.line, "unknown field " + entry.key);
+Result<NodeFields> read_node_fields(const std::string& path) {
+    NodeFields fields;
+    for (const char* name : {"role", "name", "cluster", "group", "place", "boot"})
+        fields[name] = std::string();
+    for (const char* name :
+         {"version", "epoch", "superseded_by", "mark_pending", "moved", "behind"})
+        fields[name] = int64_t{0};
+    const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(path));
+    for (const TomlEntry& entry : entries) {
+        const auto field = fields.find(entry.key);
+        if (!entry.table.empty() || field == fields.end())
+            return toml_error(path, entry.line, "unknown field " + entry.key);
+        if (field->second.index() != entry.value.index())
+            return toml_error(path, entry.line, entry.key + " has a value of the wrong kind");
+        field->second = entry.value;
     }
-    if (text != nullptr && std::holds_alternative<std::string>(entry.value)) {
-        *text = std::get<std::string>(entry.value);
-    } else if (number != nullptr && std::holds_alternative<int64_t>(entry.value)) {
-        *number = std::get<int64_t>(entry.value);
-    } else {
-        return toml_error(path, entry.line, entry.key + " has a value of the wrong kind");
-    }
-    return ok_status();
+    return fields;
 }
 
 template <class Id>
 Result<Id> parse_id(const std::string& path, const std::string& key, const std::string& text) {
-    Id id;
-    if (!text.empty() && !parse_hex(text, id.bytes.data(), id.bytes.size())) {
-        return Error{Errc::corrupt, path + ": " + key + " is not 32 hex digits"};
-    }
-    return id;
+    if (const std::optional<Id> id = text.empty() ? Id() : from_hex<Id>(text)) return *id;
+    return corrupt(path + ": " + key + " is not 32 hex digits");
 }
 
 }  // namespace
 
 Result<NodeFile> read_node_file(const std::string& path) {
     if (!path_exists(path)) return Error{Errc::not_found, path + " does not exist"};
-    Result<std::vector<TomlEntry>> entries = read_toml(path);
-    if (!entries) return std::move(entries).error();
-    NodeFields fields;
-    for (const TomlEntry& entry : *entries) TANIST_TRY(take_entry(path, entry, fields));
-    if (fields.version != kNodeFileVersion) {
-        return Error{Errc::version, path + " has version " + std::to_string(fields.version) +
+    const NodeFields fields = TANIST_TRY(read_node_fields(path));
+    const auto text = [&](const char* name) { return std::get<std::string>(fields.at(name)); };
+    const auto number = [&](const char* name) { return std::get<int64_t>(fields.at(name)); };
+    if (number("version") != kNodeFileVersion) {
+        return Error{Errc::version, path + " has version " + std::to_string(number("version")) +
                                         ", this Tanist knows version " +
                                         std::to_string(kNodeFileVersion)};
     }
+    const Result<Role> role = parse_choice<Role>(kRoleNames, text("role"));
+    if (!role || *role == Role::unknown)
+        return corrupt(path +
+                       ": role is none of \"primary\", \"replica\", \"fenced\", \"witness\"");
+    if (number("epoch") < 0 || number("superseded_by") < 0)
+        return corrupt(path + ": epoch is negative");
     NodeFile node;
-    if (fields.role == "primary") {
-        node.role = Role::primary;
-    } else if (fields.role == "replica") {
-        node.role = Role::replica;
-    } else if (fields.role == "fenced") {
-        node.role = Role::fenced;
-    } else if (fields.role == "witness") {
-        node.role = Role::witness;
-    } else {
-        return Error{Errc::corrupt, path +
-                                        ": role is none of \"primary\", \"replica\", \"fenced\", "
-                                        "\"witness\""};
-    }
-    if (fields.epoch < 0 || fields.superseded_by < 0) {
-        return Error{Errc::corrupt, path + ": epoch is negative"};
-    }
-    Result<ClusterId> cluster = parse_id<ClusterId>(path, "cluster", fields.cluster);
-    if (!cluster) return std::move(cluster).error();
-    Result<GroupId> group = parse_id<GroupId>(path, "group", fields.group);
-    if (!group) return std::move(group).error();
-    node.name = fields.name;
-    node.cluster = *cluster;
-    node.group = *group;
-    node.epoch = Epoch(static_cast<uint64_t>(fields.epoch));
-    node.superseded_by = Epoch(static_cast<uint64_t>(fields.superseded_by));
-    node.mark_pending = fields.mark_pending != 0;
-    node.moved = fields.moved != 0;
-    node.behind = fields.behind != 0;
-    node.place = fields.place;
-    node.boot = fields.boot;
+    node.role = *role;
+    node.name = text("name");
+    node.cluster = TANIST_TRY(parse_id<ClusterId>(path, "cluster", text("cluster")));
+    node.group = TANIST_TRY(parse_id<GroupId>(path, "group", text("group")));
+    node.epoch = Epoch(static_cast<uint64_t>(number("epoch")));
+    node.superseded_by = Epoch(static_cast<uint64_t>(number("superseded_by")));
+    node.mark_pending = number("mark_pending") != 0;
+    node.moved = number("moved") != 0;
+    node.behind = number("behind") != 0;
+    node.place = text("place");
+    node.boot = text("boot");
     return node;
 }
 

@@ -27,16 +27,14 @@ uint32_t maker_of(const std::string& directory) {
 }
 
 Result<Bytes> read_if_trusted(const std::string& path, uint64_t bytes_max, bool is_secret) {
-    Result<File> file = File::open_unchecked(path, File::Mode::read);
-    if (!file) return std::move(file).error();
-    TANIST_TRY(file->check_trusted());
-    const Result<FileStat> found = file->stat();
-    if (!found) return found.error();
-    if (is_secret && (found->mode & kOthersAny) != 0) {
+    File file = TANIST_TRY(File::open_unchecked(path, File::Mode::read));
+    TANIST_TRY(file.check_trusted());
+    const FileStat found = TANIST_TRY(file.stat());
+    if (is_secret && (found.mode & kOthersAny) != 0) {
         return Error{Errc::refused,
                      path + " is no secret, because others can read it; run: chmod 600 " + path};
     }
-    return read_all(*file, bytes_max);
+    return read_all(file, bytes_max);
 }
 
 bool is_pods_volume(const FileStat& directory) {

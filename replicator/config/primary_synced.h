@@ -18,7 +18,7 @@ inline Position read_primary_synced(const Layout& layout) {
 
 inline Status keep_primary_synced(const Layout& layout, Position synced) {
     Bytes bytes;
-    for (const uint64_t word : {synced.epoch.value, synced.lsn.value}) ByteWriter(bytes).u64(word);
+    ByteWriter(bytes).fields(synced);
     Result<File> file = File::open(layout.primary_synced(), File::Mode::create);
     return file ? file->write_at(0, bytes) : file.error();
 }

@@ -1,6 +1,7 @@
 // Parses sizes, durations and limits in settings.
 #include <array>
 #include <charconv>
+#include <span>
 
 #include "replicator/config/settings.h"
 
@@ -17,9 +18,7 @@ struct QuantityUnit {
 };
 
 // Parses a whole number and one of `units`; spaces between them are allowed.
-template <size_t N>
-std::optional<uint64_t> parse_quantity(std::string_view text,
-                                       const std::array<QuantityUnit, N>& units) {
+std::optional<uint64_t> parse_quantity(std::string_view text, std::span<const QuantityUnit> units) {
     uint64_t number = 0;
     auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
     if (error != std::errc{}) return std::nullopt;

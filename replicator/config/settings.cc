@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
-#include <cstdlib>
 
+#include "replicator/base/choice.h"
 #include "replicator/base/limits.h"
+#include "replicator/base/text/number.h"
 #include "replicator/config/reachable.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/os/file.h"
@@ -19,45 +19,40 @@ using std::chrono::milliseconds;
 
 constexpr uint64_t kLogBytesFloor = 64u << 10;
 constexpr uint64_t kSegmentBytesCeiling = 1u << 30;
-constexpr milliseconds kInviteCeiling = std::chrono::hours(24 * 30);
 constexpr milliseconds kHookCeiling = std::chrono::minutes(10);
 constexpr milliseconds kArchiveCeiling = std::chrono::hours(24);
 constexpr milliseconds kKeepCeiling = std::chrono::days(36'500);
 constexpr size_t kCommandBytesMax = 4096;
 constexpr unsigned kPriorityCeiling = 1000;
-constexpr milliseconds kApplyDelayCeiling = std::chrono::hours(24 * 30);
-constexpr milliseconds kVerifyFloor = std::chrono::seconds(1);
-constexpr milliseconds kIdleExitCeiling = std::chrono::hours(24 * 365);
 
-Status set_size(uint64_t& field, uint64_t least, uint64_t most, const std::string& text) {
-    Result<uint64_t> bytes = parse_size(text);
-    if (!bytes) return std::move(bytes).error();
-    if (*bytes < least || *bytes > most) {
-        return invalid(text + " is out of range: between " + std::to_string(least) + " and " +
-                       std::to_string(most) + " bytes");
-    }
-    field = *bytes;
+// Stores the value that kParse returns in the field to which the member pointers of kPath lead.
+template <auto kParse, auto... kPath>
+Status store(Settings& settings, const std::string& text) {
+    (settings.*....*kPath) = TANIST_TRY(kParse(text));
     return ok_status();
 }
 
-// `keyless`: connections to these endpoints use no key.
-Status set_endpoints(std::vector<std::string>& field, const std::string& text, bool keyless) {
+template <uint64_t kMost>
+Result<uint64_t> parse_log_size(const std::string& text) {
+    const uint64_t bytes = TANIST_TRY(parse_size(text));
+    if (bytes >= kLogBytesFloor && bytes <= kMost) return bytes;
+    return invalid(text + " is out of range: between " + std::to_string(kLogBytesFloor) + " and " +
+                   std::to_string(kMost) + " bytes");
+}
+
+// kCheck decides whether connections to these endpoints need a key.
+template <Status (*kCheck)(const std::string&)>
+Result<std::vector<std::string>> parse_endpoints(std::string text) {
     std::vector<std::string> endpoints;
-    for (size_t at = 0; at < text.size();) {
-        size_t comma = std::min(text.find(',', at), text.size());
-        std::string endpoint = text.substr(at, comma - at);
-        TANIST_TRY(keyless ? check_endpoint(endpoint) : check_any_endpoint(endpoint));
-        if (std::find(endpoints.begin(), endpoints.end(), endpoint) != endpoints.end()) {
+    while (!text.empty()) {
+        const std::string endpoint = take_until(text, ',');
+        TANIST_TRY(kCheck(endpoint));
+        if (std::ranges::count(endpoints, endpoint) != 0)
             return invalid(endpoint + " is named twice");
-        }
         endpoints.push_back(endpoint);
-        at = comma + 1;
     }
-    if (endpoints.size() > limits::kMembersMax) {
-        return invalid("more than " + std::to_string(limits::kMembersMax) + " endpoints");
-    }
-    field = std::move(endpoints);
-    return ok_status();
+    if (endpoints.size() <= limits::kMembersMax) return endpoints;
+    return invalid("more than " + std::to_string(limits::kMembersMax) + " endpoints");
 }
 
 // One row per setting, for the file, the environment, the URI and the documentation. `only`: the
@@ -71,318 +66,221 @@ struct Row {
     Status (*set)(Settings&, const std::string&);
 };
 
-Status set_ship(Settings& settings, const std::string& text) {
-    if (text == "auto") {
-        settings.ship = ShipHost::automatic;
-    } else if (text == "daemon") {
-        settings.ship = ShipHost::daemon;
-    } else if (text == "thread") {
-        settings.ship = ShipHost::thread;
-    } else {
-        return invalid("\"" + text + "\" is none of auto, daemon, thread");
-    }
-    return ok_status();
+template <const auto& kNames, class Enum>
+Result<Enum> parse_one_of(const std::string& text) {
+    return parse_choice<Enum>(kNames, text);
 }
+constexpr std::array kShipHostNames = {"auto", "daemon", "thread"};
+constexpr std::array kProfileNames = {"default", "lan", "wan"};
 
-Status set_log_level(Settings& settings, const std::string& text) {
-    std::optional<NoteLevel> level = note_level_of(text);
-    if (!level) return invalid("\"" + text + "\" is none of info, warning, error");
-    settings.log_level = *level;
-    return ok_status();
+// The words for false and true.
+template <const auto& kWords>
+Result<bool> parse_either(const std::string& text) {
+    if (text == kWords[0] || text == kWords[1]) return text == kWords[1];
+    return invalid("\"" + text + "\" is neither " + kWords[0] + " nor " + kWords[1]);
 }
-
-Status set_idle_exit(Settings& settings, const std::string& text) {
-    Result<milliseconds> duration = parse_duration(text);
-    if (!duration) return std::move(duration).error();
-    if (*duration > kIdleExitCeiling) return invalid(text + " is longer than a year");
-    settings.engine_idle_exit = *duration;
-    return ok_status();
-}
-
-// Sets `field` to the value that `parse` returns.
-template <class Field, class Parse>
-Status set_parsed(Field& field, Parse parse, const std::string& text) {
-    auto value = parse(text);
-    if (!value) return std::move(value).error();
-    field = *value;
-    return ok_status();
-}
+constexpr std::array kFailoverWords = {"manual", "automatic"};
+constexpr std::array kLeaseModeWords = {"full", "writes_only"};
+constexpr std::array kAppExitWords = {"keep", "release"};
 
 Result<bool> parse_flag(const std::string& text) {
-    if (text == "true") return true;
-    if (text == "false") return false;
+    if (text == "true" || text == "false") return text == "true";
     return invalid("\"" + text + "\" is neither true nor false");
 }
 
-template <auto kField>
-Status set_flag(Settings& settings, const std::string& text) {
-    return set_parsed(settings.*kField, parse_flag, text);
+Result<std::string> parse_text(const std::string& text) { return text; }
+
+Result<std::string> parse_key_path(const std::string& text) {
+    if (text.empty() || text.starts_with('/')) return text;
+    return invalid("\"" + text + "\" is not an absolute path");
 }
 
-Status set_invite_expires(Settings& settings, const std::string& text) {
-    Result<milliseconds> duration = parse_duration(text);
-    if (!duration) return std::move(duration).error();
-    if (*duration > kInviteCeiling) return invalid(text + " is longer than 30 days");
-    settings.invite_expires = *duration;
-    return ok_status();
+Result<std::string> parse_command(const std::string& text) {
+    if (text.size() <= kCommandBytesMax && text.find('\0') == std::string::npos) return text;
+    return invalid("a command has at most " + std::to_string(kCommandBytesMax) + " bytes");
 }
 
-Status set_encrypt_at_rest_key(Settings& settings, const std::string& text) {
-    if (!text.starts_with('/') && !text.empty()) {
-        return invalid("\"" + text + "\" is not an absolute path");
-    }
-    settings.encrypt_at_rest_key = text;
-    return ok_status();
+Result<std::string> parse_archive_command(const std::string& text) {
+    const bool names_it =
+        text.find("%p") != std::string::npos || text.find("TANIST_PATH") != std::string::npos;
+    if (text.empty() || names_it) return parse_command(text);
+    return invalid("the command lacks the file's path; write %p for it");
 }
 
-Status set_command(std::string& field, const std::string& text) {
-    if (text.size() > kCommandBytesMax || text.find('\0') != std::string::npos) {
-        return invalid("a command has at most " + std::to_string(kCommandBytesMax) + " bytes");
-    }
-    field = text;
-    return ok_status();
+Result<std::string> parse_advertise(const std::string& text) {
+    if (!text.empty()) TANIST_TRY(check_any_endpoint(text));
+    if (is_wildcard(text)) return invalid(text + " is no address that others can connect to");
+    return text;
 }
 
-Status set_duration(milliseconds& field, milliseconds most, const std::string& text) {
-    Result<milliseconds> duration = parse_duration(text);
-    if (!duration) return std::move(duration).error();
-    if (duration->count() == 0 || *duration > most) {
-        return invalid(text + " is out of range: between 1ms and " + duration_text(most));
-    }
-    field = *duration;
-    return ok_status();
+template <const milliseconds& kMost>
+Result<milliseconds> parse_period(const std::string& text) {
+    const milliseconds duration = TANIST_TRY(parse_duration(text));
+    if (duration.count() != 0 && duration <= kMost) return duration;
+    return invalid(text + " is out of range: between 1ms and " + duration_text(kMost));
 }
 
-template <auto kField>
-Status set_archive_time(Settings& settings, const std::string& text) {
-    return set_duration(settings.archive.*kField, kKeepCeiling, text);
+Result<milliseconds> parse_at_most_year(const std::string& text) {
+    const milliseconds duration = TANIST_TRY(parse_duration(text));
+    if (duration > std::chrono::days(365)) return invalid(text + " is longer than a year");
+    return duration;
+}
+
+Result<milliseconds> parse_at_most_month(const std::string& text) {
+    const milliseconds duration = TANIST_TRY(parse_duration(text));
+    if (duration > std::chrono::days(30)) return invalid(text + " is longer than 30 days");
+    return duration;
+}
+
+Result<milliseconds> parse_verify_every(const std::string& text) {
+    if (text == "off") return milliseconds(0);
+    const milliseconds every = TANIST_TRY(parse_duration(text));
+    if (every < std::chrono::seconds(1)) return invalid(text + " is shorter than a second");
+    return every;
+}
+
+Result<uint64_t> parse_lag_on_failover(const std::string& text) {
+    const LagBound bound = TANIST_TRY(parse_lag_bound(text));
+    if (bound.unit == LagBound::Unit::none || bound.unit == LagBound::Unit::commits)
+        return bound.amount;
+    return invalid(text + ": what an election may lose is a number of commits, or \"off\"");
+}
+
+Result<uint16_t> parse_priority(const std::string& text) {
+    const std::optional<uint16_t> priority = parse_number<uint16_t>(text);
+    if (priority && *priority <= kPriorityCeiling) return *priority;
+    return invalid("\"" + text + "\" is no priority: between 0 and 1000");
 }
 
 Status set_archive(Settings& settings, const std::string& text) {
     settings.archive.location.reset();
-    if (text.empty() || text == "off") return ok_status();
-    return set_parsed(settings.archive.location, parse_location, text);
-}
-
-Status set_archive_command(Settings& settings, const std::string& text) {
-    const bool names_it =
-        text.find("%p") != std::string::npos || text.find("TANIST_PATH") != std::string::npos;
-    if (!text.empty() && !names_it) {
-        return invalid("the command lacks the file's path; write %p for it");
-    }
-    return set_command(settings.archive.command, text);
-}
-
-// `no` and `yes` are the words for false and true.
-Status set_choice(bool& field, const char* no, const char* yes, const std::string& text) {
-    if (text != no && text != yes) {
-        return invalid("\"" + text + "\" is neither " + no + " nor " + yes);
-    }
-    field = text == yes;
-    return ok_status();
-}
-
-Status set_profile(Settings& settings, const std::string& text) {
-    using Profile = FailoverSettings::Profile;
-    if (text == "default") {
-        settings.failover.profile = Profile::standard;
-    } else if (text == "lan") {
-        settings.failover.profile = Profile::lan;
-    } else if (text == "wan") {
-        settings.failover.profile = Profile::wan;
-    } else {
-        return invalid("\"" + text + "\" is none of default, lan, wan");
-    }
-    return ok_status();
-}
-
-Status set_lag_on_failover(Settings& settings, const std::string& text) {
-    Result<LagBound> bound = parse_lag_bound(text);
-    if (!bound) return std::move(bound).error();
-    if (bound->unit != LagBound::Unit::none && bound->unit != LagBound::Unit::commits) {
-        return invalid(text + ": what an election may lose is a number of commits, or \"off\"");
-    }
-    settings.failover.lag_commits_max = bound->amount;
-    return ok_status();
-}
-
-Status set_advertise(Settings& settings, const std::string& text) {
-    if (!text.empty()) TANIST_TRY(check_any_endpoint(text));
-    if (is_wildcard(text)) return invalid(text + " is no address that others can connect to");
-    settings.advertise = text;
-    return ok_status();
-}
-
-Status set_priority(Settings& settings, const std::string& text) {
-    unsigned priority = 0;
-    auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), priority);
-    if (error != std::errc{} || end != text.data() + text.size() || priority > kPriorityCeiling) {
-        return invalid("\"" + text + "\" is no priority: between 0 and 1000");
-    }
-    settings.failover.priority = static_cast<uint16_t>(priority);
-    return ok_status();
-}
-
-Status set_verify_every(Settings& settings, const std::string& text) {
-    const Result<milliseconds> every = text == "off" ? milliseconds(0) : parse_duration(text);
-    if (!every) return every.error();
-    if (text != "off" && *every < kVerifyFloor) return invalid(text + " is shorter than a second");
-    settings.verify_every = *every;
+    if (!text.empty() && text != "off")
+        settings.archive.location = TANIST_TRY(parse_location(text));
     return ok_status();
 }
 
 // An election would wait until such a node has applied its log.
 Status set_apply_delay(Settings& settings, const std::string& text) {
-    const Result<milliseconds> delay = parse_duration(text);
-    if (!delay) return delay.error();
-    if (*delay > kApplyDelayCeiling) return invalid(text + " is longer than 30 days");
-    settings.apply_delay = *delay;
-    if (delay->count() > 0) settings.failover.nofailover = true;
+    settings.apply_delay = TANIST_TRY(parse_at_most_month(text));
+    settings.failover.nofailover |= settings.apply_delay.count() > 0;
+    return ok_status();
+}
+
+Status set_nofailover(Settings& settings, const std::string& text) {
+    settings.failover.nofailover = TANIST_TRY(parse_flag(text));
+    settings.failover.nofailover |= settings.apply_delay.count() > 0;
     return ok_status();
 }
 
 const Row kRows[] = {
     {"replicas", Role::primary, true, "Endpoints of replicas; they join those of `tanist members`.",
-     "[]",
-     [](Settings& s, const std::string& text) { return set_endpoints(s.replicas, text, true); }},
+     "[]", store<parse_endpoints<check_endpoint>, &Settings::replicas>},
     {"ship", Role::primary, false,
      "Where the ship engine runs: \"daemon\" (tanistd, started when none runs), \"thread\" "
      "(inside\n"
      "# the application), \"auto\" (the first that works).",
-     "\"auto\"", set_ship},
+     "\"auto\"", store<parse_one_of<kShipHostNames, ShipHost>, &Settings::ship>},
     {"listen", Role::unknown, true,
      "Endpoints that tanistd serves: a replica for its primary, a primary only for status.", "[]",
-     [](Settings& s, const std::string& text) { return set_endpoints(s.listen, text, false); }},
+     store<parse_endpoints<check_any_endpoint>, &Settings::listen>},
     {"advertise", Role::unknown, false,
      "The endpoint that other nodes are told, where they cannot connect to the first of `listen`.",
-     "\"\"", set_advertise},
+     "\"\"", store<parse_advertise, &Settings::advertise>},
     {"log_level", Role::unknown, false,
      "The lowest level that engine and daemon log: \"info\", \"warning\" or \"error\".", "\"info\"",
-     set_log_level},
+     store<parse_one_of<kNoteLevelNames, NoteLevel>, &Settings::log_level>},
     {"log_segment_bytes", Role::unknown, false, "Size of one file of the replication log.",
-     "\"16MiB\"",
-     [](Settings& s, const std::string& text) {
-         return set_size(s.log_segment_bytes, kLogBytesFloor, kSegmentBytesCeiling, text);
-     }},
+     "\"16MiB\"", store<parse_log_size<kSegmentBytesCeiling>, &Settings::log_segment_bytes>},
     {"log_bytes_max", Role::unknown, false,
      "The log never holds more than this; a replica that needs older records is brought up to "
      "date\n"
      "# by a delta sync.",
-     "\"1GiB\"",
-     [](Settings& s, const std::string& text) {
-         return set_size(s.log_bytes_max, kLogBytesFloor, INT64_MAX, text);
-     }},
+     "\"1GiB\"", store<parse_log_size<INT64_MAX>, &Settings::log_bytes_max>},
     {"wal_bytes_max", Role::primary, false,
      "The engine makes SQLite restart a WAL that exceeds this size.", "\"64MiB\"",
-     [](Settings& s, const std::string& text) {
-         return set_size(s.wal_bytes_max, kLogBytesFloor, INT64_MAX, text);
-     }},
+     store<parse_log_size<INT64_MAX>, &Settings::wal_bytes_max>},
     {"engine_idle_exit", Role::primary, false,
      "An engine that the extension started leaves after this time without a writer.", "\"10s\"",
-     set_idle_exit},
+     store<parse_at_most_year, &Settings::engine_idle_exit>},
     {"ack", Role::primary, false,
      "What a COMMIT waits for: \"async\", \"received:K\", \"durable:K\", \"applied:K\",\n"
      "# \"durable:majority\". SELECT tanist_ack(...) changes it for a connection.",
-     "\"async\"",
-     [](Settings& s, const std::string& text) {
-         return set_parsed(s.commit.rule, parse_ack_rule, text);
-     }},
+     "\"async\"", store<parse_ack_rule, &Settings::commit, &CommitPolicy::rule>},
     {"commit_mode", Role::primary, false,
      "\"before_visible\": nobody sees a commit before it is confirmed; \"pipelined\": only the\n"
      "# committer waits.",
-     "\"before_visible\"",
-     [](Settings& s, const std::string& text) {
-         return set_parsed(s.commit.mode, parse_commit_mode, text);
-     }},
+     "\"before_visible\"", store<parse_commit_mode, &Settings::commit, &CommitPolicy::mode>},
     {"ack_timeout", Role::unknown, false,
      "How long a COMMIT waits for its confirmation, and `tanist_wait` for its position.", "\"5s\"",
-     [](Settings& s, const std::string& text) {
-         return set_parsed(s.commit.timeout, parse_ack_timeout, text);
-     }},
+     store<parse_ack_timeout, &Settings::commit, &CommitPolicy::timeout>},
     {"on_timeout", Role::primary, false,
      "On timeout: \"fail\" (an error), \"degrade\" (go on without waiting, visibly, until the\n"
      "# replicas have caught up), \"wait\" (for ever).",
-     "\"fail\"",
-     [](Settings& s, const std::string& text) {
-         return set_parsed(s.commit.on_timeout, parse_on_timeout, text);
-     }},
+     "\"fail\"", store<parse_on_timeout, &Settings::commit, &CommitPolicy::on_timeout>},
     {"max_lag", Role::primary, false,
      "Writers are slowed and then told SQLITE_BUSY when more than this is on no replica: "
      "\"10MB\",\n"
      "# \"5s\", \"1000 commits\", \"off\".",
-     "\"off\"",
-     [](Settings& s, const std::string& text) {
-         return set_parsed(s.max_lag, parse_lag_bound, text);
-     }},
+     "\"off\"", store<parse_lag_bound, &Settings::max_lag>},
     {"curve", Role::unknown, false,
      "Require member keys on ipc and loopback endpoints too, for a peer that runs as another\n"
      "# user; elsewhere they are always used.",
-     "false", set_flag<&Settings::curve>},
+     "false", store<parse_flag, &Settings::curve>},
     {"status_open", Role::unknown, false,
      "Whether anybody who reaches an endpoint may ask for the status; by default on ipc and\n"
      "# loopback only.",
-     "true", set_flag<&Settings::status_open>},
+     "true", store<parse_flag, &Settings::status_open>},
     {"invite_expires", Role::replica, false,
-     "How long the invitation that a new replica prints is good.", "\"1h\"", set_invite_expires},
+     "How long the invitation that a new replica prints is good.", "\"1h\"",
+     store<parse_at_most_month, &Settings::invite_expires>},
     {"http", Role::unknown, false,
      "HOST:PORT where tanistd answers HTTP: /metrics, /health, /primary, /replica, /status. On\n"
      "# other than loopback addresses only with status_open.",
-     "\"\"",
-     [](Settings& s, const std::string& text) {
-         s.http = text;
-         return ok_status();
-     }},
+     "\"\"", store<parse_text, &Settings::http>},
     {"encrypt_at_rest", Role::unknown, false,
      "Encrypt the log, the archive, diverged commits and a delta sync's pages; the database\n"
      "# itself stays as SQLite writes it.",
-     "false", set_flag<&Settings::encrypt_at_rest>},
+     "false", store<parse_flag, &Settings::encrypt_at_rest>},
     {"encrypt_at_rest_key", Role::unknown, false,
      "The key's file, made when it is absent: an absolute path on another disk; by default\n"
      "# log.key beside the log, which protects copies of the log only.",
-     "\"\"", set_encrypt_at_rest_key},
+     "\"\"", store<parse_key_path, &Settings::encrypt_at_rest_key>},
     {"on_promote", Role::unknown, false,
      "A shell command that tanistd runs when this node has become the primary.", "\"\"",
-     [](Settings& s, const std::string& text) { return set_command(s.hooks.on_promote, text); }},
+     store<parse_command, &Settings::hooks, &HookSettings::on_promote>},
     {"on_demote", Role::unknown, false, "The same when it has become a replica of a new primary.",
-     "\"\"",
-     [](Settings& s, const std::string& text) { return set_command(s.hooks.on_demote, text); }},
+     "\"\"", store<parse_command, &Settings::hooks, &HookSettings::on_demote>},
     {"on_fence", Role::unknown, false,
      "The same when it was the primary and refuses writes from now on.", "\"\"",
-     [](Settings& s, const std::string& text) { return set_command(s.hooks.on_fence, text); }},
+     store<parse_command, &Settings::hooks, &HookSettings::on_fence>},
     {"hook_timeout", Role::unknown, false,
      "A hook that runs longer is ended. A change of role never waits for one.", "\"5s\"",
-     [](Settings& s, const std::string& text) {
-         return set_duration(s.hooks.timeout, kHookCeiling, text);
-     }},
+     store<parse_period<kHookCeiling>, &Settings::hooks, &HookSettings::timeout>},
     {"archive", Role::unknown, false,
      "Where the history is kept for `tanist restore`: a directory, or\n"
      "# \"s3://BUCKET/PREFIX?endpoint=URL&region=NAME\". Give all nodes the same one.",
      "\"off\"", set_archive},
     {"archive_every", Role::unknown, false, "A commit is sent to the archive at most this late.",
-     "\"10s\"", set_archive_time<&ArchiveSettings::every>},
+     "\"10s\"", store<parse_period<kKeepCeiling>, &Settings::archive, &ArchiveSettings::every>},
     {"base_every", Role::unknown, false,
      "A database that has changed is copied to the archive at least this often.", "\"1d\"",
-     set_archive_time<&ArchiveSettings::base_every>},
+     store<parse_period<kKeepCeiling>, &Settings::archive, &ArchiveSettings::base_every>},
     {"keep", Role::unknown, false,
      "The archive keeps what a restore to any moment within this time needs.", "\"30d\"",
-     set_archive_time<&ArchiveSettings::keep>},
+     store<parse_period<kKeepCeiling>, &Settings::archive, &ArchiveSettings::keep>},
     {"restore_if_missing", Role::unknown, false,
      "If the database is missing, it is restored from the archive before it is served.", "false",
-     [](Settings& s, const std::string& text) {
-         return set_parsed(s.archive.restore_if_missing, parse_flag, text);
-     }},
+     store<parse_flag, &Settings::archive, &ArchiveSettings::restore_if_missing>},
     {"archive_command", Role::unknown, false,
      "A shell command that the primary's tanistd runs for each closed file of the log: %p is its\n"
      "# path, %n its name, %e the epoch. \"cp %p /archive/%n\". Tried again until it ends with 0.",
-     "\"\"", set_archive_command},
+     "\"\"", store<parse_archive_command, &Settings::archive, &ArchiveSettings::command>},
     {"archive_timeout", Role::unknown, false,
      "An archive_command that runs longer is ended, and tried again.", "\"5min\"",
-     [](Settings& s, const std::string& text) {
-         return set_duration(s.archive.timeout, kArchiveCeiling, text);
-     }},
+     store<parse_period<kArchiveCeiling>, &Settings::archive, &ArchiveSettings::timeout>},
     {"verify_every", Role::unknown, false,
      "How often the primary compares its replicas' databases with its own: \"24h\", or \"off\".",
-     "\"off\"", set_verify_every},
+     "\"off\"", store<parse_verify_every, &Settings::verify_every>},
     {"apply_delay", Role::unknown, false,
      "As a replica, this node applies each commit so much later. Its log does not lag, and may "
      "grow\n"
@@ -390,67 +288,49 @@ const Row kRows[] = {
      "\"0s\"", set_apply_delay},
     {"keep_removed", Role::unknown, false,
      "A replica of a group keeps a deleted database for this time, in its folder `removed`.",
-     "\"1h\"",
-     [](Settings& s, const std::string& text) {
-         return set_parsed(s.keep_removed, parse_duration, text);
-     }},
+     "\"1h\"", store<parse_duration, &Settings::keep_removed>},
     {"failover", Role::unknown, false,
      "Who replaces a lost primary: \"manual\" (an operator), \"automatic\" (voters elect one, and "
      "the\n"
      "# primary writes only while it holds their lease; needs a tanistd with --listen on each "
      "node).",
      "\"manual\"",
-     [](Settings& s, const std::string& text) {
-         return set_choice(s.failover.automatic, "manual", "automatic", text);
-     }},
+     store<parse_either<kFailoverWords>, &Settings::failover, &FailoverSettings::automatic>},
     {"authority", Role::unknown, false,
      "One more vote: \"s3://BUCKET/KEY\", \"kubernetes://LEASE\" or \"etcd://HOST:PORT/KEY\". Give "
      "all\n"
      "# nodes the same one. \"off\" takes the vote away.",
-     "\"\"",
-     [](Settings& s, const std::string& text) {
-         s.failover.authority = text;
-         return ok_status();
-     }},
+     "\"\"", store<parse_text, &Settings::failover, &FailoverSettings::authority>},
     {"failover_profile", Role::unknown, false,
      "Failover timing: \"default\" (lease 2 s), \"lan\" (600 ms), \"wan\" (8 s).", "\"default\"",
-     set_profile},
+     store<parse_one_of<kProfileNames, FailoverSettings::Profile>, &Settings::failover,
+           &FailoverSettings::profile>},
     {"lease_mode", Role::unknown, false,
      "\"full\", or \"writes_only\": with synchronous commits, elect after three missed "
      "heartbeats;\n"
      "# a lost primary may then serve stale reads for one lease.",
      "\"full\"",
-     [](Settings& s, const std::string& text) {
-         return set_choice(s.failover.writes_only, "full", "writes_only", text);
-     }},
+     store<parse_either<kLeaseModeWords>, &Settings::failover, &FailoverSettings::writes_only>},
     {"on_app_exit", Role::unknown, false,
      "When no application uses the primary any more: \"keep\" the primacy, or \"release\" it.",
      "\"keep\"",
-     [](Settings& s, const std::string& text) {
-         return set_choice(s.failover.release_on_app_exit, "keep", "release", text);
-     }},
+     store<parse_either<kAppExitWords>, &Settings::failover,
+           &FailoverSettings::release_on_app_exit>},
     {"max_lag_on_failover", Role::unknown, false,
      "Of an asynchronous group: how many commits an election without an operator may lose. "
      "\"off\":\n"
      "# it waits for all data members, or for an operator.",
-     "\"1000 commits\"", set_lag_on_failover},
+     "\"1000 commits\"",
+     store<parse_lag_on_failover, &Settings::failover, &FailoverSettings::lag_commits_max>},
     {"priority", Role::unknown, false,
      "0 to 1000. Among nodes with equal logs, the highest priority is elected.", "\"100\"",
-     set_priority},
+     store<parse_priority, &Settings::failover, &FailoverSettings::priority>},
     {"hand_over_on_stop", Role::unknown, false,
      "With manual failover: whether a primary hands over when its tanistd is stopped; by default\n"
      "# it does, unless all replicas are on its own machine.",
-     "true",
-     [](Settings& s, const std::string& text) {
-         return set_parsed(s.failover.hand_over_on_stop, parse_flag, text);
-     }},
+     "true", store<parse_flag, &Settings::failover, &FailoverSettings::hand_over_on_stop>},
     {"nofailover", Role::unknown, false, "This node is never elected, unless an operator names it.",
-     "false",
-     [](Settings& s, const std::string& text) {
-         Status set = set_parsed(s.failover.nofailover, parse_flag, text);
-         s.failover.nofailover |= s.apply_delay.count() > 0;
-         return set;
-     }},
+     "false", set_nofailover},
 };
 
 const Row* row_of(const std::string& name) {
@@ -468,35 +348,22 @@ bool is_command(const Row& row) {
 }
 
 std::string where_commands_belong(const Row& row) {
-    std::string option = "--";
-    for (const char* c = row.name; *c != 0; ++c) option.push_back(*c == '_' ? '-' : *c);
     return "a command is only taken from the file that tanistd --config names, or from tanistd " +
-           option;
+           option_name(row.name);
 }
 
-// Returns the text that apply_setting() accepts.
-Result<std::string> text_of(const Row& row, const TomlValue& value) {
-    if (const auto* texts = std::get_if<std::vector<std::string>>(&value)) {
-        if (!row.is_list) return invalid("is one value, not a list");
-        std::string joined;
-        for (const std::string& text : *texts) joined += (joined.empty() ? "" : ",") + text;
-        return joined;
-    }
-    if (row.is_list) return invalid("is a list of strings: [\"...\"]");
-    if (const auto* text = std::get_if<std::string>(&value)) return *text;
-    const std::string_view fallback = row.fallback;
-    const bool is_flag = fallback == "true" || fallback == "false";
-    if (const auto* flag = std::get_if<bool>(&value); flag != nullptr && is_flag) {
-        return std::string(*flag ? "true" : "false");
-    }
-    if (is_flag) return invalid("is true or false");
-    bool is_size = std::string_view(row.name).find("_bytes") != std::string_view::npos;
-    const bool is_number = is_size || std::string_view(row.name) == "priority";
-    if (const auto* number = std::get_if<int64_t>(&value); number != nullptr && is_number) {
-        return std::to_string(*number);
-    }
-    return invalid(is_size ? "is a number of bytes or a \"string\" like \"16MiB\""
-                           : "is a \"string\"");
+// Why the value is not of the setting's kind; "" if it is. Every single value may be a string.
+std::string why_wrong_kind(const Row& row, const TomlValue& value) {
+    const std::string_view name = row.name, fallback = row.fallback;
+    const bool is_list = std::holds_alternative<std::vector<std::string>>(value);
+    if (is_list && !row.is_list) return "is one value, not a list";
+    if (!is_list && row.is_list) return "is a list of strings: [\"...\"]";
+    if (is_list || std::holds_alternative<std::string>(value)) return "";
+    if (fallback == "true" || fallback == "false")
+        return std::holds_alternative<bool>(value) ? "" : "is true or false";
+    const bool is_size = name.find("_bytes") != std::string_view::npos;
+    if (std::holds_alternative<int64_t>(value) && (is_size || name == "priority")) return "";
+    return is_size ? "is a number of bytes or a \"string\" like \"16MiB\"" : "is a \"string\"";
 }
 
 Status apply_entry(Settings& settings, const std::string& path, const TomlEntry& entry, Role role) {
@@ -514,9 +381,9 @@ Status apply_entry(Settings& settings, const std::string& path, const TomlEntry&
     if (is_command(*row)) {
         return toml_error(path, entry.line, entry.key + ": " + where_commands_belong(*row));
     }
-    Result<std::string> text = text_of(*row, entry.value);
-    if (!text) return toml_error(path, entry.line, entry.key + " " + text.error().message);
-    Status set = row->set(settings, *text);
+    if (const std::string why = why_wrong_kind(*row, entry.value); !why.empty())
+        return toml_error(path, entry.line, entry.key + " " + why);
+    Status set = row->set(settings, plain_text(entry.value));
     if (!set) return toml_error(path, entry.line, entry.key + ": " + set.error().message);
     return ok_status();
 }
@@ -531,13 +398,12 @@ Location ArchiveSettings::location_for(const std::string& db) const {
 }
 
 Result<Settings> read_settings(const std::string& toml_path, Role role) {
-    Result<std::vector<TomlEntry>> entries = read_toml(toml_path);
-    if (!entries) return std::move(entries).error();
+    const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(toml_path));
     Settings settings;
     // A group has no other mode.
     if (database_of_directory(directory_of(toml_path)).ends_with(Layout::kPack))
         settings.commit.mode = CommitMode::pipelined;
-    for (const TomlEntry& entry : *entries) {
+    for (const TomlEntry& entry : entries) {
         TANIST_TRY(apply_entry(settings, toml_path, entry, role));
     }
     return settings;
@@ -557,6 +423,11 @@ std::string environment_name(const std::string& setting) {
         name.push_back(c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c);
     }
     return name;
+}
+
+std::string option_name(std::string setting) {
+    std::ranges::replace(setting, '_', '-');
+    return "--" + setting;
 }
 
 Status apply_environment(Settings& settings) {

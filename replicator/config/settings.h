@@ -95,6 +95,8 @@ Status apply_setting(Settings& settings, const std::string& name, const std::str
 Status apply_environment(Settings& settings);
 // "ack" gives "TANIST_ACK".
 std::string environment_name(const std::string& setting);
+// "log_level" gives "--log-level".
+std::string option_name(std::string setting);
 // "10MB", "64KiB", "1GiB", "4096"
 Result<uint64_t> parse_size(const std::string& text);
 // "5s", "250ms", "1h"
@@ -105,6 +107,8 @@ Result<LagBound> parse_lag_bound(const std::string& text);
 Result<std::chrono::milliseconds> parse_ack_timeout(const std::string& text);
 // Returns text that parse_duration() accepts.
 std::string duration_text(std::chrono::milliseconds duration);
+// 1 to 65535, or "*" for any free port.
+bool is_port(std::string_view text);
 // Checks an endpoint for connections without a key: tcp://HOST:PORT or ipc://PATH. refused: neither
 // loopback nor ipc; the message has the remedy.
 Status check_endpoint(const std::string& endpoint);

@@ -16,6 +16,7 @@
 #define TOML_FLOAT_CHARCONV 1
 #define TOML_ENABLE_FORMATTERS 0
 #include <toml++/toml.h>
+#include "replicator/base/ids.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -27,7 +28,6 @@ constexpr uint64_t kTomlBytesMax = 1u << 20;
 // So the parser gets ASCII only: a non-ASCII byte, and ~ itself, become ~ and two hex digits. Bytes
 // that are not UTF-8 are accepted, because a path may have them.
 std::string to_ascii(std::string_view text) {
-    static constexpr char kDigits[] = "0123456789abcdef";
     std::string ascii;
     ascii.reserve(text.size());
     for (const char c : text) {
@@ -35,7 +35,7 @@ std::string to_ascii(std::string_view text) {
         if (byte < 0x80 && c != '~') {
             ascii.push_back(c);
         } else {
-            ascii += {'~', kDigits[byte >> 4], kDigits[byte & 15]};
+            ascii += "~" + hex(&byte, 1);
         }
     }
     return ascii;
@@ -63,44 +63,44 @@ Result<TomlValue> value_of(const toml::node& node) {
         std::vector<std::string> texts;
         for (const toml::node& item : *array) {
             auto text = item.value_exact<std::string>();
-            if (!text) return Error{Errc::invalid, "every item of a list is a \"string\""};
+            if (!text) return invalid("every item of a list is a \"string\"");
             texts.push_back(from_ascii(*text));
         }
         return TomlValue(std::move(texts));
     }
-    return Error{Errc::invalid, "a value is a \"string\", a whole number, true, false, or a list"};
+    return invalid("a value is a \"string\", a whole number, true, false, or a list");
+}
+
+// Completes `entry` with the node's value and line.
+Status add_entry(const std::string& path, const toml::node& node, TomlEntry entry,
+                 std::vector<TomlEntry>& out) {
+    entry.line = static_cast<uint32_t>(node.source().begin.line);
+    Result<TomlValue> value = value_of(node);
+    if (!value) return toml_error(path, entry.line, entry.key + ": " + value.error().message);
+    entry.value = std::move(*value);
+    out.push_back(std::move(entry));
+    return ok_status();
 }
 
 Status flatten(const std::string& path, const toml::table& table, const std::string& name,
                size_t index, std::vector<TomlEntry>& out) {
-    for (auto&& [key, node] : table) {
-        auto line = static_cast<uint32_t>(node.source().begin.line);
-        Result<TomlValue> value = value_of(node);
-        const std::string known = from_ascii(key.str());
-        if (!value) return toml_error(path, line, known + ": " + value.error().message);
-        out.push_back({name, index, known, std::move(*value), line});
-    }
+    for (auto&& [key, node] : table)
+        TANIST_TRY(add_entry(path, node, {name, index, from_ascii(key.str()), {}}, out));
     return ok_status();
 }
 
 Status flatten_root(const std::string& path, const toml::table& root, std::vector<TomlEntry>& out) {
     for (auto&& [key, node] : root) {
         const std::string name = from_ascii(key.str());
+        const toml::array* array = node.as_array();
         if (const toml::table* table = node.as_table()) {
             TANIST_TRY(flatten(path, *table, name, 0, out));
-            continue;
-        }
-        const toml::array* array = node.as_array();
-        if (array != nullptr && !array->empty() && array->is_homogeneous<toml::table>()) {
-            for (size_t i = 0; i < array->size(); ++i) {
+        } else if (array != nullptr && !array->empty() && array->is_homogeneous<toml::table>()) {
+            for (size_t i = 0; i < array->size(); ++i)
                 TANIST_TRY(flatten(path, *array->get(i)->as_table(), name, i, out));
-            }
-            continue;
+        } else {
+            TANIST_TRY(add_entry(path, node, {"", 0, name, {}}, out));
         }
-        auto line = static_cast<uint32_t>(node.source().begin.line);
-        Result<TomlValue> value = value_of(node);
-        if (!value) return toml_error(path, line, name + ": " + value.error().message);
-        out.push_back({"", 0, name, std::move(*value), line});
     }
     return ok_status();
 }
@@ -174,21 +174,27 @@ Result<std::vector<TomlEntry>> parse_toml(const std::string& path, std::string_v
 }
 
 Result<std::vector<TomlEntry>> read_toml(const std::string& path) {
-    Result<Bytes> bytes = read_file(path, kTomlBytesMax);
-    if (!bytes) {
-        if (bytes.error().code == Errc::not_found) return std::vector<TomlEntry>{};
-        return std::move(bytes).error();
-    }
-    return parse_toml(path, {reinterpret_cast<const char*>(bytes->data()), bytes->size()});
+    const Result<Bytes> bytes = read_file(path, kTomlBytesMax);
+    if (!bytes && bytes.error().code == Errc::not_found) return std::vector<TomlEntry>{};
+    return bytes ? parse_toml(path, as_text(*bytes)) : bytes.error();
 }
 
 Result<std::vector<TomlEntry>> read_named_toml(const std::string& path) {
     const Result<Bytes> bytes = read_trusted_file(path, kTomlBytesMax);
-    return bytes ? parse_toml(path, std::string(bytes->begin(), bytes->end())) : bytes.error();
+    return bytes ? parse_toml(path, as_text(*bytes)) : bytes.error();
+}
+
+std::string plain_text(const TomlValue& value) {
+    if (const auto* text = std::get_if<std::string>(&value)) return *text;
+    if (const auto* number = std::get_if<int64_t>(&value)) return std::to_string(*number);
+    if (const auto* flag = std::get_if<bool>(&value)) return *flag ? "true" : "false";
+    std::string joined;
+    for (const std::string& text : std::get<std::vector<std::string>>(value))
+        joined += (joined.empty() ? "" : ",") + text;
+    return joined;
 }
 
 std::string toml_quote(std::string_view text) {
-    static constexpr char kDigits[] = "0123456789abcdef";
     std::string quoted = "\"";
     for (char c : text) {
         auto byte = static_cast<unsigned char>(c);
@@ -196,9 +202,7 @@ std::string toml_quote(std::string_view text) {
             quoted.push_back('\\');
             quoted.push_back(c);
         } else if (byte < 0x20 || byte == 0x7f) {
-            quoted += "\\u00";
-            quoted.push_back(kDigits[byte >> 4]);
-            quoted.push_back(kDigits[byte & 15]);
+            quoted += "\\u00" + hex(&byte, 1);
         } else {
             quoted.push_back(c);
         }

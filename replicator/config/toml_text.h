@@ -32,6 +32,8 @@ Result<std::vector<TomlEntry>> read_toml(const std::string& path);
 Result<std::vector<TomlEntry>> read_named_toml(const std::string& path);
 // "<path>:<line>: <sentence>"
 Error toml_error(const std::string& path, uint32_t line, const std::string& sentence);
+// The value as an option would give it: without quotes, and a list joined by commas.
+std::string plain_text(const TomlValue& value);
 // Returns a TOML basic string with its quotes.
 std::string toml_quote(std::string_view text);
 

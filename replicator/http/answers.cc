@@ -14,9 +14,12 @@ constexpr const char* kPage =
 #include "replicator/http/page.inc"
     ;
 
+HttpAnswer one_line(int code, const std::string& line) {
+    return {.code = code, .body = line + "\n"};
+}
+
 HttpAnswer verdict(const std::string& why_not) {
-    if (why_not.empty()) return {200, "text/plain; charset=utf-8", "yes\n"};
-    return {503, "text/plain; charset=utf-8", why_not + "\n"};
+    return why_not.empty() ? one_line(200, "yes") : one_line(503, why_not);
 }
 
 std::string why_unhealthy(const Json& status) {
@@ -61,7 +64,7 @@ HttpAnswer probe_replica(const Json& status, const std::optional<std::string>& l
     std::optional<double> most;
     if (lag) {
         const auto parsed = parse_duration(*lag);
-        if (!parsed.ok()) return {400, "text/plain; charset=utf-8", parsed.error().message + "\n"};
+        if (!parsed.ok()) return one_line(400, parsed.error().message);
         most = std::chrono::duration<double>(*parsed).count();
     }
     return verdict(why_no_replica(status, most));
@@ -81,7 +84,7 @@ Json without_ids(Json status) {
 HttpAnswer answer_http(const std::string& path, const std::optional<std::string>& lag,
                        const std::string& status_text) {
     const Json status = Json::parse(status_text, nullptr, false);
-    if (!status.is_object()) return {503, "text/plain; charset=utf-8", "no status\n"};
+    if (!status.is_object()) return verdict("no status");
     if (path == "/metrics") {
         return {200, "text/plain; version=0.0.4; charset=utf-8", metrics_text(status_text)};
     }
@@ -90,8 +93,8 @@ HttpAnswer answer_http(const std::string& path, const std::optional<std::string>
     if (path == "/replica") return probe_replica(status, lag);
     if (path == "/status") return {200, "application/json", without_ids(status).dump() + "\n"};
     if (path == "/") return {200, "text/html; charset=utf-8", kPage};
-    return {404, "text/plain; charset=utf-8",
-            "there are /metrics, /health, /primary, /replica, /replica?lag=5s, /status and /\n"};
+    return one_line(
+        404, "there are /metrics, /health, /primary, /replica, /replica?lag=5s, /status and /");
 }
 
 HttpAnswer answer_overview(const std::string& status_text, const std::string& members_text,

@@ -36,8 +36,12 @@ class Exposition {
         if (!label.empty()) text_ += "{" + label + "=\"" + escaped(is) + "\"}";
         text_ += " " + Json(number(value)).dump() + "\n";
     }
-    void one(const std::string& name, const char* type, const char* help, const Json& value) {
-        family(name, type, help);
+    void gauge(const std::string& name, const char* help, const Json& value) {
+        family(name, "gauge", help);
+        sample(value);
+    }
+    void counter(const std::string& name, const char* help, const Json& value) {
+        family(name, "counter", help);
         sample(value);
     }
     std::string take() { return std::move(text_); }
@@ -51,32 +55,30 @@ class Exposition {
 void add_node(Exposition& out, const Json& status) {
     out.family("role", "gauge", "1 for the role that this node has");
     out.sample(true, "role", text(status, "role"));
-    out.one("epoch", "gauge", "highest epoch that this node knows", at(status, "epoch"));
-    out.one("daemon_alive", "gauge", "1 while the engine or the replica's daemon runs and answers",
-            at(at(status, "engine"), "answers"));
-    out.one("problem", "gauge", "1 while the status names a problem",
-            Json(!text(status, "problem").empty()));
-    out.one("alarm", "gauge", "1 while a security alarm stands",
-            Json(!text(status, "alarm").empty()));
-    out.one("lease_seconds", "gauge", "remaining time of the primary's lease", at(status, "lease"));
+    out.gauge("epoch", "highest epoch that this node knows", at(status, "epoch"));
+    out.gauge("daemon_alive", "1 while the engine or the replica's daemon runs and answers",
+              at(at(status, "engine"), "answers"));
+    out.gauge("problem", "1 while the status names a problem", !text(status, "problem").empty());
+    out.gauge("alarm", "1 while a security alarm stands", !text(status, "alarm").empty());
+    out.gauge("lease_seconds", "remaining time of the primary's lease", at(status, "lease"));
     const Json& log = at(status, "log");
-    out.one("log_end_lsn", "gauge", "last record of the log", at(log, "end"));
-    out.one("log_durable_lsn", "gauge", "last record of the log that is on the disk here",
-            at(log, "durable"));
-    out.one("log_bytes", "gauge", "size of the log", at(log, "bytes"));
+    out.gauge("log_end_lsn", "last record of the log", at(log, "end"));
+    out.gauge("log_durable_lsn", "last record of the log that is on the disk here",
+              at(log, "durable"));
+    out.gauge("log_bytes", "size of the log", at(log, "bytes"));
 }
 
 // Only a database that has a problem or is asked for gets a label, so the number of series stays
 // small.
 void add_databases(Exposition& out, const Json& all) {
-    out.one("databases", "gauge", "databases of the group", at(all, "count"));
-    out.one("databases_pending", "gauge", "databases that may differ from this node's pack",
-            at(all, "pending"));
-    out.one("databases_with_problem", "gauge", "databases that are not replicated now",
-            at(all, "with_problem"));
-    out.one("databases_found_total", "counter", "new databases", at(all, "found"));
-    out.one("databases_renamed_total", "counter", "renamed databases", at(all, "renamed"));
-    out.one("databases_removed_total", "counter", "deleted databases", at(all, "removed"));
+    out.gauge("databases", "databases of the group", at(all, "count"));
+    out.gauge("databases_pending", "databases that may differ from this node's pack",
+              at(all, "pending"));
+    out.gauge("databases_with_problem", "databases that are not replicated now",
+              at(all, "with_problem"));
+    out.counter("databases_found_total", "new databases", at(all, "found"));
+    out.counter("databases_renamed_total", "renamed databases", at(all, "renamed"));
+    out.counter("databases_removed_total", "deleted databases", at(all, "removed"));
     out.family("database_problem", "gauge", "1 while this database is not replicated");
     const Json& asked = at(all, "asked");
     for (const Json& one : at(all, "problems")) {
@@ -88,52 +90,49 @@ void add_databases(Exposition& out, const Json& all) {
 }
 
 void add_primary(Exposition& out, const Json& status) {
-    out.one("commits_total", "counter", "transactions captured since the engine started",
-            at(status, "commits"));
-    out.one("rebases_total", "counter", "gaps that replicas had to sync past",
-            at(status, "rebases"));
-    out.one("held_up_commits_total", "counter",
-            "commits that waited a moment because the WAL was too long", at(status, "held_up"));
+    out.counter("commits_total", "transactions captured since the engine started",
+                at(status, "commits"));
+    out.counter("rebases_total", "gaps that replicas had to sync past", at(status, "rebases"));
+    out.counter("held_up_commits_total",
+                "commits that waited a moment because the WAL was too long", at(status, "held_up"));
     const Json& risk = at(status, "data_at_risk");
-    out.one("at_risk_transactions", "gauge", "commits that no replica has on its disk",
-            at(risk, "transactions"));
-    out.one("at_risk_bytes", "gauge", "their size", at(risk, "bytes"));
-    out.one("at_risk_seconds", "gauge", "age of the oldest of them", at(risk, "seconds"));
+    out.gauge("at_risk_transactions", "commits that no replica has on its disk",
+              at(risk, "transactions"));
+    out.gauge("at_risk_bytes", "their size", at(risk, "bytes"));
+    out.gauge("at_risk_seconds", "age of the oldest of them", at(risk, "seconds"));
     const Json& verified = at(status, "verified");
-    out.one("differing_pages", "gauge",
-            "pages of replicas' databases that differed when they were last compared",
-            at(verified, "differing_pages"));
-    out.one("verified_seconds_ago", "gauge", "time since the replicas were last compared",
-            at(verified, "seconds_ago"));
+    out.gauge("differing_pages",
+              "pages of replicas' databases that differed when they were last compared",
+              at(verified, "differing_pages"));
+    out.gauge("verified_seconds_ago", "time since the replicas were last compared",
+              at(verified, "seconds_ago"));
     const Json& confirmed = at(status, "commits_confirmed");
     if (!confirmed.is_object()) return;
-    out.one("degraded", "gauge", "1 while commits do not wait for replicas though they should",
-            Json(!at(confirmed, "degraded").is_null()));
-    out.one("degradations_total", "counter", "times that commits stopped waiting for replicas",
-            at(confirmed, "degradations"));
-    out.one("unconfirmed_commits_total", "counter",
-            "commits that did not wait for replicas while degraded", at(confirmed, "unconfirmed"));
-    out.one("committed_lsn", "gauge", "records up to it are visible or taken back",
-            at(confirmed, "committed"));
+    out.gauge("degraded", "1 while commits do not wait for replicas though they should",
+              !at(confirmed, "degraded").is_null());
+    out.counter("degradations_total", "times that commits stopped waiting for replicas",
+                at(confirmed, "degradations"));
+    out.counter("unconfirmed_commits_total",
+                "commits that did not wait for replicas while degraded",
+                at(confirmed, "unconfirmed"));
+    out.gauge("committed_lsn", "records up to it are visible or taken back",
+              at(confirmed, "committed"));
 }
 
 void add_archive(Exposition& out, const Json& archive) {
     if (!archive.is_object()) return;
-    out.one("archived_lsn", "gauge", "last record of the log that is archived",
-            at(archive, "through"));
-    out.one("archive_failing", "gauge", "1 while archiving fails",
-            Json(!text(archive, "failing").empty()));
-    out.one("archived_segments_total", "counter", "segments archived since the engine started",
-            at(archive, "segments"));
-    out.one("archive_failures_total", "counter", "how often archiving failed",
-            at(archive, "failures"));
-    out.one("archive_lost_records_total", "counter", "records that left the log unarchived",
-            at(archive, "lost"));
+    out.gauge("archived_lsn", "last record of the log that is archived", at(archive, "through"));
+    out.gauge("archive_failing", "1 while archiving fails", !text(archive, "failing").empty());
+    out.counter("archived_segments_total", "segments archived since the engine started",
+                at(archive, "segments"));
+    out.counter("archive_failures_total", "how often archiving failed", at(archive, "failures"));
+    out.counter("archive_lost_records_total", "records that left the log unarchived",
+                at(archive, "lost"));
     if (!archive.contains("base")) return;
-    out.one("archive_overdue_seconds", "gauge", "how long commits have waited beyond archive_every",
-            at(archive, "overdue_seconds"));
-    out.one("archive_restorable", "gauge", "1 if a base leads to the end of the archive",
-            Json(!archive["base"].is_null()));
+    out.gauge("archive_overdue_seconds", "how long commits have waited beyond archive_every",
+              at(archive, "overdue_seconds"));
+    out.gauge("archive_restorable", "1 if a base leads to the end of the archive",
+              Json(!archive["base"].is_null()));
 }
 
 void add_peers(Exposition& out, const Json& replicas) {
@@ -171,26 +170,26 @@ void add_peers(Exposition& out, const Json& replicas) {
 }
 
 void add_replica(Exposition& out, const Json& status) {
-    out.one("applied_lsn", "gauge", "last record that readers see here", at(status, "applied"));
-    out.one("primary_end_lsn", "gauge", "last record of the primary, as last heard",
-            at(status, "primary_end"));
-    out.one("primary_heard_seconds_ago", "gauge", "since the primary's last message",
-            at(status, "primary_heard_seconds_ago"));
+    out.gauge("applied_lsn", "last record that readers see here", at(status, "applied"));
+    out.gauge("primary_end_lsn", "last record of the primary, as last heard",
+              at(status, "primary_end"));
+    out.gauge("primary_heard_seconds_ago", "since the primary's last message",
+              at(status, "primary_heard_seconds_ago"));
     const Json& late = at(status, "late");
-    out.one("apply_delay_seconds", "gauge", "how much later this replica applies on purpose",
-            at(late, "delay_seconds"));
-    out.one("held", "gauge", "1 while an operator holds this replica", at(late, "held"));
-    out.one("waiting_transactions", "gauge",
-            "commits that this replica has and does not apply yet, on purpose",
-            at(late, "waiting"));
+    out.gauge("apply_delay_seconds", "how much later this replica applies on purpose",
+              at(late, "delay_seconds"));
+    out.gauge("held", "1 while an operator holds this replica", at(late, "held"));
+    out.gauge("waiting_transactions",
+              "commits that this replica has and does not apply yet, on purpose",
+              at(late, "waiting"));
     const Json& lag = at(status, "lag");
-    out.one(
-        "lag_transactions", "gauge",
+    out.gauge(
+        "lag_transactions",
         "commits of the primary that readers do not see here; of a replica that applies late on "
         "purpose, those that its log lacks",
         at(lag, "transactions"));
-    out.one("lag_bytes", "gauge", "their size", at(lag, "bytes"));
-    out.one("lag_seconds", "gauge", "age of the oldest of them", at(lag, "seconds"));
+    out.gauge("lag_bytes", "their size", at(lag, "bytes"));
+    out.gauge("lag_seconds", "age of the oldest of them", at(lag, "seconds"));
 }
 
 }  // namespace
@@ -201,8 +200,8 @@ std::string metrics_text(const std::string& status_text) {
     if (!status.is_object()) return "";
     add_node(out, status);
     add_databases(out, at(status, "databases"));
-    out.one("takes_writes", "gauge", "1 while /primary answers 200",
-            Json(answer_http("/primary", std::nullopt, status_text).code == 200));
+    out.gauge("takes_writes", "1 while /primary answers 200",
+              answer_http("/primary", std::nullopt, status_text).code == 200);
     if (at(status, "role") == "replica") {
         add_replica(out, status);
     } else {

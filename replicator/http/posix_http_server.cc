@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <list>
 #include <thread>
 #include <utility>
@@ -19,25 +18,8 @@
 
 namespace tanist {
 
-class HttpSocket {
-  public:
-    explicit HttpSocket(int fd = -1) : fd_(fd) {}
-    HttpSocket(HttpSocket&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-    HttpSocket& operator=(HttpSocket&& other) noexcept {
-        std::swap(fd_, other.fd_);
-        return *this;
-    }
-    ~HttpSocket() {
-        if (fd_ >= 0) ::close(fd_);
-    }
-    int fd() const { return fd_; }
-
-  private:
-    int fd_;
-};
-
 struct HttpConnection {
-    HttpSocket socket;
+    OwnedFd socket;
     Instant since;
     std::string received;
     std::string answer;  // the part not sent yet
@@ -62,15 +44,7 @@ Error no_address(const std::string& address) {
     return {Errc::invalid, "\"" + address + "\" is not HOST:PORT, as in 127.0.0.1:7480"};
 }
 
-// "*" means any free port.
-bool is_port(std::string_view text) {
-    unsigned port = 0;
-    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), port);
-    const bool number = parsed.ec == std::errc{} && parsed.ptr == text.data() + text.size();
-    return text == "*" || (number && port > 0 && port < 65536);
-}
-
-Result<HttpSocket> listen_on(const std::string& address) {
+Result<OwnedFd> listen_on(const std::string& address) {
     const size_t colon = address.rfind(':');
     if (colon == std::string::npos || colon == 0) return no_address(address);
     std::string host = address.substr(0, colon);
@@ -84,20 +58,20 @@ Result<HttpSocket> listen_on(const std::string& address) {
     const int wrong = ::getaddrinfo(host.c_str(), port == "*" ? "0" : port.c_str(), &hints, &found);
     if (wrong == EAI_NONAME) return no_address(address);
     if (wrong != 0) return cannot_listen(address);
-    HttpSocket socket(::socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    OwnedFd socket(::socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     const int yes = 1;
-    ::setsockopt(socket.fd(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    const bool listens = ::bind(socket.fd(), found->ai_addr, found->ai_addrlen) == 0 &&
-                         ::listen(socket.fd(), kWaiting) == 0;
+    ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+    const bool listens = ::bind(socket.get(), found->ai_addr, found->ai_addrlen) == 0 &&
+                         ::listen(socket.get(), kWaiting) == 0;
     ::freeaddrinfo(found);
     if (!listens) return cannot_listen(address);
     return socket;
 }
 
-int port_of(const HttpSocket& socket) {
+int port_of(const OwnedFd& socket) {
     sockaddr_storage bound{};
     socklen_t size = sizeof bound;
-    if (::getsockname(socket.fd(), reinterpret_cast<sockaddr*>(&bound), &size) != 0) return 0;
+    if (::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&bound), &size) != 0) return 0;
     return ntohs(bound.ss_family == AF_INET6 ? reinterpret_cast<sockaddr_in6&>(bound).sin6_port
                                              : reinterpret_cast<sockaddr_in&>(bound).sin_port);
 }
@@ -109,14 +83,14 @@ struct HttpServer::State {
     StatusHistory history;
     Instant next_sample;
     std::string address;
-    HttpSocket listener;
+    OwnedFd listener;
     Event stop;
     std::atomic<bool> stopping{false};
     std::list<HttpConnection> connections;  // oldest first
     std::thread thread;
 
     void run();
-    int wait(std::vector<pollfd>& polled);
+    void wait(std::vector<pollfd>& polled);
     void accept_all();
     bool serve(HttpConnection& connection);
     std::string answer(const std::string& received) const;
@@ -134,11 +108,9 @@ const std::string& HttpServer::address() const { return state_->address; }
 
 Result<std::unique_ptr<HttpServer>> HttpServer::start(const std::string& address,
                                                       HttpSources sources) {
-    Result<HttpSocket> listener = listen_on(address);
-    if (!listener.ok()) return std::move(listener).error();
     auto state = std::make_unique<State>();
+    state->listener = TANIST_TRY(listen_on(address));
     state->sources = std::move(sources);
-    state->listener = std::move(*listener);
     state->address =
         address.substr(0, address.rfind(':') + 1) + std::to_string(port_of(state->listener));
     state->thread = std::thread([serving = state.get()] { serving->run(); });
@@ -163,29 +135,29 @@ void HttpServer::State::run() {
 }
 
 // Waits for an event, for the next sample, or until the oldest connection times out.
-int HttpServer::State::wait(std::vector<pollfd>& polled) {
-    polled = {{stop.fd(), POLLIN, 0}, {listener.fd(), POLLIN, 0}};
+void HttpServer::State::wait(std::vector<pollfd>& polled) {
+    polled = {{stop.fd(), POLLIN, 0}, {listener.get(), POLLIN, 0}};
     for (const HttpConnection& connection : connections) {
         const short wanted = connection.answered ? POLLOUT : POLLIN;
-        polled.push_back({connection.socket.fd(), wanted, 0});
+        polled.push_back({connection.socket.get(), wanted, 0});
     }
     Instant until = next_sample;
     if (!connections.empty()) until = std::min(until, connections.front().since + kTimeForOne);
     const Nanos left = until - boot_now();
     const int millis = static_cast<int>(std::max<int64_t>(left.count() / 1'000'000, 0)) + 1;
-    return ::poll(polled.data(), polled.size(), millis);
+    ::poll(polled.data(), polled.size(), millis);
 }
 
 void HttpServer::State::accept_all() {
     for (;;) {
-        HttpSocket socket(::accept4(listener.fd(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
-        if (socket.fd() < 0 && errno == EMFILE && !connections.empty()) {
+        OwnedFd socket(::accept4(listener.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+        if (!socket && errno == EMFILE && !connections.empty()) {
             connections.pop_front();
             continue;
         }
         // Without a free descriptor the listener stays readable, and poll() would not wait.
-        if (socket.fd() < 0 && errno == EMFILE) pause_for(kNoDescriptorPause);
-        if (socket.fd() < 0) return;
+        if (!socket && errno == EMFILE) pause_for(kNoDescriptorPause);
+        if (!socket) return;
         if (connections.size() >= kConnectionsMost) connections.pop_front();
         connections.push_back({std::move(socket), boot_now(), "", "", false});
     }
@@ -193,7 +165,7 @@ void HttpServer::State::accept_all() {
 
 // False: close the connection.
 bool HttpServer::State::serve(HttpConnection& connection) {
-    const int fd = connection.socket.fd();
+    const int fd = connection.socket.get();
     char block[2048];
     while (!connection.answered) {
         const ssize_t got = ::recv(fd, block, sizeof block, 0);
@@ -214,8 +186,8 @@ bool HttpServer::State::serve(HttpConnection& connection) {
     }
     ::shutdown(fd, SHUT_WR);
     // Closing a socket with unread data would discard the answer.
-    for (size_t had = 0; had<kRequestBytesMax&& ::recv(fd, block, sizeof block, 0)> 0;) {
-        had += sizeof block;
+    for (size_t had = 0; had < kRequestBytesMax; had += sizeof block) {
+        if (::recv(fd, block, sizeof block, 0) <= 0) break;
     }
     return false;
 }

@@ -82,8 +82,9 @@ std::optional<HttpRequest> parse_request(std::string_view received) {
     HttpRequest request;
     request.method = line.substr(0, first);
     request.path = decode_percent(target.substr(0, query));
-    if (query < target.size()) request.lag = parameter(target.substr(query + 1), "lag");
-    if (query < target.size()) request.database = parameter(target.substr(query + 1), "database");
+    const std::string_view parameters = target.substr(std::min(query + 1, target.size()));
+    request.lag = parameter(parameters, "lag");
+    request.database = parameter(parameters, "database");
     request.host = host_of(received);
     return request;
 }

@@ -5,19 +5,6 @@
 namespace tanist {
 namespace {
 
-class FileSource : public SegmentSource {
-  public:
-    FileSource(const File& file, uint64_t bytes) : file_(file), bytes_(bytes) {}
-    uint64_t bytes() const override { return bytes_; }
-    Result<size_t> read_at(uint64_t offset, MutableBytes out) const override {
-        return file_.read_at(offset, out);
-    }
-
-  private:
-    const File& file_;
-    uint64_t bytes_;
-};
-
 struct Opened {
     File file;
     FoundSegment found;
@@ -46,23 +33,16 @@ Result<RecordForm> form_of(const SegmentHeader& header,
 
 Result<Opened> open_segment(const std::string& directory, const std::string& name,
                             const std::shared_ptr<const LogCipher>& cipher) {
-    Result<File> file = File::open(directory + "/" + name, File::Mode::read);
-    if (!file.ok()) return std::move(file).error();
-    Result<FileStat> stat = file->stat();
-    if (!stat.ok()) return std::move(stat).error();
+    File file = TANIST_TRY(File::open(directory + "/" + name, File::Mode::read));
+    const FileStat stat = TANIST_TRY(file.stat());
     Bytes head(kRecordsAt);
-    Result<size_t> got = file->read_at(0, head);
-    if (!got.ok()) return std::move(got).error();
-    head.resize(*got);
-    Result<SegmentHeader> header = decode_segment_header(head);
-    if (!header.ok()) return Error(header.error()).in(file->path());
-    Result<RecordForm> form = form_of(*header, cipher);
-    if (!form.ok()) return Error(form.error()).in(file->path());
-    Opened opened;
-    opened.file = *std::move(file);
-    opened.found = {name, *header, *std::move(form), stat->bytes, kRecordsAt};
-    opened.mark = newest_mark(head, boot_id());
-    return opened;
+    const size_t got = TANIST_TRY(file.read_at(0, head));
+    head.resize(got);
+    const Result<SegmentHeader> header = decode_segment_header(head);
+    const Result<RecordForm> form = header ? form_of(*header, cipher) : header.error();
+    if (!form) return Error(form.error()).in(file.path());
+    return Opened{
+        std::move(file), {name, *header, *form, stat.bytes}, newest_mark(head, boot_id())};
 }
 
 // Tries both forms, because the segment header that names the form may never have been written.
@@ -82,10 +62,9 @@ struct Names {
 };
 
 Result<Names> list_names(const std::string& directory) {
-    Result<std::vector<std::string>> all = list_directory(directory);
-    if (!all.ok()) return std::move(all).error();
+    const std::vector<std::string> all = TANIST_TRY(list_directory(directory));
     Names names;
-    for (const std::string& name : *all) {
+    for (const std::string& name : all) {
         if (parse_segment_name(name)) names.segments.push_back(name);
         if (name.starts_with(kSparePrefix)) names.spares.push_back(name);
         if (name == kResetName) names.resetting = true;
@@ -105,25 +84,22 @@ class Finder {
           visit_(visit) {}
 
     Result<FoundLog> run() {
-        Result<Names> names = list_names(directory_);
-        if (!names.ok()) return std::move(names).error();
-        if (names->segments.empty()) {
+        Names names = TANIST_TRY(list_names(directory_));
+        if (names.segments.empty()) {
             return Error{Errc::not_found, directory_ + " holds no log"};
         }
-        found_.spares = names->spares;
-        found_.resetting = names->resetting;
-        read_marks(names->segments);
-        TANIST_TRY(check_last_header(names->segments));
-        for (size_t i = 0; i < names->segments.size() && !found_.stopped; ++i) {
+        found_.spares = names.spares;
+        found_.resetting = names.resetting;
+        read_marks(names.segments);
+        TANIST_TRY(check_last_header(names.segments));
+        for (size_t i = 0; i < names.segments.size() && !found_.stopped; ++i) {
             std::optional<Lsn> until;
-            if (i + 1 < names->segments.size()) until = parse_segment_name(names->segments[i + 1]);
-            Result<bool> goes_on = add(names->segments[i], until);
-            if (!goes_on.ok()) return std::move(goes_on).error();
-            if (*goes_on) continue;
+            if (i + 1 < names.segments.size()) until = parse_segment_name(names.segments[i + 1]);
+            if (TANIST_TRY(add(names.segments[i], until))) continue;
             // add() has put this segment into found_.segments if its beginning was good.
-            const bool held = found_.segments.back().name == names->segments[i];
-            found_.dropped.assign(names->segments.begin() + static_cast<ptrdiff_t>(i + held),
-                                  names->segments.end());
+            const bool held = found_.segments.back().name == names.segments[i];
+            found_.dropped.assign(names.segments.begin() + static_cast<ptrdiff_t>(i + held),
+                                  names.segments.end());
             break;
         }
         return std::move(found_);
@@ -157,16 +133,12 @@ class Finder {
         } else if (last.error().code != Errc::corrupt) {
             return std::move(last).error();
         }
-        Result<bool> holds = holds_record(names.back());
-        if (!holds.ok()) return std::move(holds).error();
-        // add() decides how much of the segment remains.
-        if (*holds && found_.power_lost && *parse_segment_name(names.back()) > found_.durable) {
-            return ok_status();
-        }
-        if (*holds) {
+        if (TANIST_TRY(holds_record(names.back()))) {
+            // add() decides how much of the segment remains.
+            if (found_.power_lost && *parse_segment_name(names.back()) > found_.durable)
+                return ok_status();
             if (!last.ok()) return std::move(last).error();
-            return Error{Errc::corrupt,
-                         directory_ + "/" + names.back() + ": the header is of another segment"};
+            return corrupt(directory_ + "/" + names.back() + ": the header is of another segment");
         }
         found_.unfinished = names.back();
         names.pop_back();
@@ -174,31 +146,27 @@ class Finder {
     }
 
     Result<bool> holds_record(const std::string& name) {
-        Result<File> file = File::open(directory_ + "/" + name, File::Mode::read);
-        if (!file.ok()) return std::move(file).error();
+        File file = TANIST_TRY(File::open(directory_ + "/" + name, File::Mode::read));
         Bytes bytes(kSealedHeadBytes);
-        Result<size_t> got = file->read_at(kRecordsAt, bytes);
-        if (!got.ok()) return std::move(got).error();
-        bytes.resize(*got);
+        const size_t got = TANIST_TRY(file.read_at(kRecordsAt, bytes));
+        bytes.resize(got);
         return stands_record(bytes, cipher_, group_, *parse_segment_name(name));
     }
 
     Status check_place(const FoundSegment& segment) {
         const std::string path = directory_ + "/" + segment.name;
         if (!group_.is_zero() && segment.header.group != group_) {
-            return Error{Errc::invalid, path + " belongs to group " +
-                                            to_string(segment.header.group) + ", not to group " +
-                                            to_string(group_)};
+            return invalid(path + " belongs to group " + to_string(segment.header.group) +
+                           ", not to group " + to_string(group_));
         }
         group_ = segment.header.group;
         if (!found_.resetting && segment.header.first() != *parse_segment_name(segment.name)) {
-            return Error{Errc::corrupt, path + ": its header says that it begins with LSN " +
-                                            std::to_string(segment.header.first().value)};
+            return corrupt(path + ": its header says that it begins with LSN " +
+                           std::to_string(segment.header.first().value));
         }
         if (!found_.segments.empty() && segment.header.previous != found_.end) {
-            return Error{Errc::corrupt,
-                         path + " does not follow the segment before it, which ends at " +
-                             to_string(found_.end.position)};
+            return corrupt(path + " does not follow the segment before it, which ends at " +
+                           to_string(found_.end.position));
         }
         return ok_status();
     }
@@ -212,20 +180,16 @@ class Finder {
             found_.torn_reason = placed.error().message;
             return false;
         }
-        ScanAsk ask;
-        ask.header = opened->found.header;
-        ask.form = opened->found.form;
-        ask.until = until;
-        ask.check_payloads = check_payloads_;
-        ask.durable = found_.durable;
-        ask.power_lost = found_.power_lost;
-        if (visit_) {
-            ask.visit = [&](uint64_t offset, const RecordHeader& header) {
-                return visit_(name, offset, header);
-            };
-        }
-        Result<SegmentScan> scan =
-            scan_segment(FileSource(opened->file, opened->found.file_bytes), ask);
+        ScanAsk ask{.header = opened->found.header,
+                    .form = opened->found.form,
+                    .until = until,
+                    .durable = found_.durable,
+                    .power_lost = found_.power_lost,
+                    .check_payloads = check_payloads_,
+                    .visit = {}};
+        if (visit_) ask.visit = std::bind_front(std::cref(visit_), name);
+        const StoredRead read = std::bind_front(&File::read_at, &opened->file);
+        Result<SegmentScan> scan = scan_segment({opened->found.file_bytes, read}, ask);
         if (!scan.ok()) return Error(scan.error()).in(directory_ + "/" + name);
         found_.segments.push_back(opened->found);
         found_.segments.back().end_offset = scan->end_offset;
@@ -264,16 +228,15 @@ Result<FoundLog> find_log(const std::string& directory,
 Result<LogWalk> walk_log(const std::string& directory,
                          const std::shared_ptr<const LogCipher>& cipher, bool check_payloads,
                          const RecordVisit& visit) {
-    Result<FoundLog> found = find_log(directory, cipher, GroupId{}, check_payloads, visit);
-    if (!found.ok()) return std::move(found).error();
+    FoundLog found = TANIST_TRY(find_log(directory, cipher, GroupId{}, check_payloads, visit));
     LogWalk walk;
-    walk.records = found->records;
-    walk.segments = found->segments.size();
-    walk.base = found->segments.front().header.previous;
-    walk.end = found->end;
-    walk.group = found->segments.front().header.group;
-    walk.tail = found->torn_reason.empty() ? "clean" : found->torn_reason;
-    if (found->stopped) walk.tail = "not reached";
+    walk.records = found.records;
+    walk.segments = found.segments.size();
+    walk.base = found.segments.front().header.previous;
+    walk.end = found.end;
+    walk.group = found.segments.front().header.group;
+    walk.tail = found.torn_reason.empty() ? "clean" : found.torn_reason;
+    if (found.stopped) walk.tail = "not reached";
     return walk;
 }
 

@@ -47,9 +47,6 @@ struct FoundLog {
     bool stopped = false;
 };
 
-using RecordVisit =
-    std::function<bool(const std::string& segment, uint64_t offset, const RecordHeader&)>;
-
 // not_found: no directory or no segment. Other errors as for Log::open(). A zero group accepts any
 // group.
 Result<FoundLog> find_log(const std::string& directory,

@@ -12,13 +12,6 @@ namespace {
 // A record that is larger than the write buffer is written in pieces of at least this size.
 constexpr size_t kThroughBytes = 256u << 10;
 
-}  // namespace
-
-Log::Log(std::unique_ptr<State> state) : state_(std::move(state)) {}
-Log::~Log() = default;
-
-namespace {
-
 // These errors need the operator's decision about the log's directory.
 Error with_remedy(Error error, const std::string& directory) {
     if (error.code == Errc::corrupt || error.code == Errc::invalid) {
@@ -32,6 +25,9 @@ Error with_remedy(Error error, const std::string& directory) {
 }
 
 }  // namespace
+
+Log::Log(std::unique_ptr<State> state) : state_(std::move(state)) {}
+Log::~Log() = default;
 
 Result<std::unique_ptr<Log>> Log::open(const std::string& directory, GroupId group,
                                        const LogOptions& options) {
@@ -92,13 +88,13 @@ LogStat Log::stat() const {
 
 Status Log::begin(uint64_t payload_bytes) {
     State& s = *state_;
-    if (s.appending) return Error{Errc::invalid, "a record is being appended already"};
+    if (s.appending) return invalid("a record is being appended already");
     if (s.sync_lost) return *s.sync_lost;
     const uint64_t bytes_max =
         raw_payload_bytes(static_cast<uint32_t>(limits::kRecordPagesMax), limits::kPageBytesMax);
     if (payload_bytes > bytes_max) {
-        return Error{Errc::invalid, "a record of " + std::to_string(payload_bytes) +
-                                        " bytes is larger than any commit"};
+        return invalid("a record of " + std::to_string(payload_bytes) +
+                       " bytes is larger than any commit");
     }
     TANIST_TRY(s.begin_form());
     TANIST_TRY(s.make_room(payload_bytes));
@@ -113,7 +109,7 @@ Status Log::begin(uint64_t payload_bytes) {
     s.payload_done = 0;
     s.hasher.reset();
     if (s.form().sealed()) {
-        random_bytes(s.nonce.bytes.data(), s.nonce.bytes.size());
+        s.nonce = random_id<SealNonce>();
         s.unsealed.clear();
         s.chunks_done = 0;
     }
@@ -127,10 +123,10 @@ Status Log::begin(uint64_t payload_bytes) {
 
 Status Log::write(ByteView part) {
     State& s = *state_;
-    if (!s.appending) return Error{Errc::invalid, "no record is being appended"};
+    if (!s.appending) return invalid("no record is being appended");
     if (part.size() > s.payload_bytes - s.payload_done) {
         s.drop_append();
-        return Error{Errc::invalid, "more payload than begin() was told"};
+        return invalid("more payload than begin() was told");
     }
     s.payload_done += part.size();
     if (s.through || s.form().sealed()) s.hasher.update(part);
@@ -152,7 +148,7 @@ void Log::abandon() {
 
 Result<RecordHeader> Log::finish(RecordHeader header) {
     State& s = *state_;
-    if (!s.appending) return Error{Errc::invalid, "no record is being appended"};
+    if (!s.appending) return invalid("no record is being appended");
     header.group = s.group;
     header.lsn = s.finished.position.lsn.next();
     header.previous = s.finished.chain;
@@ -163,7 +159,7 @@ Result<RecordHeader> Log::finish(RecordHeader header) {
     if (why.empty() && s.payload_done != s.payload_bytes) why = "the payload is not complete";
     if (!why.empty()) {
         s.drop_append();
-        return Error{Errc::invalid, why};
+        return invalid(why);
     }
     header.payload_hash = s.payload_hash();
     std::array<uint8_t, kRecordHeaderBytes> sealed;
@@ -174,7 +170,7 @@ Result<RecordHeader> Log::finish(RecordHeader header) {
 
 Status Log::finish_received(const RecordHeader& received) {
     State& s = *state_;
-    if (!s.appending) return Error{Errc::invalid, "no record is being appended"};
+    if (!s.appending) return invalid("no record is being appended");
     auto refuse = [&](Errc code, const std::string& why) {
         s.drop_append();
         return Error{code, "LSN " + std::to_string(received.lsn.value) + ": " + why};
@@ -245,7 +241,7 @@ Status Log::State::complete(RecordHeader& header,
     }
     appending = false;
     last = header;
-    finished = {header.position(), header.chain};
+    finished = header.point();
     std::lock_guard lock(mutex);
     segments.back().end_offset = end;
     segments.back().record_bytes += header.record_bytes();
@@ -315,11 +311,11 @@ Status Log::State::roll(uint64_t bytes) {
         TANIST_TRY(sync_tail());
         durable = finished.position.lsn;
     }
-    Result<File> made = make_segment(segment_name(finished.position.lsn.next()), finished, bytes);
-    if (!made.ok()) return std::move(made).error();
+    File made =
+        TANIST_TRY(make_segment(segment_name(finished.position.lsn.next()), finished, bytes));
     if (dirty || sync_begun) unsynced.push_back({segments.back().first(), std::move(tail)});
     dirty = false;
-    tail = *std::move(made);
+    tail = std::move(made);
     buffer_at = kRecordsAt;
     std::lock_guard lock(mutex);
     segments.push_back({finished, bytes, kRecordsAt, new_form()});
@@ -328,7 +324,7 @@ Status Log::State::roll(uint64_t bytes) {
 
 Status Log::publish() {
     State& s = *state_;
-    if (s.appending) return Error{Errc::invalid, "a record is being appended"};
+    if (s.appending) return invalid("a record is being appended");
     TANIST_TRY(s.flush_buffer());
     std::lock_guard lock(s.mutex);
     s.published = s.finished;
@@ -406,9 +402,7 @@ Result<std::optional<LogSync>> Log::begin_sync(bool records) {
     if (s.sync_begun || (!head && !records)) return task;
     task.emplace();
     if (head) {
-        Result<File> tail = s.tail.duplicate();
-        if (!tail.ok()) return std::move(tail).error();
-        task->head_ = *std::move(tail);
+        task->head_ = TANIST_TRY(s.tail.duplicate());
         task->head_first_ = s.segments.back().first();
         // The mark is left out; it is written separately.
         task->head_bytes_.resize(kSegmentHeaderBytes);
@@ -419,18 +413,12 @@ Result<std::optional<LogSync>> Log::begin_sync(bool records) {
     task->generation_ = s.generation;
     s.sync_begun = !records;
     if (!records) return task;
-    const auto take = [&](const File& file) -> Status {
-        Result<File> copy = file.duplicate();
-        if (!copy.ok()) return std::move(copy).error();
-        task->files_.push_back(*std::move(copy));
-        return ok_status();
-    };
     for (const State::Unsynced& older : s.unsynced) {
-        TANIST_TRY(take(older.file));
+        task->files_.emplace_back() = TANIST_TRY(older.file.duplicate());
         task->whole_.push_back(older.first);
     }
     if (!s.appending) s.write_blocks_ahead();
-    TANIST_TRY(take(s.tail));
+    task->files_.emplace_back() = TANIST_TRY(s.tail.duplicate());
     task->through_ = s.published;
     s.dirty = false;
     s.sync_begun = true;
@@ -457,8 +445,7 @@ Result<Lsn> Log::end_sync(const LogSync& task, const Status& outcome) {
 Status Log::reset(const LogPoint& base) {
     State& s = *state_;
     if (s.appending) s.drop_append();
-    Result<File> made = s.make_segment(kResetName, base, s.options.segment_bytes);
-    if (!made.ok()) return std::move(made).error();
+    File made = TANIST_TRY(s.make_segment(kResetName, base, s.options.segment_bytes));
     {
         // Readers must leave the old segments before their files are removed.
         std::lock_guard lock(s.mutex);
@@ -466,7 +453,7 @@ Status Log::reset(const LogPoint& base) {
         s.published = base;
         s.generation += 1;
     }
-    s.tail = *std::move(made);
+    s.tail = std::move(made);
     s.unsynced.clear();
     s.durable = base.position.lsn;
     s.head_durable = s.segments.back().first();

@@ -196,6 +196,12 @@ class LogReader {
     Result<Run> read_run(Lsn from, Lsn last, size_t bytes_max, Bytes& out);
     // Whether the next record is an ABORT of `record`. Also false if the log has no next record.
     Result<bool> is_aborted(const RecordHeader& record);
+    // Whether `record` is a commit that was not taken back.
+    Result<bool> takes_effect(const RecordHeader& record);
+    // The page numbers of a commit, and the image of the page at `index` in that list. The
+    // payload's hash is not checked.
+    Result<std::vector<Pgno>> page_list(const RecordHeader& record);
+    Status read_image(const RecordHeader& record, uint32_t index, MutableBytes image);
     // The payload alone, verified against payload_hash.
     Result<Bytes> payload(const RecordHeader& header);
 
@@ -216,9 +222,10 @@ struct LogWalk {
     GroupId group;
     std::string tail;  // "clean", or what ended the log and where
 };
+using RecordVisit =
+    std::function<bool(const std::string& segment, uint64_t offset, const RecordHeader&)>;
 Result<LogWalk> walk_log(const std::string& directory,
                          const std::shared_ptr<const LogCipher>& cipher, bool check_payloads,
-                         const std::function<bool(const std::string& segment, uint64_t offset,
-                                                  const RecordHeader&)>& visit);
+                         const RecordVisit& visit);
 
 }  // namespace tanist

@@ -83,10 +83,8 @@ Result<File> Log::State::make_segment(const std::string& name, const LogPoint& p
 
 Status Log::State::create_first(const LogPoint& base) {
     durable = base.position.lsn;
-    Result<File> made =
-        make_segment(segment_name(base.position.lsn.next()), base, options.segment_bytes);
-    if (!made.ok()) return std::move(made).error();
-    tail = *std::move(made);
+    tail = TANIST_TRY(
+        make_segment(segment_name(base.position.lsn.next()), base, options.segment_bytes));
     segments = {{base, options.segment_bytes, kRecordsAt, new_form()}};
     published = finished = base;
     last.reset();
@@ -98,9 +96,8 @@ Status Log::State::create_first(const LogPoint& base) {
 // Completes a reset. Once the name kResetName is durable, the old segments are no longer part of
 // the log.
 Status Log::State::finish_reset() {
-    Result<std::vector<std::string>> names = list_directory(directory);
-    if (!names.ok()) return std::move(names).error();
-    for (const std::string& name : *names) {
+    const std::vector<std::string> names = TANIST_TRY(list_directory(directory));
+    for (const std::string& name : names) {
         // Also removes the spares: LSNs may start lower again, and an old record in a spare could
         // look like one after the tail.
         if (!parse_segment_name(name) && !name.starts_with(kSparePrefix)) continue;
@@ -131,9 +128,7 @@ Status Log::State::adopt(FoundLog&& found) {
     }
     TANIST_TRY(drop_torn(found));
     LiveSegment& end = segments.back();
-    Result<File> file = File::open(segment_path(end.first()), File::Mode::write);
-    if (!file.ok()) return std::move(file).error();
-    tail = *std::move(file);
+    tail = TANIST_TRY(File::open(segment_path(end.first()), File::Mode::write));
     buffer_at = synced_at = blocks_to = end.end_offset;
     if (found.torn_bytes > 0) TANIST_TRY(cut_tail(found));
     if (end.file_bytes < options.segment_bytes) {
@@ -163,10 +158,8 @@ Status Log::State::begin_form() {
     if (segments.back().end_offset > kRecordsAt) return roll(options.segment_bytes);
     // An empty segment is replaced under its name.
     const LogPoint previous = segments.back().previous;
-    Result<File> made =
-        make_segment(segment_name(previous.position.lsn.next()), previous, options.segment_bytes);
-    if (!made.ok()) return std::move(made).error();
-    tail = *std::move(made);
+    tail = TANIST_TRY(
+        make_segment(segment_name(previous.position.lsn.next()), previous, options.segment_bytes));
     std::lock_guard lock(mutex);
     segments.back() = {previous, options.segment_bytes, kRecordsAt, new_form()};
     return ok_status();
@@ -201,9 +194,8 @@ Status Log::State::sync_found(const FoundLog& found) {
     };
     for (size_t i = 0; i + 1 < segments.size(); ++i) {
         if (segments[i + 1].previous.position.lsn <= found.durable) continue;
-        Result<File> file = File::open(segment_path(segments[i].first()), File::Mode::write);
-        if (!file.ok()) return std::move(file).error();
-        TANIST_TRY(make_durable(*file, segments[i]));
+        File file = TANIST_TRY(File::open(segment_path(segments[i].first()), File::Mode::write));
+        TANIST_TRY(make_durable(file, segments[i]));
     }
     return make_durable(tail, segments.back());
 }

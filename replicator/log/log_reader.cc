@@ -53,9 +53,7 @@ struct LogReader::State {
         if (lsn > log.published.position.lsn || lsn < log.segments.front().first()) {
             return std::nullopt;
         }
-        auto after =
-            std::upper_bound(log.segments.begin(), log.segments.end(), lsn,
-                             [](Lsn l, const LiveSegment& segment) { return l < segment.first(); });
+        const auto after = std::ranges::upper_bound(log.segments, lsn, {}, &LiveSegment::first);
         const Lsn last =
             after == log.segments.end() ? log.published.position.lsn : after->previous.position.lsn;
         const LiveSegment& segment = *std::prev(after);
@@ -81,9 +79,7 @@ struct LogReader::State {
         }
         forget();
         const std::string name = log.directory + "/" + segment_name(place.first);
-        Result<File> opened = File::open(name, File::Mode::read);
-        if (!opened.ok()) return std::move(opened).error();
-        file = *std::move(opened);
+        file = TANIST_TRY(File::open(name, File::Mode::read));
         first = place.first;
         generation = place.generation;
         form = place.form;
@@ -110,9 +106,8 @@ struct LogReader::State {
         if (head.ok() && head->header.lsn == lsn) return head;
         const std::string where = file.path() + " at byte " + std::to_string(offset);
         if (!head.ok()) return Error(head.error()).in(where);
-        return Error{Errc::corrupt, where + ": LSN " + std::to_string(head->header.lsn.value) +
-                                        " stands where LSN " + std::to_string(lsn.value) +
-                                        " belongs"};
+        return corrupt(where + ": LSN " + std::to_string(head->header.lsn.value) +
+                       " stands where LSN " + std::to_string(lsn.value) + " belongs");
     }
 
     uint64_t behind_cached() const { return cached_at + form.stored_bytes(*cached); }
@@ -136,7 +131,7 @@ struct LogReader::State {
             // A base from the disk may be damaged, and a caller that reads a part cannot check
             // that.
             if (from != 0 && hash128(decoded) != header.payload_hash)
-                return Error{Errc::corrupt, "the payload does not fit its hash"};
+                return corrupt("the payload does not fit its hash");
         }
         decoded_at = cached_at;
         std::copy_n(&decoded[from], out.size(), out.begin());
@@ -164,25 +159,12 @@ struct LogReader::State {
 
     // Walks forward from the nearest record with a known offset.
     Status seek(Lsn lsn) {
-        uint64_t offset;
-        Lsn at;
-        const auto cached_within = [&](Lsn from) {
-            return cached && cached->header.lsn < lsn && cached->header.lsn >= from;
-        };
-        if (cached_within(index.back().lsn)) {
-            at = cached->header.lsn.next();
-            offset = behind_cached();
-        } else {
-            auto after = std::upper_bound(index.begin(), index.end(), lsn,
-                                          [](Lsn l, const Mark& mark) { return l < mark.lsn; });
-            at = std::prev(after)->lsn;
-            offset = std::prev(after)->offset;
-            if (cached_within(at)) {
-                at = cached->header.lsn.next();
-                offset = behind_cached();
-            }
-        }
-        for (;; at = at.next()) {
+        Mark from = index.back();
+        if (lsn < from.lsn) from = *std::prev(std::ranges::upper_bound(index, lsn, {}, &Mark::lsn));
+        if (cached && cached->header.lsn < lsn && cached->header.lsn >= from.lsn)
+            from = {cached->header.lsn.next(), behind_cached()};
+        uint64_t offset = from.offset;
+        for (Lsn at = from.lsn;; at = at.next()) {
             Result<StoredHead> head = decode_at(offset, at);
             if (!head.ok()) {
                 cached.reset();
@@ -229,8 +211,8 @@ Status LogReader::read(Lsn lsn, uint64_t offset, MutableBytes out) {
     TANIST_TRY(s.locate(lsn));
     const uint64_t bytes = s.cached->header.record_bytes();
     if (offset > bytes || out.size() > bytes - offset) {
-        return Error{Errc::invalid, "LSN " + std::to_string(lsn.value) + " has only " +
-                                        std::to_string(bytes) + " bytes"};
+        return invalid("LSN " + std::to_string(lsn.value) + " has only " + std::to_string(bytes) +
+                       " bytes");
     }
     Status got = s.read_wire(offset, out);
     if (s.present(lsn)) return got;
@@ -264,13 +246,12 @@ Result<LogReader::Run> LogReader::State::read_records(Lsn from, Lsn end, size_t 
         std::min(end.value - from.value + 1, bytes_max / cached->header.record_bytes());
     const uint64_t guess = cached->is_delta() ? records * first_bytes + kReadAheadBytes : bytes_max;
     const MutableBytes bytes = room_for(from == end ? first_bytes : std::max(first_bytes, guess));
-    Result<size_t> got = read_at(start, bytes);
-    if (!got.ok()) return std::move(got).error();
+    const size_t got = TANIST_TRY(read_at(start, bytes));
     out.reserve(out.size() + records * cached->header.record_bytes());
     Run run{from, 0};
     uint64_t at = 0;  // offset of the next record in `bytes`
     for (Lsn lsn = from; lsn <= end; lsn = lsn.next()) {
-        const ByteView left = bytes.first(*got).subspan(at);
+        const ByteView left = bytes.first(got).subspan(at);
         if (left.size() < form.head_bytes()) break;
         Result<StoredHead> head = decode(left.first(form.head_bytes()), start + at, lsn);
         if (!head.ok()) {
@@ -334,6 +315,23 @@ Result<bool> LogReader::is_aborted(const RecordHeader& record) {
     return next->header.kind == RecordKind::abort && next->header.subject == record.lsn;
 }
 
+Result<bool> LogReader::takes_effect(const RecordHeader& record) {
+    if (record.kind != RecordKind::commit) return false;
+    const bool aborted = TANIST_TRY(is_aborted(record));
+    return !aborted;
+}
+
+Result<std::vector<Pgno>> LogReader::page_list(const RecordHeader& record) {
+    Bytes list(size_t{record.page_count} * 4);
+    TANIST_TRY(read(record.lsn, kRecordHeaderBytes, list));
+    return decode_page_list(record, list);
+}
+
+Status LogReader::read_image(const RecordHeader& record, uint32_t index, MutableBytes image) {
+    const uint64_t at = page_image_offset(record.page_count, record.page_bytes, index);
+    return read(record.lsn, kRecordHeaderBytes + at, image);
+}
+
 Result<Bytes> LogReader::payload(const RecordHeader& header) {
     State& s = *state_;
     TANIST_TRY(s.locate(header.lsn));
@@ -341,9 +339,8 @@ Result<Bytes> LogReader::payload(const RecordHeader& header) {
     Bytes payload(static_cast<size_t>(header.payload_bytes));
     TANIST_TRY(read(header.lsn, kRecordHeaderBytes, payload));
     if (hash128(payload) != header.payload_hash) {
-        return Error{Errc::corrupt, s.file.path() + ": the payload of LSN " +
-                                        std::to_string(header.lsn.value) +
-                                        " does not fit its hash"};
+        return corrupt(s.file.path() + ": the payload of LSN " + std::to_string(header.lsn.value) +
+                       " does not fit its hash");
     }
     return payload;
 }

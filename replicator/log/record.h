@@ -64,10 +64,9 @@ struct RecordHeader {
     Chain chain;
 
     Position position() const { return {epoch, lsn}; }
+    LogPoint point() const { return {position(), chain}; }
     // Header and payload, padded to a multiple of 8.
-    uint64_t record_bytes() const {
-        return kRecordHeaderBytes + ((payload_bytes + 7) & ~uint64_t{7});
-    }
+    uint64_t record_bytes() const { return kRecordHeaderBytes + padded(payload_bytes); }
     bool operator==(const RecordHeader&) const = default;
 };
 
@@ -82,6 +81,11 @@ void seal_record(RecordHeader& header, std::span<uint8_t, kRecordHeaderBytes> ou
 Result<RecordHeader> decode_record_header(ByteView bytes);
 // Why the header is not acceptable, as one sentence; "" if it is.
 std::string why_invalid(const RecordHeader& header);
+
+// Headers of records and segments begin with magic, version and length, and end with a checksum.
+// Checks these. `what`: "record" or "segment". Errors: as decode_record_header().
+Status check_header_frame(ByteView header, const char* what, uint32_t magic, uint16_t version_max);
+Error unknown_number(const std::string& what, uint64_t found, uint64_t known);  // Errc::version
 
 // The page numbers of a raw payload. Each must be in range and occur once. `payload` may be only
 // the number list (its first page_count * 4 bytes).

@@ -107,16 +107,15 @@ template <class Coder>
 Status RecordDeltas::walk(Coder& coder) {
     for (uint64_t run_bytes = 0; coder.in.left() > 0;) {
         if (!coder.piece(header_)) return malformed_run();
-        const Result<RecordHeader> header = decode_record_header(header_);
-        if (!header) return header.error();
-        run_bytes += header->record_bytes();
+        const RecordHeader header = TANIST_TRY(decode_record_header(header_));
+        run_bytes += header.record_bytes();
         if (run_bytes > kRunBytesMax) return malformed_run();
         const ByteView list =
-            coder.in.raw(page_image_offset(header->page_count, header->page_bytes, 0));
+            coder.in.raw(page_image_offset(header.page_count, header.page_bytes, 0));
         coder.out.raw(list);
         ByteReader pages(list);
-        for (uint32_t i = 0; i < header->page_count; ++i) {
-            if (!coder.piece(base_of(pages.u32(), header->page_bytes))) return malformed_run();
+        for (uint32_t i = 0; i < header.page_count; ++i) {
+            if (!coder.piece(base_of(pages.u32(), header.page_bytes))) return malformed_run();
         }
     }
     return ok_status();

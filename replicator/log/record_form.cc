@@ -1,7 +1,6 @@
 #include "replicator/log/record_form.h"
 
 #include <algorithm>
-#include <array>
 #include <cassert>
 #include "replicator/base/hash.h"
 
@@ -16,9 +15,9 @@ constexpr uint64_t chunks_of(uint64_t payload_bytes) {
 // part.
 Bytes bound_to(GroupId group, ByteView open) {
     Bytes bound;
-    ByteWriter w(bound);
-    w.from(group.bytes);
-    bound.insert(bound.end(), open.begin(), open.end());
+    ByteWriter out(bound);
+    out.fields(group);
+    out.raw(open);
     return bound;
 }
 
@@ -42,12 +41,10 @@ Result<StoredHead> open_plain_head(ByteView stored) {
         head.delta_hash = in.u64();
         std::fill_n(&head.bytes[kDeltaFieldsAt], kDeltaFieldsBytes, uint8_t{0});
     }
-    Result<RecordHeader> header = decode_record_header(head.bytes);
-    if (!header.ok()) return std::move(header).error();
-    head.header = *header;
-    if (head.is_delta() && (head.delta_bytes >= header->payload_bytes ||
-                            header->payload_bytes > kDeltaPayloadBytesMax)) {
-        return Error{Errc::corrupt, "the delta record is too long"};
+    head.header = TANIST_TRY(decode_record_header(head.bytes));
+    const uint64_t whole = head.header.payload_bytes;
+    if (head.is_delta() && (head.delta_bytes >= whole || whole > kDeltaPayloadBytesMax)) {
+        return corrupt("the delta record is too long");
     }
     return head;
 }
@@ -55,20 +52,13 @@ Result<StoredHead> open_plain_head(ByteView stored) {
 }  // namespace
 
 Status read_stored(const StoredRead& read, uint64_t offset, MutableBytes out) {
-    Result<size_t> got = read(offset, out);
-    if (!got.ok()) return std::move(got).error();
-    if (*got == out.size()) return ok_status();
-    return Error{Errc::corrupt, "the file ends within the record"};
+    if (TANIST_TRY(read(offset, out)) == out.size()) return ok_status();
+    return corrupt("the file ends within the record");
 }
 
 void mark_as_delta(ByteView stored_payload, MutableBytes head) {
-    Bytes fields;
-    fields.reserve(kDeltaFieldsBytes);
-    ByteWriter out(fields);
-    out.u32(static_cast<uint32_t>(stored_payload.size()));
-    out.u32(~static_cast<uint32_t>(stored_payload.size()));
-    out.u64(hash64(stored_payload));
-    std::ranges::copy(fields, &head[kDeltaFieldsAt]);
+    const auto bytes = static_cast<uint32_t>(stored_payload.size());
+    SpanWriter(head.subspan(kDeltaFieldsAt)).fields(bytes, ~bytes, hash64(stored_payload));
 }
 
 uint64_t RecordForm::stored_payload_bytes(uint64_t payload_bytes) const {
@@ -82,17 +72,12 @@ uint64_t RecordForm::stored_bytes(uint64_t payload_bytes) const {
 Result<StoredHead> RecordForm::open_head(ByteView stored) const {
     if (!sealed()) return open_plain_head(stored);
     StoredHead head;
-    if (stored.size() < kSealedHeadBytes) {
-        return Error{Errc::corrupt, "the file ends within a record's head"};
-    }
+    if (stored.size() < kSealedHeadBytes) return corrupt("the file ends within a record's head");
     ByteReader in(stored);
-    if (in.u32() != kSealedMagic) return Error{Errc::corrupt, "no sealed record starts here"};
+    if (in.u32() != kSealedMagic) return corrupt("no sealed record starts here");
     const uint16_t version = in.u16();
-    if (version > kSealedVersion) {
-        return Error{Errc::version, "sealed record version " + std::to_string(version) +
-                                        " is not known; this Tanist knows up to " +
-                                        std::to_string(kSealedVersion)};
-    }
+    if (version > kSealedVersion)
+        return unknown_number("sealed record version", version, kSealedVersion);
     if (in.u16() != kSealedHeadBytes) return no_seal();
     const Lsn lsn(in.u64());
     in.into(head.nonce.bytes);
@@ -101,10 +86,8 @@ Result<StoredHead> RecordForm::open_head(ByteView stored) const {
     if (!cipher_->open(head.nonce, 0, bound_to(group_, open), seal, head.bytes)) {
         return no_seal();
     }
-    Result<RecordHeader> header = decode_record_header(head.bytes);
-    if (!header.ok()) return std::move(header).error();
-    if (header->lsn != lsn) return no_seal();
-    head.header = *header;
+    head.header = TANIST_TRY(decode_record_header(head.bytes));
+    if (head.header.lsn != lsn) return no_seal();
     return head;
 }
 
@@ -135,15 +118,9 @@ Status RecordForm::read_payload(const StoredRead& read, uint64_t record_at, cons
 void RecordForm::seal_head(const SealNonce& nonce, Lsn lsn, ByteView header,
                            MutableBytes out) const {
     assert(header.size() == kRecordHeaderBytes && out.size() == kSealedHeadBytes);
-    Bytes open;
-    ByteWriter w(open);
-    w.u32(kSealedMagic);
-    w.u16(kSealedVersion);
-    w.u16(kSealedHeadBytes);
-    w.u64(lsn.value);
-    w.from(nonce.bytes);
-    std::copy(open.begin(), open.end(), out.begin());
-    cipher_->seal(nonce, 0, bound_to(group_, open), header, out.subspan(kSealedOpenBytes));
+    SpanWriter(out).fields(kSealedMagic, kSealedVersion, uint16_t{kSealedHeadBytes}, lsn, nonce);
+    const Bytes bound = bound_to(group_, out.first(kSealedOpenBytes));
+    cipher_->seal(nonce, 0, bound, header, out.subspan(kSealedOpenBytes));
 }
 
 void RecordForm::seal_chunk(const SealNonce& nonce, uint64_t chunk, ByteView plain,

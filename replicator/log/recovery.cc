@@ -20,9 +20,8 @@ class Window {
     Result<ByteView> at(uint64_t offset, size_t count, size_t ahead) {
         if (offset < start_ || offset + count > start_ + bytes_.size()) {
             bytes_.resize(std::max(count, ahead));
-            Result<size_t> got = source_.read_at(offset, bytes_);
-            if (!got.ok()) return std::move(got).error();
-            bytes_.resize(*got);
+            const size_t got = TANIST_TRY(source_.read(offset, bytes_));
+            bytes_.resize(got);
             start_ = offset;
         }
         const size_t from = static_cast<size_t>(offset - start_);
@@ -53,6 +52,12 @@ struct Spot {
     std::string why;
 };
 
+// A whole record after a bad spot.
+struct LaterRecord {
+    uint64_t offset = 0;
+    Lsn lsn;
+};
+
 class Scanner {
   public:
     Scanner(const SegmentSource& source, const ScanAsk& ask)
@@ -61,24 +66,21 @@ class Scanner {
     }
 
     Result<SegmentScan> run() {
-        if (source_.bytes() < kRecordsAt) {
-            return Error{Errc::corrupt, "the segment is shorter than its head"};
-        }
+        if (source_.bytes < kRecordsAt) return corrupt("the segment is shorter than its head");
         for (;;) {
             if (ask_.until && scan_.end.position.lsn.next() == *ask_.until) break;
-            Result<Spot> spot = look();
-            if (!spot.ok()) return std::move(spot).error();
-            if (spot->kind != Spot::Kind::good) {
-                if (Status ended = judge_end(*spot); !ended.ok()) return std::move(ended).error();
+            Spot spot = TANIST_TRY(look());
+            if (spot.kind != Spot::Kind::good) {
+                TANIST_TRY(judge_end(spot));
                 break;
             }
             const uint64_t offset = scan_.end_offset;
-            scan_.end_offset += spot->stored_bytes;
-            scan_.end = {spot->header.position(), spot->header.chain};
+            scan_.end_offset += spot.stored_bytes;
+            scan_.end = spot.header.point();
             scan_.records += 1;
-            scan_.record_bytes += spot->header.record_bytes();
-            scan_.last = spot->header;
-            if (ask_.visit && !ask_.visit(offset, spot->header)) {
+            scan_.record_bytes += spot.header.record_bytes();
+            scan_.last = spot.header;
+            if (ask_.visit && !ask_.visit(offset, spot.header)) {
                 scan_.stopped = true;
                 break;
             }
@@ -102,15 +104,14 @@ class Scanner {
 
     Result<Spot> look() {
         const uint64_t at = scan_.end_offset;
-        Result<ByteView> bytes = window_.at(at, ask_.form.head_bytes(), ahead());
-        if (!bytes.ok()) return std::move(bytes).error();
+        const ByteView bytes = TANIST_TRY(window_.at(at, ask_.form.head_bytes(), ahead()));
         Spot spot;
-        Result<StoredHead> head = ask_.form.open_head(*bytes);
+        Result<StoredHead> head = ask_.form.open_head(bytes);
         if (!head.ok()) {
             if (head.error().code == Errc::version) {
                 return Error(head.error()).in("at byte " + std::to_string(at));
             }
-            ByteReader in(*bytes);
+            ByteReader in(bytes);
             const bool begun = in.u32() == ask_.form.magic();
             spot.kind = begun ? Spot::Kind::broken_header : Spot::Kind::empty;
             spot.why = head.error().message;
@@ -126,43 +127,37 @@ class Scanner {
             if (!stale) spot.kind = Spot::Kind::broken_header;
             return spot;
         }
-        if (at + spot.stored_bytes > source_.bytes()) {
+        if (at + spot.stored_bytes > source_.bytes) {
             spot.kind = Spot::Kind::broken_payload;
             spot.why = "the file ends within the record";
             return spot;
         }
         spot.kind = Spot::Kind::good;
-        if (wants_payload(header->lsn)) {
-            Result<bool> fits = head->is_delta() ? deltas_fit(at, *head) : payload_fits(at, *head);
-            if (!fits.ok()) return std::move(fits).error();
-            if (!*fits) {
-                spot.kind = Spot::Kind::broken_payload;
-                spot.why = "the payload does not fit its hash";
-            }
+        if (!wants_payload(header->lsn)) return spot;
+        if (!TANIST_TRY(head->is_delta() ? deltas_fit(at, *head) : payload_fits(at, *head))) {
+            spot.kind = Spot::Kind::broken_payload;
+            spot.why = "the payload does not fit its hash";
         }
         return spot;
     }
 
     // The hash of the stored bytes shows a torn write. Only a full check builds the pages.
     Result<bool> deltas_fit(uint64_t at, const StoredHead& head) {
-        Result<ByteView> stored =
-            window_.at(at + kRecordHeaderBytes, head.delta_bytes, kWindowBytes);
-        if (!stored.ok()) return std::move(stored).error();
-        if (hash64(*stored) != head.delta_hash) return false;
+        const ByteView stored =
+            TANIST_TRY(window_.at(at + kRecordHeaderBytes, head.delta_bytes, kWindowBytes));
+        if (hash64(stored) != head.delta_hash) return false;
         if (!ask_.check_payloads) return true;
         part_.resize(head.header.payload_bytes);
-        Status got = deltas_.decode(std::bind_front(&SegmentSource::read_at, &source_), at, head,
-                                    *stored, part_);
+        Status got = deltas_.decode(source_.read, at, head, stored, part_);
         if (!got.ok() && got.error().code != Errc::corrupt) return std::move(got).error();
         return got.ok() && hash128(part_) == head.header.payload_hash;
     }
 
     Result<bool> payload_fits(uint64_t at, const StoredHead& head) {
         const StoredRead read = [this](uint64_t offset, MutableBytes out) -> Result<size_t> {
-            Result<ByteView> part = window_.at(offset, out.size(), kWindowBytes);
-            if (!part.ok()) return std::move(part).error();
-            std::copy(part->begin(), part->end(), out.begin());
-            return part->size();
+            const ByteView part = TANIST_TRY(window_.at(offset, out.size(), kWindowBytes));
+            std::copy(part.begin(), part.end(), out.begin());
+            return part.size();
         };
         hasher_.reset();
         for (uint64_t from = 0; from < head.header.payload_bytes;) {
@@ -180,42 +175,35 @@ class Scanner {
     // Decides between a clean end and damage if there is no good record at end_offset.
     Status judge_end(const Spot& spot) {
         const uint64_t at = scan_.end_offset;
-        const std::string where =
-            "LSN " + std::to_string(expected().value) + " at byte " + std::to_string(at);
+        const uint64_t left = source_.bytes - at;
+        const std::string what = "LSN " + std::to_string(expected().value) + " at byte " +
+                                 std::to_string(at) + ": " + spot.why;
+        const std::string doubt = std::to_string(left) + " bytes are in doubt";
         if (!is_last_segment() && !may_be_missing(expected())) {
-            return Error{Errc::corrupt, where + ": " + spot.why + "; the log goes on at LSN " +
-                                            std::to_string(ask_.until->value) + ", " +
-                                            std::to_string(source_.bytes() - at) +
-                                            " bytes are in doubt"};
+            return corrupt(what + "; the log goes on at LSN " + std::to_string(ask_.until->value) +
+                           ", " + doubt);
         }
         if (expected() <= ask_.durable) {
-            return Error{Errc::corrupt,
-                         where + ": " + spot.why + "; records up to LSN " +
-                             std::to_string(ask_.durable.value) + " were on the disk, " +
-                             std::to_string(source_.bytes() - at) + " bytes are in doubt"};
+            return corrupt(what + "; records up to LSN " + std::to_string(ask_.durable.value) +
+                           " were on the disk, " + doubt);
         }
-        Result<std::optional<std::pair<uint64_t, Lsn>>> later = find_later(spot);
-        if (!later.ok()) return std::move(later).error();
-        if (later->has_value() && !ask_.power_lost) {
-            return Error{Errc::corrupt,
-                         where + ": " + spot.why + "; LSN " +
-                             std::to_string((*later)->second.value) + " stands behind it at byte " +
-                             std::to_string((*later)->first) + ", " +
-                             std::to_string((*later)->first - at) + " bytes are damaged"};
+        const std::optional<LaterRecord> later = TANIST_TRY(find_later(spot));
+        if (later && !ask_.power_lost) {
+            return corrupt(what + "; LSN " + std::to_string(later->lsn.value) +
+                           " stands behind it at byte " + std::to_string(later->offset) + ", " +
+                           std::to_string(later->offset - at) + " bytes are damaged");
         }
-        if (spot.kind == Spot::Kind::empty && !later->has_value()) return ok_status();
-        uint64_t bytes = ask_.form.head_bytes();
-        if (spot.kind == Spot::Kind::broken_payload) bytes = spot.stored_bytes;
-        if (later->has_value()) bytes = source_.bytes() - at;
-        scan_.torn_bytes = std::min(bytes, source_.bytes() - at);
-        scan_.torn_reason = where + ": " + spot.why;
+        if (spot.kind == Spot::Kind::empty && !later) return ok_status();
+        const uint64_t bytes =
+            spot.kind == Spot::Kind::broken_payload ? spot.stored_bytes : ask_.form.head_bytes();
+        scan_.torn_bytes = later ? left : std::min(bytes, left);
+        scan_.torn_reason = what;
         return ok_status();
     }
 
     // Finds a whole record of a later LSN after the bad spot. Stale records have lower LSNs: a
     // segment is recycled only after newer records were written, and never by reset().
-    Result<std::optional<std::pair<uint64_t, Lsn>>> find_later(const Spot& spot) {
-        std::optional<std::pair<uint64_t, Lsn>> none;
+    Result<std::optional<LaterRecord>> find_later(const Spot& spot) {
         uint64_t offset = scan_.end_offset + 8;
         // A page image may contain the bytes of a record. If the bad record's length is known, the
         // search skips its payload.
@@ -223,23 +211,22 @@ class Scanner {
             offset = scan_.end_offset + spot.stored_bytes;
         }
         const size_t head_bytes = ask_.form.head_bytes();
-        while (offset + head_bytes <= source_.bytes()) {
-            Result<ByteView> bytes = window_.at(offset, head_bytes, kWindowBytes);
-            if (!bytes.ok()) return std::move(bytes).error();
-            if (bytes->size() < head_bytes) break;
-            ByteReader in(*bytes);
+        while (offset + head_bytes <= source_.bytes) {
+            const ByteView bytes = TANIST_TRY(window_.at(offset, head_bytes, kWindowBytes));
+            if (bytes.size() < head_bytes) break;
+            ByteReader in(bytes);
             if (in.u32() == ask_.form.magic()) {
-                Result<StoredHead> head = ask_.form.open_head(*bytes);
+                Result<StoredHead> head = ask_.form.open_head(bytes);
                 if (head.ok() && head->header.group == ask_.header.group &&
                     head->header.lsn > scan_.end.position.lsn &&
                     head->header.epoch >= scan_.end.position.epoch) {
-                    return std::optional(std::pair(offset, head->header.lsn));
+                    return std::optional(LaterRecord{offset, head->header.lsn});
                 }
             }
             const auto first_byte = static_cast<uint8_t>(ask_.form.magic());
             offset += std::max<uint64_t>(8, padded(window_.bytes_before(first_byte, offset)));
         }
-        return none;
+        return std::optional<LaterRecord>();
     }
 
     const ScanAsk& ask_;

@@ -15,12 +15,9 @@
 namespace tanist {
 
 // The bytes of one segment.
-class SegmentSource {
-  public:
-    virtual ~SegmentSource() = default;
-    virtual uint64_t bytes() const = 0;
-    // Returns fewer bytes than requested only at the end.
-    virtual Result<size_t> read_at(uint64_t offset, MutableBytes out) const = 0;
+struct SegmentSource {
+    uint64_t bytes = 0;
+    StoredRead read;
 };
 
 struct ScanAsk {

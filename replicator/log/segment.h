@@ -23,8 +23,6 @@ constexpr size_t kMarks = 2;
 constexpr size_t kRecordsAt = 192;
 static_assert(kMarkAt + kMarks * kMarkBytes == kRecordsAt);
 
-using BootId = Id128<struct BootTag>;
-
 struct SegmentHeader {
     GroupId group;
     LogPoint previous;        // the point before the first record

@@ -34,7 +34,7 @@ class DirectWriter {
   private:
     File& file_;
     uint8_t* const buffer_;
-    const int direct_fd_;  // -1: not supported
+    const OwnedFd direct_;  // negative: not supported
 };
 
 }  // namespace tanist

@@ -8,6 +8,7 @@
 
 #include "replicator/base/result.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/file.h"
 
 namespace tanist {
 
@@ -16,15 +17,12 @@ namespace tanist {
 class Event {
   public:
     Event();
-    ~Event();
-    Event(const Event&) = delete;
-    Event& operator=(const Event&) = delete;
     void signal();
     void drain();
-    int fd() const { return fd_; }  // -1: the process had no free descriptor
+    int fd() const { return fd_.get(); }  // -1: the process had no free descriptor
 
   private:
-    int fd_ = -1;
+    OwnedFd fd_;
     std::atomic<bool> signalled_{false};  // the thread that sets it to true then writes to fd_
 };
 
@@ -35,18 +33,13 @@ class WakePipe {
     // Creates the FIFO if it is absent, with mode 0600.
     static Result<WakePipe> make(const std::string& path);
     static Result<WakePipe> find(const std::string& path);
-    WakePipe() = default;
-    WakePipe(WakePipe&& other) noexcept;
-    WakePipe& operator=(WakePipe&& other) noexcept;
-    ~WakePipe();
-    bool is_open() const { return fd_ >= 0; }
+    bool is_open() const { return fd() >= 0; }
     void notify() const;  // neither blocks nor fails; a full FIFO wakes the reader too
     bool drain() const;   // true: there was a notification
-    int fd() const { return fd_; }
+    int fd() const { return fd_.get(); }
 
   private:
-    explicit WakePipe(int fd) : fd_(fd) {}
-    int fd_ = -1;
+    OwnedFd fd_;
 };
 
 struct Readable {

@@ -9,12 +9,31 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "replicator/base/bytes.h"
 #include "replicator/base/result.h"
 
 namespace tanist {
+
+// Closes its descriptor, unless that is negative.
+class OwnedFd {
+  public:
+    explicit OwnedFd(int fd = -1) : fd_(fd) {}
+    OwnedFd(OwnedFd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+    OwnedFd& operator=(OwnedFd other) noexcept {
+        std::swap(fd_, other.fd_);
+        return *this;
+    }
+    ~OwnedFd() { close(); }
+    int get() const { return fd_; }
+    explicit operator bool() const { return fd_ >= 0; }
+    void close();
+
+  private:
+    int fd_;
+};
 
 struct FileStat {
     uint64_t bytes = 0;
@@ -47,11 +66,8 @@ class File {
     // A descriptor for stat() and check_trusted(). refused: the path ends in another user's link.
     static Result<File> open_directory(const std::string& path);
     File() = default;
-    File(File&& other) noexcept;
-    File& operator=(File&& other) noexcept;
-    ~File();
 
-    bool is_open() const { return fd_ >= 0; }
+    bool is_open() const { return fd() >= 0; }
     const std::string& path() const { return path_; }
     // The number of bytes read; less than requested only at the end of the file.
     Result<size_t> read_at(uint64_t offset, MutableBytes out) const;
@@ -73,14 +89,15 @@ class File {
     // flock(2). False: another open file description holds the lock.
     Result<bool> try_lock(bool exclusive);
     void unlock();
-    int fd() const { return fd_; }
-    void close();
+    int fd() const { return fd_.get(); }
+    void close() { fd_.close(); }
 
   private:
+    File(int fd, const std::string& path) : fd_(fd), path_(path) {}
     static Result<File> open_at(int directory, const std::string& name, int flags,
                                 const std::string& path);
 
-    int fd_ = -1;
+    OwnedFd fd_;
     std::string path_;
 };
 
@@ -112,7 +129,7 @@ Status replace_file(const std::string& path, ByteView content);
 // The absolute path, symbolic links resolved. For an absent file only those of its directory are
 // resolved.
 std::string real_path(const std::string& path);
-// Changes with every boot of the machine (/proc/sys/kernel/random/boot_id).
-Id128<struct BootTag> boot_id();
+// From /proc/sys/kernel/random/boot_id; zero if that cannot be read.
+BootId boot_id();
 
 }  // namespace tanist

@@ -2,11 +2,13 @@
 // stderr. The extension must not print, so its sink passes them to sqlite3_log.
 #pragma once
 
+#include <array>
 #include <initializer_list>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
+
+#include "replicator/base/choice.h"
 
 namespace tanist {
 
@@ -14,9 +16,8 @@ enum class NoteLevel { info, warning, error };
 using NoteFact = std::pair<std::string_view, std::string>;
 using NoteSink = void (*)(NoteLevel level, const std::string& line);
 
-// "info", "warning" or "error".
-std::optional<NoteLevel> note_level_of(std::string_view name);
-const char* to_string(NoteLevel level);
+constexpr std::array kNoteLevelNames = {"info", "warning", "error"};
+inline const char* to_string(NoteLevel level) { return name_in(kNoteLevelNames, level); }
 
 void set_note_sink(NoteSink sink);
 // Discards notes below `least` from now on, in every thread. The default is info.

@@ -13,18 +13,15 @@ constexpr std::align_val_t kHugePage{2u << 20};
 DirectWriter::DirectWriter(File& file, size_t buffer_bytes)
     : file_(file),
       buffer_(static_cast<uint8_t*>(::operator new(buffer_bytes, kHugePage))),
-      direct_fd_(::open(("/proc/self/fd/" + std::to_string(file.fd())).c_str(),
-                        O_WRONLY | O_DIRECT | O_CLOEXEC)) {
+      direct_(::open(("/proc/self/fd/" + std::to_string(file.fd())).c_str(),
+                     O_WRONLY | O_DIRECT | O_CLOEXEC)) {
     ::madvise(buffer_, buffer_bytes, MADV_HUGEPAGE);
 }
 
-DirectWriter::~DirectWriter() {
-    if (direct_fd_ >= 0) ::close(direct_fd_);
-    ::operator delete(buffer_, kHugePage);
-}
+DirectWriter::~DirectWriter() { ::operator delete(buffer_, kHugePage); }
 
 Status DirectWriter::write_at(uint64_t offset, size_t bytes) {
-    const ssize_t written = ::pwrite(direct_fd_, buffer_, bytes, static_cast<off_t>(offset));
+    const ssize_t written = ::pwrite(direct_.get(), buffer_, bytes, static_cast<off_t>(offset));
     if (written == static_cast<ssize_t>(bytes)) return ok_status();
     return file_.write_at(offset, ByteView(buffer_, bytes));
 }

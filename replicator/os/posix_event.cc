@@ -9,25 +9,27 @@
 #include <cerrno>
 #include <climits>
 #include <cstring>
-#include <utility>
 
 #include "replicator/os/event.h"
 #include "replicator/os/owner.h"
 
 namespace tanist {
 
-Event::Event() : fd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+namespace {
 
-Event::~Event() {
-    if (fd_ >= 0) ::close(fd_);
+timespec as_timespec(Nanos time) {
+    return {.tv_sec = time.count() / 1'000'000'000, .tv_nsec = time.count() % 1'000'000'000};
 }
+
+}  // namespace
+
+Event::Event() : fd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
 void Event::signal() {
     if (signalled_.exchange(true, std::memory_order_acq_rel)) return;
     const uint64_t one = 1;
     // EAGAIN: the counter is full, so the reader has been woken already.
-    while (::write(fd_, &one, sizeof one) < 0 && errno == EINTR) {
-    }
+    TEMP_FAILURE_RETRY(::write(fd(), &one, sizeof one));
 }
 
 // The signalling thread may not have written yet. Then signalled_ stays true, and this thread
@@ -35,10 +37,7 @@ void Event::signal() {
 void Event::drain() {
     if (!signalled_.load(std::memory_order_acquire)) return;
     uint64_t count = 0;
-    ssize_t got;
-    do {
-        got = ::read(fd_, &count, sizeof count);
-    } while (got < 0 && errno == EINTR);
+    const ssize_t got = TEMP_FAILURE_RETRY(::read(fd(), &count, sizeof count));
     if (got > 0) signalled_.exchange(false, std::memory_order_acq_rel);
 }
 
@@ -46,9 +45,7 @@ void wait_readable(std::vector<Readable>& fds, Nanos timeout) {
     thread_local std::vector<pollfd> polled;
     polled.clear();
     for (const Readable& one : fds) polled.push_back({one.fd, POLLIN, 0});
-    timespec limit{};
-    limit.tv_sec = static_cast<time_t>(timeout.count() / 1'000'000'000);
-    limit.tv_nsec = static_cast<long>(timeout.count() % 1'000'000'000);
+    const timespec limit = as_timespec(timeout);
     const int some = ::ppoll(polled.data(), polled.size(), &limit, nullptr);
     for (size_t i = 0; i < fds.size(); ++i) fds[i].is = some > 0 && polled[i].revents != 0;
 }
@@ -60,32 +57,21 @@ Result<WakePipe> WakePipe::make(const std::string& path) {
 
 // O_RDWR: the open never waits for the other side, and a write without a reader raises no SIGPIPE.
 Result<WakePipe> WakePipe::find(const std::string& path) {
-    const int fd = ::open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY);
-    WakePipe found(fd);
+    WakePipe found;
+    found.fd_ =
+        OwnedFd(::open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY));
     struct stat is {};
-    if (fd < 0 || ::fstat(fd, &is) != 0)
+    if (!found.fd_ || ::fstat(found.fd(), &is) != 0)
         return Error{errno == ENOENT ? Errc::not_found : Errc::io,
                      path + " cannot be opened: " + std::strerror(errno)};
     if (!S_ISFIFO(is.st_mode) || !is_trusted_user(is.st_uid))
-        return Error{Errc::invalid, path + " is no FIFO of ours; remove it"};
+        return invalid(path + " is no FIFO of ours; remove it");
     return found;
-}
-
-WakePipe::WakePipe(WakePipe&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-
-WakePipe& WakePipe::operator=(WakePipe&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-}
-
-WakePipe::~WakePipe() {
-    if (fd_ >= 0) ::close(fd_);
 }
 
 void WakePipe::notify() const {
     const char one = 1;
-    while (::write(fd_, &one, 1) < 0 && errno == EINTR) {
-    }
+    TEMP_FAILURE_RETRY(::write(fd(), &one, 1));
 }
 
 bool WakePipe::drain() const {
@@ -93,7 +79,7 @@ bool WakePipe::drain() const {
     bool notified = false;
     ssize_t got;
     do {
-        got = ::read(fd_, bytes, sizeof bytes);
+        got = ::read(fd(), bytes, sizeof bytes);
         notified = notified || got > 0;
     } while (got == ssize_t{sizeof bytes} || (got < 0 && errno == EINTR));
     return notified;
@@ -103,9 +89,7 @@ bool WakePipe::drain() const {
 void futex_wait(const std::atomic<uint32_t>* word, uint32_t expected, Nanos timeout) {
     static_assert(sizeof(std::atomic<uint32_t>) == sizeof(uint32_t));
     if (timeout.count() <= 0) return;
-    timespec limit{};
-    limit.tv_sec = static_cast<time_t>(timeout.count() / 1'000'000'000);
-    limit.tv_nsec = static_cast<long>(timeout.count() % 1'000'000'000);
+    const timespec limit = as_timespec(timeout);
     ::syscall(SYS_futex, word, FUTEX_WAIT, expected, &limit, nullptr, 0);
 }
 

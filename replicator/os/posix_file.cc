@@ -51,15 +51,13 @@ int open_flags(File::Mode mode) {
 
 FileStat from_system(const struct stat& got) {
     auto ns = [](const timespec& t) { return int64_t{t.tv_sec} * 1'000'000'000 + t.tv_nsec; };
-    FileStat out;
-    out.bytes = static_cast<uint64_t>(got.st_size);
-    out.inode = got.st_ino;
-    out.modified_ns = ns(got.st_mtim);
-    out.changed_ns = ns(got.st_ctim);
-    out.mode = got.st_mode;
-    out.owner = got.st_uid;
-    out.group = got.st_gid;
-    return out;
+    return {.bytes = static_cast<uint64_t>(got.st_size),
+            .inode = got.st_ino,
+            .modified_ns = ns(got.st_mtim),
+            .changed_ns = ns(got.st_ctim),
+            .mode = got.st_mode,
+            .owner = got.st_uid,
+            .group = got.st_gid};
 }
 
 }  // namespace
@@ -72,16 +70,11 @@ std::string directory_of(const std::string& path) {
 
 Result<File> File::open_at(int directory, const std::string& name, int flags,
                            const std::string& path) {
-    int fd;
-    do {
-        // O_NONBLOCK: if the path is a FIFO that another user placed there, open() must not wait.
-        fd = ::openat(directory, name.c_str(), flags | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0600);
-    } while (fd < 0 && errno == EINTR);
+    // O_NONBLOCK: if the path is a FIFO that another user placed there, open() must not wait.
+    flags |= O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
+    const long fd = TEMP_FAILURE_RETRY(::openat(directory, name.c_str(), flags, 0600));
     if (fd < 0) return os_error("open", path, errno);
-    File file;
-    file.fd_ = fd;
-    file.path_ = path;
-    return file;
+    return File(static_cast<int>(fd), path);
 }
 
 Result<File> File::open_unchecked(const std::string& path, Mode mode) {
@@ -95,15 +88,14 @@ Result<File> File::open_directory(const std::string& path) {
     for (int links = 0; links < MAXSYMLINKS; ++links) {
         while (next.size() > 1 && next.ends_with('/')) next.pop_back();
         Result<File> file = open_at(AT_FDCWD, next, O_PATH | O_NOFOLLOW, path);
-        const Result<FileStat> found = file ? file->stat() : file.error();
-        if (!found) return found.error();
-        if (S_ISDIR(found->mode)) return file;
-        if (!S_ISLNK(found->mode))
+        const FileStat found = TANIST_TRY(file ? file->stat() : file.error());
+        if (S_ISDIR(found.mode)) return file;
+        if (!S_ISLNK(found.mode))
             return Error{Errc::refused, path + " is no directory; move that file away"};
-        if (!is_trusted_user(found->owner)) {
+        if (!is_trusted_user(found.owner)) {
             return Error{
                 Errc::refused,
-                next + " is a link that user " + std::to_string(found->owner) +
+                next + " is a link that user " + std::to_string(found.owner) +
                     " made, who could lead it to the files of another database; remove it"};
         }
         std::array<char, PATH_MAX + 1> target{};
@@ -143,35 +135,20 @@ Result<File> File::open_trusted(const std::string& path, Mode mode) {
 }
 
 Status File::check_trusted() const {
-    const Result<FileStat> found = stat();
-    if (!found) return found.error();
-    if (!S_ISREG(found->mode) && !S_ISDIR(found->mode))
+    const FileStat found = TANIST_TRY(stat());
+    if (!S_ISREG(found.mode) && !S_ISDIR(found.mode))
         return Error{Errc::refused, path_ + " is no regular file; remove it"};
-    if (!is_trusted_user(found->owner)) {
+    if (!is_trusted_user(found.owner)) {
         const std::string user = std::to_string(acting_user());
-        return Error{Errc::refused, path_ + " belongs to user " + std::to_string(found->owner) +
+        return Error{Errc::refused, path_ + " belongs to user " + std::to_string(found.owner) +
                                         ", and this program runs as user " + user +
                                         "; run it as the owner, or: chown " + user + " " + path_};
     }
-    if ((found->mode & (S_IWGRP | S_IWOTH)) == 0) return ok_status();
+    if ((found.mode & (S_IWGRP | S_IWOTH)) == 0) return ok_status();
     return Error{Errc::refused, path_ + " can be written by others; run: chmod go-w " + path_};
 }
 
-File::File(File&& other) noexcept
-    : fd_(std::exchange(other.fd_, -1)), path_(std::move(other.path_)) {}
-
-File& File::operator=(File&& other) noexcept {
-    if (this != &other) {
-        close();
-        fd_ = std::exchange(other.fd_, -1);
-        path_ = std::move(other.path_);
-    }
-    return *this;
-}
-
-File::~File() { close(); }
-
-void File::close() {
+void OwnedFd::close() {
     // Linux has released the descriptor even after EINTR. A second close() could close another
     // thread's file.
     if (fd_ >= 0) ::close(fd_);
@@ -182,7 +159,7 @@ Result<size_t> File::read_at(uint64_t offset, MutableBytes out) const {
     size_t done = 0;
     while (done < out.size()) {
         ssize_t got =
-            ::pread(fd_, out.data() + done, out.size() - done, static_cast<off_t>(offset + done));
+            ::pread(fd(), out.data() + done, out.size() - done, static_cast<off_t>(offset + done));
         if (got < 0 && errno == EINTR) continue;
         if (got < 0) return os_error("read", path_, errno);
         if (got == 0) break;
@@ -192,18 +169,17 @@ Result<size_t> File::read_at(uint64_t offset, MutableBytes out) const {
 }
 
 Status File::read_exactly_at(uint64_t offset, MutableBytes out) const {
-    Result<size_t> got = read_at(offset, out);
-    if (!got.ok()) return std::move(got).error();
-    if (*got == out.size()) return ok_status();
-    return Error{Errc::corrupt, path_ + " ends at byte " + std::to_string(offset + *got) + "; " +
-                                    std::to_string(out.size()) + " bytes were expected at " +
-                                    std::to_string(offset)};
+    const size_t got = TANIST_TRY(read_at(offset, out));
+    if (got == out.size()) return ok_status();
+    return corrupt(path_ + " ends at byte " + std::to_string(offset + got) + "; " +
+                   std::to_string(out.size()) + " bytes were expected at " +
+                   std::to_string(offset));
 }
 
 Status File::write_at(uint64_t offset, ByteView bytes) {
     size_t done = 0;
     while (done < bytes.size()) {
-        ssize_t put = ::pwrite(fd_, bytes.data() + done, bytes.size() - done,
+        ssize_t put = ::pwrite(fd(), bytes.data() + done, bytes.size() - done,
                                static_cast<off_t>(offset + done));
         if (put < 0 && errno == EINTR) continue;
         if (put < 0) return os_error("write", path_, errno);
@@ -215,10 +191,8 @@ Status File::write_at(uint64_t offset, ByteView bytes) {
 
 Status File::write_at_durably(uint64_t offset, ByteView bytes) {
     iovec piece{const_cast<uint8_t*>(bytes.data()), bytes.size()};
-    ssize_t put;
-    do {
-        put = ::pwritev2(fd_, &piece, 1, static_cast<off_t>(offset), RWF_DSYNC);
-    } while (put < 0 && errno == EINTR);
+    const ssize_t put =
+        TEMP_FAILURE_RETRY(::pwritev2(fd(), &piece, 1, static_cast<off_t>(offset), RWF_DSYNC));
     if (put >= 0 && static_cast<size_t>(put) == bytes.size()) return ok_status();
     if (put < 0 && errno != EOPNOTSUPP && errno != ENOSYS) return os_error("write", path_, errno);
     TANIST_TRY(write_at(offset, bytes));
@@ -226,25 +200,21 @@ Status File::write_at_durably(uint64_t offset, ByteView bytes) {
 }
 
 Status File::truncate(uint64_t bytes) {
-    int result;
-    do {
-        result = ::ftruncate(fd_, static_cast<off_t>(bytes));
-    } while (result != 0 && errno == EINTR);
-    if (result != 0) return os_error("truncate", path_, errno);
-    return ok_status();
+    if (TEMP_FAILURE_RETRY(::ftruncate(fd(), static_cast<off_t>(bytes))) == 0) return ok_status();
+    return os_error("truncate", path_, errno);
 }
 
 Status File::allocate(uint64_t bytes) {
     // If the file system has no fallocate, posix_fallocate writes to every block.
     int reason;
     do {
-        reason = ::posix_fallocate(fd_, 0, static_cast<off_t>(bytes));
+        reason = ::posix_fallocate(fd(), 0, static_cast<off_t>(bytes));
     } while (reason == EINTR);
     if (reason == 0) return ok_status();
     Error error = os_error("reserve space for", path_, reason);
     struct stat got {};
     const Result<uint64_t> room = free_bytes(directory_of(path_));
-    if (error.code == Errc::no_space && room.ok() && ::fstat(fd_, &got) == 0) {
+    if (error.code == Errc::no_space && room.ok() && ::fstat(fd(), &got) == 0) {
         // Some file systems keep the blocks that they allocated before space ran out.
         const uint64_t own = uint64_t(got.st_blocks) * 512;
         return std::move(error).in(size_text(bytes) + " are needed and " + size_text(*room + own) +
@@ -254,25 +224,19 @@ Status File::allocate(uint64_t bytes) {
 }
 
 Status File::sync_data() {
-    int result;
-    do {
-        result = ::fdatasync(fd_);
-    } while (result != 0 && errno == EINTR);
-    if (result != 0) return os_error("sync", path_, errno);
-    return ok_status();
+    if (TEMP_FAILURE_RETRY(::fdatasync(fd())) == 0) return ok_status();
+    return os_error("sync", path_, errno);
 }
 
 Result<File> File::duplicate() const {
-    File copy;
-    copy.fd_ = ::fcntl(fd_, F_DUPFD_CLOEXEC, 0);
-    if (copy.fd_ < 0) return os_error("duplicate", path_, errno);
-    copy.path_ = path_;
-    return copy;
+    const int copy = ::fcntl(fd(), F_DUPFD_CLOEXEC, 0);
+    if (copy < 0) return os_error("duplicate", path_, errno);
+    return File(copy, path_);
 }
 
 Result<FileStat> File::stat() const {
     struct stat got {};
-    if (::fstat(fd_, &got) != 0) return os_error("stat", path_, errno);
+    if (::fstat(fd(), &got) != 0) return os_error("stat", path_, errno);
     return from_system(got);
 }
 
@@ -285,16 +249,13 @@ bool File::is_in_place() const {
 }
 
 Result<bool> File::try_lock(bool exclusive) {
-    int result;
-    do {
-        result = ::flock(fd_, (exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB);
-    } while (result != 0 && errno == EINTR);
-    if (result == 0) return true;
+    if (TEMP_FAILURE_RETRY(::flock(fd(), (exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB)) == 0)
+        return true;
     if (errno == EWOULDBLOCK) return false;
     return os_error("lock", path_, errno);
 }
 
-void File::unlock() { ::flock(fd_, LOCK_UN); }
+void File::unlock() { ::flock(fd(), LOCK_UN); }
 
 Result<FileStat> stat_path(const std::string& path) {
     struct stat got {};
@@ -337,13 +298,11 @@ Status make_directory(const std::string& path) {
 }
 
 Status sync_directory(const std::string& path) {
-    int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return os_error("open", path, errno);
-    int reason = ::fsync(fd) == 0 ? 0 : errno;
-    ::close(fd);
+    const OwnedFd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (!directory) return os_error("open", path, errno);
     // Some file systems cannot sync a directory and return EINVAL.
-    if (reason == 0 || reason == EINVAL) return ok_status();
-    return os_error("sync", path, reason);
+    if (::fsync(directory.get()) == 0 || errno == EINVAL) return ok_status();
+    return os_error("sync", path, errno);
 }
 
 Status sync_file_and_name(const std::string& path) {
@@ -393,8 +352,7 @@ Status rename_to_new(const std::string& from, const std::string& to) {
 
 Result<bool> can_rename_between(const std::string& from, const std::string& to) {
     const std::string name = "/.tanist-probe-" + std::to_string(::getpid());
-    Result<File> probe = File::open(from + name, File::Mode::create);
-    if (!probe.ok()) return std::move(probe).error();
+    TANIST_TRY(File::open(from + name, File::Mode::create));
     const int reason = ::rename((from + name).c_str(), (to + name).c_str()) == 0 ? 0 : errno;
     ::unlink((reason == 0 ? to + name : from + name).c_str());
     if (reason == 0 || reason == EXDEV) return reason == 0;
@@ -408,17 +366,15 @@ Status remove_path(const std::string& path) {
 
 Status make_private(const std::string& path) {
     // Closing an O_PATH descriptor leaves SQLite's locks on the file.
-    const int fd = ::open(path.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0) return os_error("restrict", path, errno);
+    const OwnedFd file(::open(path.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
+    if (!file) return os_error("restrict", path, errno);
     struct stat found {};
-    Status done = ok_status();
-    if (::fstat(fd, &found) != 0 || S_ISLNK(found.st_mode) || !is_trusted_user(found.st_uid)) {
-        done = Error{Errc::refused, path + " is a link, or a file of another user; remove it"};
-    } else if (::chmod(("/proc/self/fd/" + std::to_string(fd)).c_str(), 0600) != 0) {
-        done = os_error("restrict", path, errno);
-    }
-    ::close(fd);
-    return done;
+    if (::fstat(file.get(), &found) != 0 || S_ISLNK(found.st_mode) ||
+        !is_trusted_user(found.st_uid))
+        return Error{Errc::refused, path + " is a link, or a file of another user; remove it"};
+    if (::chmod(("/proc/self/fd/" + std::to_string(file.get())).c_str(), 0600) == 0)
+        return ok_status();
+    return os_error("restrict", path, errno);
 }
 
 Result<uint64_t> free_bytes(const std::string& path) {
@@ -434,9 +390,8 @@ std::string size_text(uint64_t bytes) {
 }
 
 Result<Bytes> read_file(const std::string& path, uint64_t bytes_max) {
-    Result<File> file = File::open_trusted(path, File::Mode::read);
-    if (!file.ok()) return std::move(file).error();
-    return read_all(*file, bytes_max);
+    File file = TANIST_TRY(File::open_trusted(path, File::Mode::read));
+    return read_all(file, bytes_max);
 }
 
 Result<Bytes> read_unchecked_file(const std::string& path, uint64_t bytes_max) {
@@ -449,14 +404,12 @@ Result<Bytes> read_all(const File& file, uint64_t bytes_max) {
     Bytes content;
     std::array<uint8_t, 16384> part;
     for (;;) {
-        Result<size_t> got = file.read_at(content.size(), part);
-        if (!got.ok()) return std::move(got).error();
-        content.insert(content.end(), part.begin(), part.begin() + static_cast<ptrdiff_t>(*got));
+        const size_t got = TANIST_TRY(file.read_at(content.size(), part));
+        content.insert(content.end(), part.begin(), part.begin() + static_cast<ptrdiff_t>(got));
         if (content.size() > bytes_max) {
-            return Error{Errc::invalid,
-                         file.path() + " is larger than " + std::to_string(bytes_max) + " bytes"};
+            return invalid(file.path() + " is larger than " + std::to_string(bytes_max) + " bytes");
         }
-        if (*got < part.size()) return content;
+        if (got < part.size()) return content;
     }
 }
 
@@ -472,10 +425,9 @@ Status replace_file(const std::string& path, ByteView content) {
     const std::string fresh = path + ".new-" + std::to_string(::syscall(SYS_gettid));
     ::unlink(fresh.c_str());
     auto write = [&]() -> Status {
-        Result<File> file = File::open(fresh, File::Mode::create_new);
-        if (!file.ok()) return std::move(file).error();
-        TANIST_TRY(file->write_at(0, content));
-        TANIST_TRY(file->sync_data());
+        File file = TANIST_TRY(File::open(fresh, File::Mode::create_new));
+        TANIST_TRY(file.write_at(0, content));
+        TANIST_TRY(file.sync_data());
         return rename_path(fresh, path);
     };
     Status written = write();
@@ -487,32 +439,18 @@ Status replace_file(const std::string& path, ByteView content) {
 }
 
 std::string real_path(const std::string& path) {
-    auto resolve = [](const std::string& p) -> std::string {
-        char* got = ::realpath(p.c_str(), nullptr);
-        if (got == nullptr) return {};
-        std::string out = got;
-        std::free(got);
-        return out;
-    };
-    std::string whole = resolve(path);
-    if (!whole.empty()) return whole;
-    std::string directory = resolve(directory_of(path));
-    if (directory.empty()) return path;
-    size_t slash = path.rfind('/');
-    std::string name = slash == std::string::npos ? path : path.substr(slash + 1);
-    return (directory == "/" ? "" : directory) + "/" + name;
+    std::array<char, PATH_MAX> resolved;
+    if (::realpath(path.c_str(), resolved.data()) != nullptr) return resolved.data();
+    if (::realpath(directory_of(path).c_str(), resolved.data()) == nullptr) return path;
+    const std::string directory = resolved.data();
+    return (directory == "/" ? "" : directory) + "/" + path.substr(path.rfind('/') + 1);
 }
 
-Id128<struct BootTag> boot_id() {
-    Id128<struct BootTag> id;
-    Result<Bytes> text = read_unchecked_file("/proc/sys/kernel/random/boot_id", 4096);
-    if (!text.ok()) return id;
-    std::string digits;
-    for (uint8_t c : *text) {
-        if (c != '-' && c != '\n') digits.push_back(static_cast<char>(c));
-    }
-    if (!parse_hex(digits, id.bytes.data(), id.bytes.size())) return {};
-    return id;
+BootId boot_id() {
+    const Result<Bytes> text = read_unchecked_file("/proc/sys/kernel/random/boot_id", 4096);
+    std::string digits(text ? as_text(*text) : "");
+    std::erase_if(digits, [](char c) { return c == '-' || c == '\n'; });
+    return from_hex<BootId>(digits).value_or(BootId());
 }
 
 }  // namespace tanist

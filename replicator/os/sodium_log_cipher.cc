@@ -1,7 +1,6 @@
 #include <sodium.h>
 
 #include <cassert>
-#include <cstring>
 
 #include "replicator/os/log_cipher.h"
 
@@ -16,10 +15,7 @@ using FullNonce = std::array<uint8_t, crypto_aead_xchacha20poly1305_ietf_NPUBBYT
 FullNonce full(const SealNonce& nonce, uint64_t part) {
     FullNonce out;
     static_assert(sizeof(nonce.bytes) + sizeof(part) == sizeof(out));
-    std::memcpy(out.data(), nonce.bytes.data(), nonce.bytes.size());
-    for (size_t i = 0; i < sizeof(part); ++i) {
-        out[nonce.bytes.size() + i] = static_cast<uint8_t>(part >> (8 * i));
-    }
+    SpanWriter(out).fields(nonce, part);
     return out;
 }
 
@@ -27,15 +23,11 @@ FullNonce full(const SealNonce& nonce, uint64_t part) {
 
 LogCipher::LogCipher(const LogKey& key) : key_(key) {
     constexpr std::string_view kPurpose = "TANIST-LOG-KEY-1";
-    std::array<uint8_t, sizeof(id_)> id;
-    static_assert(sizeof(id) < crypto_generichash_BYTES_MIN);
     std::array<uint8_t, crypto_generichash_BYTES_MIN> hash;
     crypto_generichash(hash.data(), hash.size(),
                        reinterpret_cast<const unsigned char*>(kPurpose.data()), kPurpose.size(),
                        key_.bytes.data(), key_.bytes.size());
-    std::memcpy(id.data(), hash.data(), id.size());
-    ByteReader in(id);
-    id_ = in.u64();
+    id_ = ByteReader(hash).u64();
 }
 
 LogCipher::~LogCipher() { sodium_memzero(key_.bytes.data(), key_.bytes.size()); }

@@ -9,10 +9,12 @@
 
 namespace tanist {
 
-// Leaves the caller's session, working directory and standard streams. Messages go to `log_path`,
-// which is appended to, or emptied first if it is large. Closes all descriptors above 2 except
-// `kept`. An application that starts its engine may pass on descriptors of the database, which
-// would keep its files and locks alive. Returns true in the detached process, and false in the
+// Leaves the caller's working directory and standard streams. Messages go to `log_path`, which is
+// appended to, or emptied first if it is large. Closes all descriptors above 2 except `kept`. An
+// application that starts its engine may pass on descriptors of the database, which would keep its
+// files and locks alive. This suffices if the extension has given the process its own session.
+Status leave_caller(const std::string& log_path, int kept);
+// The same, and leaves the caller's session. Returns true in the detached process, and false in the
 // caller's process, which must exit now.
 Result<bool> detach(const std::string& log_path, int kept);
 
@@ -24,5 +26,8 @@ void run_instead(const std::vector<std::string>& arguments);
 Result<int> open_stop_signals();
 
 int process_id();
+// True if this process runs in a container or another PID namespace. Process 1 there is often an
+// application. It inherits every orphaned process and is notified when that process ends.
+bool in_container();
 
 }  // namespace tanist

@@ -5,14 +5,13 @@
 #include <mutex>
 #include <string>
 
+#include "replicator/os/file.h"
+
 namespace tanist {
 
 class FileWatch {
   public:
     FileWatch();
-    ~FileWatch();
-    FileWatch(const FileWatch&) = delete;
-    FileWatch& operator=(const FileWatch&) = delete;
     // False: the file does not exist. Its directory is then watched for new files.
     bool arm(const std::string& path);
     // Reports when a process opens, writes, closes, moves or removes the file.
@@ -25,12 +24,12 @@ class FileWatch {
     std::string history();
     bool drain();  // true: there was an event
     // False: the user has reached the limit of inotify instances, and arm() does nothing.
-    bool works() const { return fd_ >= 0; }
+    bool works() const { return fd() >= 0; }
     static std::string why_none();  // reason and remedy if works() is false
-    int fd() const { return fd_; }
+    int fd() const { return fd_.get(); }
 
   private:
-    int fd_ = -1;
+    OwnedFd fd_;
     std::mutex mutex_;  // guards the rest, and the order of reads
     int recorded_ = -1;
     std::string history_;

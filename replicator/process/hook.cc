@@ -1,29 +1,17 @@
 #include "replicator/process/hook.h"
 
+#include "replicator/base/choice.h"
+
 namespace tanist {
 
 const char* to_string(HookEvent event) {
-    switch (event) {
-        case HookEvent::promote:
-            return "promote";
-        case HookEvent::demote:
-            return "demote";
-        case HookEvent::fence:
-            return "fence";
-    }
-    return "?";
+    constexpr const char* kNames[] = {"promote", "demote", "fence"};
+    return name_in(kNames, event);
 }
 
 const std::string& command_of(const HookSettings& settings, HookEvent event) {
-    switch (event) {
-        case HookEvent::promote:
-            return settings.on_promote;
-        case HookEvent::demote:
-            return settings.on_demote;
-        case HookEvent::fence:
-            break;
-    }
-    return settings.on_fence;
+    if (event == HookEvent::promote) return settings.on_promote;
+    return event == HookEvent::demote ? settings.on_demote : settings.on_fence;
 }
 
 std::vector<std::string> environment_of(const HookFacts& facts) {

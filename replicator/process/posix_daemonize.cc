@@ -13,7 +13,6 @@
 
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
-#include "replicator/process/background.h"
 #include "replicator/process/daemonize.h"
 
 namespace tanist {
@@ -26,11 +25,10 @@ Error system_error(const std::string& what) {
 }
 
 Result<int> open_log(const std::string& path) {
-    Result<File> file = File::open(path, File::Mode::append);
-    if (!file) return std::move(file).error();
-    if (const auto found = file->stat(); found && found->bytes > kLogBytesMax)
-        TANIST_TRY(file->truncate(0));
-    return ::fcntl(file->fd(), F_DUPFD, STDERR_FILENO + 1);
+    File file = TANIST_TRY(File::open(path, File::Mode::append));
+    if (const auto found = file.stat(); found && found->bytes > kLogBytesMax)
+        TANIST_TRY(file.truncate(0));
+    return ::fcntl(file.fd(), F_DUPFD, STDERR_FILENO + 1);
 }
 
 // Closes all descriptors above the standard streams except `kept`.
@@ -43,10 +41,9 @@ bool close_all_but(int kept) {
 }  // namespace
 
 Status leave_caller(const std::string& log_path, int kept) {
-    Result<int> log = open_log(log_path);
-    if (!log) return std::move(log).error();
+    const int log = TANIST_TRY(open_log(log_path));
     int null = ::open("/dev/null", O_RDONLY);
-    if (null < 0 || ::dup2(null, 0) < 0 || ::dup2(*log, 1) < 0 || ::dup2(*log, 2) < 0) {
+    if (null < 0 || ::dup2(null, 0) < 0 || ::dup2(log, 1) < 0 || ::dup2(log, 2) < 0) {
         return system_error("cannot redirect the standard streams");
     }
     if (!close_all_but(kept)) return system_error("cannot close inherited descriptors");
@@ -56,8 +53,7 @@ Status leave_caller(const std::string& log_path, int kept) {
 }
 
 Result<bool> detach(const std::string& log_path, int kept) {
-    Status left = leave_caller(log_path, kept);
-    if (!left) return std::move(left).error();
+    TANIST_TRY(leave_caller(log_path, kept));
     pid_t child = ::fork();
     if (child < 0) return system_error("cannot fork");
     if (child > 0) return false;

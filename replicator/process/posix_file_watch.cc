@@ -17,27 +17,23 @@ constexpr size_t kHistoryMax = 8;
 
 FileWatch::FileWatch() : fd_(inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {}
 
-FileWatch::~FileWatch() {
-    if (fd_ >= 0) ::close(fd_);
-}
-
 bool FileWatch::arm(const std::string& path) {
-    if (fd_ < 0) return false;
-    if (inotify_add_watch(fd_, path.c_str(), IN_MODIFY | IN_ONESHOT) >= 0) return true;
+    if (!works()) return false;
+    if (inotify_add_watch(fd(), path.c_str(), IN_MODIFY | IN_ONESHOT) >= 0) return true;
     std::string directory = path.substr(0, path.rfind('/') + 1);
-    inotify_add_watch(fd_, directory.c_str(), IN_CREATE | IN_MOVED_TO | IN_ONESHOT);
+    inotify_add_watch(fd(), directory.c_str(), IN_CREATE | IN_MOVED_TO | IN_ONESHOT);
     return false;
 }
 
 void FileWatch::arm_for_any_access(const std::string& path) {
-    if (fd_ >= 0) inotify_add_watch(fd_, path.c_str(), kAccessEvents | IN_ONESHOT);
+    if (works()) inotify_add_watch(fd(), path.c_str(), kAccessEvents | IN_ONESHOT);
 }
 
 void FileWatch::record(const std::string& path) {
     drain();
     const std::lock_guard lock(mutex_);
     history_.clear();
-    if (fd_ >= 0) recorded_ = inotify_add_watch(fd_, path.c_str(), kAccessEvents);
+    if (works()) recorded_ = inotify_add_watch(fd(), path.c_str(), kAccessEvents);
 }
 
 std::string FileWatch::history() {
@@ -55,7 +51,7 @@ bool FileWatch::drain() {
     const std::lock_guard lock(mutex_);
     alignas(inotify_event) std::array<char, 4096> buffer;
     bool something = false;
-    for (ssize_t got; fd_ >= 0 && (got = ::read(fd_, buffer.data(), buffer.size())) > 0;
+    for (ssize_t got; works() && (got = ::read(fd(), buffer.data(), buffer.size())) > 0;
          something = true) {
         for (ssize_t at = 0; at < got;) {
             const auto& event = *reinterpret_cast<const inotify_event*>(&buffer[at]);

@@ -29,22 +29,6 @@ using namespace std::chrono_literals;
 
 constexpr int kCodeUnknown = 255;
 
-class Descriptor {
-  public:
-    explicit Descriptor(int fd = -1) : fd_(fd) {}
-    ~Descriptor() { close(); }
-    Descriptor(const Descriptor&) = delete;
-    Descriptor& operator=(const Descriptor&) = delete;
-    void close() {
-        if (fd_ >= 0) ::close(fd_);
-        fd_ = -1;
-    }
-    int get() const { return fd_; }
-
-  private:
-    int fd_;
-};
-
 // The facts override inherited variables of the same name.
 std::vector<char*> whole_environment(std::vector<std::string>& facts) {
     std::vector<char*> all;
@@ -100,6 +84,10 @@ int spawn(const ShellCommand& command, int output, pid_t& pid) {
     return failed;
 }
 
+void append(std::vector<CommandAction>& out, std::vector<CommandAction> more) {
+    std::move(more.begin(), more.end(), std::back_inserter(out));
+}
+
 // Reads available output. False: no process can write any more.
 bool read_some(int fd, CommandRun& run, std::vector<CommandAction>& out) {
     std::array<char, 4096> block;
@@ -107,9 +95,7 @@ bool read_some(int fd, CommandRun& run, std::vector<CommandAction>& out) {
     if (got < 0) return errno == EAGAIN || errno == EINTR;
     if (got == 0) return false;
     const std::string_view bytes(block.data(), static_cast<size_t>(got));
-    for (CommandAction& action : run.step(command_event::Output{bytes}, boot_now())) {
-        out.push_back(std::move(action));
-    }
+    append(out, run.step(command_event::Output{bytes}, boot_now()));
     return true;
 }
 
@@ -145,10 +131,6 @@ std::optional<CommandEnd> perform(const std::vector<CommandAction>& actions, pid
     return std::nullopt;
 }
 
-void append(std::vector<CommandAction>& out, std::vector<CommandAction> more) {
-    std::move(more.begin(), more.end(), std::back_inserter(out));
-}
-
 // Reads what the ended process wrote, without waiting for others that may still write.
 void read_the_rest(int output, CommandRun& run, std::vector<CommandAction>& out) {
     constexpr int kReadsMax = 256;  // a child may keep the pipe full
@@ -161,7 +143,7 @@ void read_the_rest(int output, CommandRun& run, std::vector<CommandAction>& out)
 CommandEnd follow(pid_t pid, int output, Nanos limit, const CommandWatch& watch) {
     CommandRun run(limit, boot_now());
     // Readable when the process has ended.
-    const Descriptor ended(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+    const OwnedFd ended(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
     bool stop_seen = false;
     for (bool open = true;;) {
         std::array<pollfd, 3> wait = {{{ended.get(), POLLIN, 0},
@@ -193,8 +175,8 @@ CommandEnd follow(pid_t pid, int output, Nanos limit, const CommandWatch& watch)
 CommandEnd run_command(const ShellCommand& command, const CommandWatch& watch) {
     std::array<int, 2> ends = {-1, -1};
     if (::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) return {std::strerror(errno)};
-    const Descriptor output(ends[0]);
-    Descriptor input(ends[1]);
+    const OwnedFd output(ends[0]);
+    OwnedFd input(ends[1]);
     // Commands expect a blocking output.
     ::fcntl(input.get(), F_SETFL, 0);
     pid_t pid = -1;

@@ -40,19 +40,16 @@ Status ApplyLoop::open(std::string* sync_reason) {
         Staging left(shared_.layout.base(), shared_.layout.db, shared_.staged_form);
         TANIST_TRY(left.keep_own_form());
     }
-    auto intent = IntentFile::open(shared_.layout.intent());
-    if (!intent) return std::move(intent).error();
-    intent_ = std::move(intent).value();
+    intent_ = TANIST_TRY(IntentFile::open(shared_.layout.intent()));
     const std::optional<Intent> last = intent_.read();
     if (!last) return ok_status();  // no database yet
     // The first sync was interrupted just before its copy became the database.
     if (last->syncing && !path_exists(shared_.layout.db)) return ok_status();
     if (!shared_.log)
-        return Error{Errc::corrupt, shared_.layout.intent() +
-                                        " belongs to a replica, but the node "
-                                        "file knows no group; remove " +
-                                        shared_.layout.directory +
-                                        " and the database to start anew"};
+        return corrupt(shared_.layout.intent() +
+                       " belongs to a replica, but the node "
+                       "file knows no group; remove " +
+                       shared_.layout.directory + " and the database to start anew");
     reader_ = shared_.log->reader();
     intent_.speaks_of(shared_.layout.db);
     if (!last->syncing) TANIST_TRY(compare_with_note(*last));
@@ -97,9 +94,8 @@ Status ApplyLoop::compare_with_note(const Intent& last) {
         .written_ns = same_boot ? intent_written_ns() : 0,
         .at = (same_boot ? last.done : last.durable).position.lsn,
         .through = same_boot ? last.target.position.lsn : shared_.log->end().position.lsn};
-    Result<std::string> happened = why_not_ours(**database, *reader_, note);
-    if (!happened) return std::move(happened).error();
-    return happened->empty() ? ok_status() : begin_anew(*happened);
+    std::string happened = TANIST_TRY(why_not_ours(**database, *reader_, note));
+    return happened.empty() ? ok_status() : begin_anew(happened);
 }
 
 // From here on only a sync can continue, also after a restart.
@@ -138,8 +134,12 @@ void ApplyLoop::look_after_database(bool idle) {
     } else if (found) {
         static_cast<void>(open_applier());  // the sync replaces what cannot be opened
     }
+    need_sync(not_ours_);
+}
+
+void ApplyLoop::need_sync(const std::string& reason) {
     stuck_ = true;
-    shared_.to_net.put(receiver_event::NeedsSync{not_ours_});
+    shared_.to_net.put(receiver_event::NeedsSync{reason});
 }
 
 std::string ApplyLoop::why_log_does_not_fit(const LogPoint& at) {
@@ -153,9 +153,7 @@ std::string ApplyLoop::why_log_does_not_fit(const LogPoint& at) {
 }
 
 Status ApplyLoop::open_applier() {
-    auto applier = Applier::open(shared_.api, shared_.layout.db, intent_, *reader_);
-    if (!applier) return std::move(applier).error();
-    applier_ = std::move(applier).value();
+    applier_ = TANIST_TRY(Applier::open(shared_.api, shared_.layout.db, intent_, *reader_));
     has_database_.store(true);
     if (auto file = stat_path(shared_.layout.db)) database_ = *file;
     if (const std::optional<RecordHeader> last = applier_->waits_for()) {
@@ -289,23 +287,18 @@ void ApplyLoop::apply_what_is_due() {
     if (retry_) shared_.control.set_problem("");
     retry_ = false;
     tell_applied();
-    if (outcome->needs_sync) {
-        stuck_ = true;
-        shared_.to_net.put(receiver_event::NeedsSync{outcome->sync_reason});
-    }
+    if (outcome->needs_sync) need_sync(outcome->sync_reason);
 }
 
 // From here on the database must not change, because the sync relies on pages that it finds in
 // place.
-void ApplyLoop::handle(apply_command::SyncBegan& command) {
+void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     if (!syncing_) apply_what_is_due();
     syncing_ = true;
     asks_in_flight_ = 0;
     end_.reset();
-    auto sink =
-        SyncSink::open(shared_.api, shared_.layout.db, shared_.layout.base(), shared_.staged_form);
-    if (!sink) return sync_failed(sink.error());
-    sink_ = std::move(sink).value();
+    sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
+                                       shared_.staged_form);
     Status begun = sink_->begin(command.begin, applier_ ? &applier_->handle() : nullptr);
     if (!begun) return sync_failed(begun.error());
     progress_.begin("delta sync of " + shared_.layout.db);
@@ -328,7 +321,7 @@ void ApplyLoop::ask_more() {
     progress_.update(now.bytes_done, now.bytes_total, now.bytes_received);
 }
 
-void ApplyLoop::handle(apply_command::SyncGot& command) {
+void ApplyLoop::handle(receiver_action::SyncGotPages& command) {
     if (!syncing_ || !sink_) return;
     if (auto got = sink_->got(command.pages); !got) return sync_failed(got.error());
     if (!command.pages.last) return;
@@ -336,13 +329,13 @@ void ApplyLoop::handle(apply_command::SyncGot& command) {
     ask_more();
 }
 
-void ApplyLoop::handle(apply_command::SyncComplete& command) {
+void ApplyLoop::handle(receiver_action::SyncComplete& command) {
     if (!sink_) return;
     end_ = command.end;
     sync_reader_ = shared_.sync_log->reader();
 }
 
-void ApplyLoop::handle(apply_command::SyncAborted&) {
+void ApplyLoop::handle(receiver_action::SyncAborted&) {
     if (!syncing_) return;
     syncing_ = false;
     sink_.reset();
@@ -358,10 +351,7 @@ void ApplyLoop::sync_failed(const Error& error) {
     shared_.control.set_problem("delta sync failed: " + error.message);
     shared_.control->sync_total_bytes.store(0);
     progress_.end("failed: " + error.message);
-    if (shared_.installing.load()) {
-        stuck_ = true;
-        shared_.to_net.put(receiver_event::NeedsSync{error.message});
-    }
+    if (shared_.installing.load()) need_sync(error.message);
     shared_.to_net.put(receiver_event::SyncFailed{error.message});
 }
 
@@ -414,10 +404,8 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     shared_.control->sync_total_bytes.store(0);
     if (!applier_) {
         if (auto opened = open_applier(); !opened) {
-            stuck_ = true;
             shared_.control.set_problem(opened.error().message);
-            shared_.to_net.put(receiver_event::NeedsSync{opened.error().message});
-            return;
+            return need_sync(opened.error().message);
         }
     }
     shared_.installing.store(false);
@@ -429,7 +417,7 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
 }
 
 // Nothing is applied meanwhile, so all pages are of one moment.
-void ApplyLoop::handle(apply_command::Compare& command) {
+void ApplyLoop::handle(receiver_action::Compare& command) {
     receiver_event::Compared answer{command.session, applied().position.lsn, {}};
     if (!applier_ || syncing_ || stuck_) return shared_.to_net.put(std::move(answer));
     auto pages = PageReader::open(applier_->handle());

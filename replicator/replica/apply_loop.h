@@ -37,12 +37,12 @@ class ApplyLoop {
   private:
     void run();
     void handle(apply_command::Apply& command);
-    void handle(apply_command::SyncBegan& command);
-    void handle(apply_command::SyncGot& command);
-    void handle(apply_command::SyncComplete& command);
-    void handle(apply_command::SyncAborted& command);
+    void handle(receiver_action::SyncBegan& command);
+    void handle(receiver_action::SyncGotPages& command);
+    void handle(receiver_action::SyncComplete& command);
+    void handle(receiver_action::SyncAborted& command);
     void handle(apply_command::SyncLogKept& command);
-    void handle(apply_command::Compare& command);
+    void handle(receiver_action::Compare& command);
     void maintain(bool idle);
     void apply_what_is_due();
     Lsn due();
@@ -51,6 +51,7 @@ class ApplyLoop {
     void install_failed(const Error& error);
     void sync_failed(const Error& error);
     void end_sync();
+    void need_sync(const std::string& reason);
     Status open_applier();
     Status compare_with_note(const Intent& last);
     void look_after_database(bool idle);

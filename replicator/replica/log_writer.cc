@@ -53,15 +53,15 @@ bool LogWriter::may_append_here(const std::deque<StoreCommand>& commands) const 
     }
     uint64_t bytes = 0;
     for (const StoreCommand& command : commands) {
-        if (const auto* part = std::get_if<store_command::Part>(&command)) {
+        if (const auto* part = std::get_if<receiver_action::AppendPart>(&command)) {
             bytes += part->bytes.size();
-        } else if (!std::holds_alternative<store_command::Begin>(command) &&
-                   !std::holds_alternative<store_command::Finish>(command)) {
+        } else if (!std::holds_alternative<receiver_action::AppendBegin>(command) &&
+                   !std::holds_alternative<receiver_action::AppendFinish>(command)) {
             return false;
         }
     }
     return bytes <= kHereBytesMax && !commands.empty() &&
-           std::holds_alternative<store_command::Finish>(commands.back());
+           std::holds_alternative<receiver_action::AppendFinish>(commands.back());
 }
 
 bool LogWriter::append_here(std::deque<StoreCommand>& commands) {
@@ -102,7 +102,7 @@ void LogWriter::fail(const Error& error) {
     to_net_.push_back(receiver_event::AppendFailed{error.message, error.code == Errc::no_space});
 }
 
-void LogWriter::handle(store_command::Begin& command) {
+void LogWriter::handle(receiver_action::AppendBegin& command) {
     if (failed_) return;
     // Records before a long record must not wait until the long one is durable.
     if (command.header.payload_bytes > kTellWritten) publish_durable();
@@ -112,12 +112,10 @@ void LogWriter::handle(store_command::Begin& command) {
     if (!begun) fail(begun.error());
 }
 
-void LogWriter::handle(store_command::Part& command) {
+void LogWriter::handle(receiver_action::AppendPart& command) {
     if (failed_) return;
-    if (auto written = shared_.appended_to().write(command.bytes); !written) {
-        fail(written.error());
-        return;
-    }
+    if (auto written = shared_.appended_to().write(command.bytes); !written)
+        return fail(written.error());
     taken_bytes_ += command.bytes.size();
     if (taken_bytes_ < kTellWritten) return;
     to_net_.push_back(receiver_event::Written{taken_bytes_});
@@ -125,13 +123,11 @@ void LogWriter::handle(store_command::Part& command) {
     taken_bytes_ = 0;
 }
 
-void LogWriter::handle(store_command::Finish& command) {
+void LogWriter::handle(receiver_action::AppendFinish& command) {
     if (failed_) return;
     open_ = false;
-    if (auto finished = shared_.appended_to().finish_received(command.header); !finished) {
-        fail(finished.error());
-        return;
-    }
+    if (auto finished = shared_.appended_to().finish_received(command.header); !finished)
+        return fail(finished.error());
     appended_ = true;
     taken_bytes_ = 0;
     unsynced_bytes_ += command.header.record_bytes();
@@ -140,30 +136,27 @@ void LogWriter::handle(store_command::Finish& command) {
                                                command.header.chain});
 }
 
-void LogWriter::handle(store_command::Abandon&) {
+void LogWriter::handle(receiver_action::AppendAbandon&) {
     Log& log = shared_.appended_to();
     if (!failed_) log.abandon();
     failed_ = false;
     open_ = false;
     taken_bytes_ = 0;
     LogPoint end = log.base();
-    if (auto last = log.last()) end = {last->position(), last->chain};
+    if (auto last = log.last()) end = last->point();
     to_net_.push_back(receiver_event::AppendAbandoned{end});
 }
 
 // The earlier log stays, and its records are made durable if that is possible. A failure is
 // ignored, because a sync also repairs a log that cannot be written.
-void LogWriter::handle(store_command::BeginSyncLog& command) {
+void LogWriter::handle(receiver_action::BeginSyncLog& command) {
     if (appended_ && !failed_ && !open_) static_cast<void>(sync_appended());
     begin_other_log();
-    if (auto begun = shared_.begin_sync_log(command.base); !begun) {
-        fail(begun.error());
-        return;
-    }
+    if (auto begun = shared_.begin_sync_log(command.base); !begun) return fail(begun.error());
     to_net_.push_back(receiver_event::SyncLogBegun{command.number});
 }
 
-void LogWriter::handle(store_command::DropSyncLog&) {
+void LogWriter::handle(receiver_action::DropSyncLog&) {
     if (!shared_.sync_log) return;
     begin_other_log();
     // The next sync removes what remains of the log.
@@ -177,7 +170,7 @@ void LogWriter::begin_other_log() {
     taken_bytes_ = unsynced_bytes_ = 0;
 }
 
-void LogWriter::handle(store_command::KeepSyncLog&) { keep_sync_log(); }
+void LogWriter::handle(receiver_action::KeepSyncLog&) { keep_sync_log(); }
 
 void LogWriter::keep_sync_log() {
     auto kept = shared_.keep_sync_log();
@@ -191,7 +184,7 @@ void LogWriter::keep_sync_log() {
 }
 
 // If the first answer was slow, the primary asks again and the log exists already.
-void LogWriter::handle(store_command::Create& command) {
+void LogWriter::handle(receiver_action::Adopt& command) {
     Status opened = shared_.log ? ok_status() : shared_.open_log(command.group);
     if (!opened) {
         problem_told_ = true;
@@ -230,13 +223,12 @@ Status LogWriter::sync_appended() {
     const Instant begun = boot_now();
     Log& log = shared_.appended_to();
     TANIST_TRY(log.publish());
-    auto synced = log.sync();
-    if (!synced) return std::move(synced).error();
+    auto synced = TANIST_TRY(log.sync());
     appended_ = false;
     synced_ = boot_now();
     sync_took_ = synced_ - begun;
     batch_bytes_ = std::exchange(unsynced_bytes_, 0);
-    const uint64_t lsn = synced->position.lsn.value;
+    const uint64_t lsn = synced.position.lsn.value;
     const bool of_sync = shared_.sync_log != nullptr;
     if (of_sync) {
         shared_.sync_durable_lsn.store(lsn);
@@ -244,7 +236,7 @@ Status LogWriter::sync_appended() {
         shared_.durable_lsn.store(lsn);
         shared_.control->durable_lsn.store(lsn, std::memory_order_relaxed);
     }
-    to_net_.push_back(receiver_event::Durable{synced->position.lsn, of_sync});
+    to_net_.push_back(receiver_event::Durable{synced.position.lsn, of_sync});
     return ok_status();
 }
 

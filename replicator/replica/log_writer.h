@@ -36,14 +36,14 @@ class LogWriter {
   private:
     void run();
     bool may_append_here(const std::deque<StoreCommand>& commands) const;
-    void handle(store_command::Begin& command);
-    void handle(store_command::Part& command);
-    void handle(store_command::Finish& command);
-    void handle(store_command::Abandon& command);
-    void handle(store_command::BeginSyncLog& command);
-    void handle(store_command::DropSyncLog& command);
-    void handle(store_command::KeepSyncLog& command);
-    void handle(store_command::Create& command);
+    void handle(receiver_action::AppendBegin& command);
+    void handle(receiver_action::AppendPart& command);
+    void handle(receiver_action::AppendFinish& command);
+    void handle(receiver_action::AppendAbandon& command);
+    void handle(receiver_action::BeginSyncLog& command);
+    void handle(receiver_action::DropSyncLog& command);
+    void handle(receiver_action::KeepSyncLog& command);
+    void handle(receiver_action::Adopt& command);
     void fail(const Error& error);
     void rest_in_storm();
     bool make_durable();

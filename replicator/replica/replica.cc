@@ -51,15 +51,9 @@ struct Replica::State {
 };
 
 Status Replica::State::open(bool replace) {
-    auto made = set_up_replica(shared.layout, replace);
-    if (!made) return std::move(made).error();
-    shared.node = std::move(made).value();
-    auto key = load_or_create_identity(shared.layout.identity());
-    if (!key) return std::move(key).error();
-    shared.identity = *key;
-    auto block = Control::open(shared.layout.control(), true, false);
-    if (!block) return std::move(block).error();
-    shared.control = std::move(block).value();
+    shared.node = TANIST_TRY(set_up_replica(shared.layout, replace));
+    shared.identity = TANIST_TRY(load_or_create_identity(shared.layout.identity()));
+    shared.control = TANIST_TRY(Control::open(shared.layout.control(), true, false));
     shared.control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
     shared.control->engine_pid.store(static_cast<uint32_t>(process_id()));
     shared.control->engine_beat_ns.store(boot_now().ns);
@@ -77,11 +71,10 @@ Status Replica::State::open(bool replace) {
     TANIST_TRY(remove_path(shared.layout.archived()));
     TANIST_TRY(remove_path(shared.layout.verified()));  // valid only on a primary
     if (shared.node.group.is_zero()) return ok_status();
-    auto settled =
-        settle_unfinished_sync(shared.api, shared.layout, shared.settings, shared.node.group);
-    if (!settled) return std::move(settled).error();
+    const bool settled = TANIST_TRY(
+        settle_unfinished_sync(shared.api, shared.layout, shared.settings, shared.node.group));
     // The durable LSN of the earlier log says nothing about this one.
-    if (*settled) shared.control->durable_lsn.store(0);
+    if (settled) shared.control->durable_lsn.store(0);
     return shared.open_log(shared.node.group);
 }
 
@@ -131,7 +124,7 @@ Result<std::unique_ptr<Replica>> Replica::start(const SqliteApi& api, ReplicaOpt
 
 Replica::Replica(std::unique_ptr<State> state) : state_(std::move(state)) {}
 
-Replica::~Replica() { stop(Nanos(0)); }
+Replica::~Replica() { stop(); }
 
 Result<Lsn> Replica::hold(bool held) {
     ReplicaShared& shared = state_->shared;
@@ -169,7 +162,7 @@ Result<std::unique_ptr<Log>> Replica::finish() {
     if (shared.sync_log && !shared.installing.load()) TANIST_TRY(shared.drop_sync_log());
     const LogPoint end = shared.log->end();
     const LogPoint at = state_->apply.applied();
-    stop(Nanos(0));
+    stop();
     if (shared.layout.is_group() && !path_exists(shared.layout.follows())) {
         return Error{Errc::refused, "the databases of " + shared.layout.root() +
                                         " were never made from its pack; see: tanist status"};
@@ -180,7 +173,7 @@ Result<std::unique_ptr<Log>> Replica::finish() {
                                     ": it needs a sync from a primary and cannot become one"};
 }
 
-void Replica::stop(Nanos) {
+void Replica::stop() {
     if (state_->stopped) return;
     state_->stopped = true;
     state_->shared.control->engine_state.store(static_cast<uint32_t>(EngineState::draining));

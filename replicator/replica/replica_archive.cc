@@ -19,26 +19,23 @@ class ReplicaDatabase final : public LiveDatabase {
         const Instant heard{shared_.control->primary_heard_ns.load()};
         if (boot_now() - heard > limits::kPeerSilentAfter) return not_now();
         version_ = shared_.database_version.load();
-        const Result<Intent> intent = read_intent();
-        if (!intent) return intent.error();
-        return intent->done;
+        const Intent intent = TANIST_TRY(read_intent());
+        return intent.done;
     }
 
     Status read(const std::function<Status(PageReader&)>& work) override {
         const std::lock_guard lock(shared_.database_in_use);
         if (!follows()) return not_now();
-        const auto handle = SqliteHandle::open(shared_.api, shared_.layout.db, {});
-        if (!handle) return handle.error();
-        Result<PageReader> pages = PageReader::open(**handle);
+        const auto handle = TANIST_TRY(SqliteHandle::open(shared_.api, shared_.layout.db, {}));
+        Result<PageReader> pages = PageReader::open(*handle);
         return pages ? work(*pages) : pages.error();
     }
 
     Result<LogPoint> at_most(const Pause& pause) override {
-        const Result<Intent> intent = read_intent();
-        if (!intent) return intent.error();
+        const Intent intent = TANIST_TRY(read_intent());
         TANIST_TRY(pause(kForeignWriteNoticed));
         if (!follows()) return not_now();
-        return intent->target;
+        return intent.target;
     }
 
   private:
@@ -51,9 +48,8 @@ class ReplicaDatabase final : public LiveDatabase {
 
     Result<Intent> read_intent() const {
         if (!follows()) return not_now();
-        const Result<IntentFile> file = IntentFile::open(shared_.layout.intent());
-        if (!file) return file.error();
-        const std::optional<Intent> intent = file->read();
+        const IntentFile file = TANIST_TRY(IntentFile::open(shared_.layout.intent()));
+        const std::optional<Intent> intent = file.read();
         if (!intent || intent->syncing || intent->boot != boot_id()) return not_now();
         return *intent;
     }

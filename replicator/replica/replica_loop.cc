@@ -141,9 +141,19 @@ void ReplicaLoop::step(const ReceiverEvent& event) {
     store_or_hand_over();
 }
 
+// An action without a function of its own goes to the store thread or the apply thread unchanged.
+template <class Command>
+void ReplicaLoop::act(Command& command) {
+    if constexpr (std::is_convertible_v<Command, StoreCommand>) {
+        to_store_.push_back(std::move(command));
+    } else {
+        shared_.to_apply.put(std::move(command));
+    }
+}
+
 void ReplicaLoop::perform_all(const ReceiverEvent& event) {
-    auto actions = receiver_->step(event, boot_now());
-    for (ReceiverAction& action : actions) perform(action);
+    for (ReceiverAction& action : receiver_->step(event, boot_now()))
+        std::visit([this](auto& a) { act(a); }, action);
 }
 
 // For stored records the receiver returns only messages. It returns commands only after a failure.
@@ -156,10 +166,6 @@ void ReplicaLoop::store_or_hand_over() {
         store_.applies_now();
     }
     store_.hand_over(to_store_);
-}
-
-void ReplicaLoop::perform(ReceiverAction& action) {
-    std::visit([this](auto& a) { act(a); }, action);
 }
 
 void ReplicaLoop::send(LinkId to, const Message& message) {
@@ -206,48 +212,34 @@ void ReplicaLoop::act(receiver_action::Send& action) {
                                             [&] { send(action.to, action.message); });
 }
 
+Status ReplicaLoop::keep_node(const NodeFile& node) {
+    const Status written = write_node_file(shared_.layout.node(), node);
+    if (!written) shared_.control.set_problem(written.error().message);
+    TANIST_TRY(written);
+    shared_.node = node;
+    shared_.control->epoch.store(node.epoch.value);
+    return ok_status();
+}
+
 void ReplicaLoop::act(receiver_action::Adopt& action) {
     NodeFile node = shared_.node;
     node.cluster = action.cluster;
     node.group = action.group;
     node.epoch = std::max(node.epoch, action.epoch);
-    if (auto written = write_node_file(shared_.layout.node(), node); !written) {
-        shared_.control.set_problem(written.error().message);
-        shared_.to_net.put(receiver_event::NotAdopted{written.error().message});
-        return;
-    }
-    shared_.node = node;
-    shared_.control->epoch.store(node.epoch.value);
-    to_store_.push_back(store_command::Create{node.group});
+    if (const Status kept = keep_node(node); !kept)
+        return shared_.to_net.put(receiver_event::NotAdopted{kept.error().message});
+    to_store_.push_back(action);
 }
 
 void ReplicaLoop::act(receiver_action::PersistEpoch& action) {
     NodeFile node = shared_.node;
     node.epoch = action.epoch;
-    if (auto written = write_node_file(shared_.layout.node(), node); !written) {
-        shared_.control.set_problem(written.error().message);
-        return;
-    }
-    shared_.node = node;
-    shared_.control->epoch.store(node.epoch.value);
-    shared_.to_net.put(receiver_event::EpochDurable{action.epoch});
-}
-
-void ReplicaLoop::act(receiver_action::AppendBegin& action) {
-    to_store_.push_back(store_command::Begin{action.header});
+    if (keep_node(node)) shared_.to_net.put(receiver_event::EpochDurable{action.epoch});
 }
 
 void ReplicaLoop::act(receiver_action::AppendPart& action) {
-    to_store_.push_back(
-        store_command::Part{action.decoded ? action.decoded : frame_, action.bytes});
-}
-
-void ReplicaLoop::act(receiver_action::AppendFinish& action) {
-    to_store_.push_back(store_command::Finish{action.header});
-}
-
-void ReplicaLoop::act(receiver_action::AppendAbandon&) {
-    to_store_.push_back(store_command::Abandon{});
+    if (!action.frame) action.frame = frame_;
+    to_store_.push_back(std::move(action));
 }
 
 void ReplicaLoop::act(receiver_action::CommittedUpTo& action) {
@@ -261,17 +253,13 @@ void ReplicaLoop::act(receiver_action::CommittedUpTo& action) {
 // An installed sync discards the earlier log. Records that the new primary does not have are saved
 // first.
 void ReplicaLoop::act(receiver_action::BeginSyncLog& action) {
-    begins_ = {action.base, action.number};
+    begins_ = action;
     check_tail();
 }
 
 void ReplicaLoop::act(receiver_action::DropSyncLog&) {
     tail_check_ = {};
-    to_store_.push_back(store_command::DropSyncLog{});
-}
-
-void ReplicaLoop::act(receiver_action::KeepSyncLog&) {
-    to_store_.push_back(store_command::KeepSyncLog{});
+    to_store_.push_back(receiver_action::DropSyncLog{});
 }
 
 void ReplicaLoop::check_tail() {
@@ -304,24 +292,9 @@ void ReplicaLoop::go_on_with_sync() {
     to_store_.push_back(begins_);
 }
 
-void ReplicaLoop::act(receiver_action::SyncBegan& action) {
-    shared_.to_apply.put(apply_command::SyncBegan{action.begin});
-}
-
 void ReplicaLoop::act(receiver_action::SyncGotPages& action) {
-    shared_.to_apply.put(apply_command::SyncGot{frame_, std::move(action.pages)});
-}
-
-void ReplicaLoop::act(receiver_action::SyncComplete& action) {
-    shared_.to_apply.put(apply_command::SyncComplete{action.end});
-}
-
-void ReplicaLoop::act(receiver_action::SyncAborted&) {
-    shared_.to_apply.put(apply_command::SyncAborted{});
-}
-
-void ReplicaLoop::act(receiver_action::Compare& action) {
-    shared_.to_apply.put(apply_command::Compare{action.session, std::move(action.ask)});
+    action.frame = frame_;
+    shared_.to_apply.put(std::move(action));
 }
 
 void ReplicaLoop::act(receiver_action::PrimaryHeard& action) {

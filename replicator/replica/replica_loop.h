@@ -33,26 +33,20 @@ class ReplicaLoop {
     void step(const ReceiverEvent& event);
     void perform_all(const ReceiverEvent& event);
     void store_or_hand_over();
-    void perform(ReceiverAction& action);
+    template <class Command>
+    void act(Command& command);
     void act(receiver_action::Send& action);
     void act(receiver_action::Adopt& action);
     void act(receiver_action::PersistEpoch& action);
-    void act(receiver_action::AppendBegin& action);
     void act(receiver_action::AppendPart& action);
-    void act(receiver_action::AppendFinish& action);
-    void act(receiver_action::AppendAbandon& action);
     void act(receiver_action::CommittedUpTo& action);
     void act(receiver_action::BeginSyncLog& action);
     void act(receiver_action::DropSyncLog& action);
-    void act(receiver_action::KeepSyncLog& action);
-    void act(receiver_action::SyncBegan& action);
     void act(receiver_action::SyncGotPages& action);
-    void act(receiver_action::SyncComplete& action);
-    void act(receiver_action::SyncAborted& action);
-    void act(receiver_action::Compare& action);
     void act(receiver_action::PrimaryHeard& action);
     void act(receiver_action::Report& action);
     void act(receiver_action::Alarm& action);
+    Status keep_node(const NodeFile& node);
     void send(LinkId to, const Message& message);
     bool admitted(const Incoming& incoming, const Envelope& envelope, const Body& body);
     void publish_view();
@@ -67,10 +61,10 @@ class ReplicaLoop {
     PeerAuth* peer_auth_ = nullptr;  // the host's
     std::unique_ptr<Receiver> receiver_;
     TailCheck tail_check_;
-    store_command::BeginSyncLog begins_;  // sent once the tail is checked
-    std::deque<StoreCommand> to_store_;   // from the event being handled
-    Frame frame_;                         // keeps the bytes of the message being handled
-    LagHistory history_;                  // of the primary's log
+    receiver_action::BeginSyncLog begins_;  // sent once the tail is checked
+    std::deque<StoreCommand> to_store_;     // from the event being handled
+    Frame frame_;                           // keeps the bytes of the message being handled
+    LagHistory history_;                    // of the primary's log
     std::string told_state_;
     std::string told_refusal_;
     Position synced_, synced_kept_;  // see primary_synced.h

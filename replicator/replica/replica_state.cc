@@ -8,19 +8,16 @@
 namespace tanist {
 
 Status ReplicaShared::open_log(GroupId group) {
-    auto options = log_options(layout, settings);
-    if (!options) return std::move(options).error();
-    auto opened = Log::open(layout.log(), group, *options);
-    if (!opened) return std::move(opened).error();
-    log = std::move(opened).value();
-    if (options->seal) staged_form = StagedForm(options->cipher);
+    const LogOptions options = TANIST_TRY(log_options(layout, settings));
+    log = TANIST_TRY(Log::open(layout.log(), group, options));
+    if (options.seal) staged_form = StagedForm(options.cipher);
     uint64_t end = log->end().position.lsn.value;
     log_was_cut = control->durable_lsn.load() > end;
     durable_lsn.store(end);
     control->durable_lsn.store(end);
     log_is_open.store(true, std::memory_order_release);
     if (settings.archive.location && !archiver) {
-        archiver = archiver_of_replica(*this, group, *options);
+        archiver = archiver_of_replica(*this, group, options);
         archiver->start();
     }
     return ok_status();
@@ -38,11 +35,8 @@ LogPoint ReplicaShared::log_end() const {
 
 Status ReplicaShared::begin_sync_log(const LogPoint& base) {
     sync_log.reset();
-    auto options = log_options(layout, settings);
-    if (!options) return std::move(options).error();
-    auto begun = sync_files().begin(log->group(), base, *options);
-    if (!begun) return std::move(begun).error();
-    sync_log = std::move(begun).value();
+    const LogOptions options = TANIST_TRY(log_options(layout, settings));
+    sync_log = TANIST_TRY(sync_files().begin(log->group(), base, options));
     sync_durable_lsn.store(base.position.lsn.value);
     return ok_status();
 }

@@ -22,59 +22,21 @@
 
 namespace tanist {
 
-// net -> store: what to do with the log. `frame` keeps the memory of `bytes` alive.
-namespace store_command {
-struct Begin {
-    RecordHeader header;
-};
-struct Part {
-    Frame frame;
-    ByteView bytes;
-};
-struct Finish {
-    RecordHeader header;
-};
-struct Abandon {};
-// A delta sync begins. Records go to its own log until one of the next two commands.
-struct BeginSyncLog {
-    LogPoint base;
-    uint64_t number = 0;
-};
-struct DropSyncLog {};
-struct KeepSyncLog {};
-struct Create {  // adopted: create the log
-    GroupId group;
-};
-}  // namespace store_command
-using StoreCommand =
-    std::variant<store_command::Begin, store_command::Part, store_command::Finish,
-                 store_command::Abandon, store_command::BeginSyncLog, store_command::DropSyncLog,
-                 store_command::KeepSyncLog, store_command::Create>;
+// net -> store: the Receiver's actions that concern the log. Adopt creates the log.
+using StoreCommand = std::variant<receiver_action::AppendBegin, receiver_action::AppendPart,
+                                  receiver_action::AppendFinish, receiver_action::AppendAbandon,
+                                  receiver_action::BeginSyncLog, receiver_action::DropSyncLog,
+                                  receiver_action::KeepSyncLog, receiver_action::Adopt>;
 
-// net, store -> apply.
+// net, store -> apply: these two, and the Receiver's actions that concern the database.
 namespace apply_command {
-struct Apply {};  // more records may be applied
-struct SyncBegan {
-    SyncBegin begin;
-};
-struct SyncGot {
-    Frame frame;
-    SyncPages pages;
-};
-struct SyncComplete {
-    SyncEnd end;
-};
-struct SyncAborted {};
+struct Apply {};        // more records may be applied
 struct SyncLogKept {};  // from store: the installed sync's log is now the log
-struct Compare {
-    uint64_t session = 0;
-    SyncAsk ask;
-};
 }  // namespace apply_command
 using ApplyCommand =
-    std::variant<apply_command::Apply, apply_command::SyncBegan, apply_command::SyncGot,
-                 apply_command::SyncComplete, apply_command::SyncAborted,
-                 apply_command::SyncLogKept, apply_command::Compare>;
+    std::variant<apply_command::Apply, apply_command::SyncLogKept, receiver_action::SyncBegan,
+                 receiver_action::SyncGotPages, receiver_action::SyncComplete,
+                 receiver_action::SyncAborted, receiver_action::Compare>;
 
 struct ReplicaShared {
     ReplicaShared(const SqliteApi& sqlite, Layout files, Settings s)

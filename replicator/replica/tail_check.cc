@@ -19,7 +19,7 @@ bool TailCheck::answered(const History& theirs, Log& log) {
     if (theirs.asked == log.base().position.lsn) {
         ours = log.base();
     } else if (auto header = log.reader()->header_of(theirs.asked)) {
-        ours = LogPoint{header->position(), header->chain};
+        ours = header->point();
     }
     search_->answer(theirs, ours);
     return true;

@@ -13,15 +13,11 @@ namespace {
 
 Status finish_database(const SqliteApi& api, const Layout& layout, const Settings& settings,
                        GroupId group, const std::string& log_directory, IntentFile& intent) {
-    auto options = log_options(layout, settings);
-    if (!options) return std::move(options).error();
-    auto log = Log::open(log_directory, group, *options);
-    if (!log) return std::move(log).error();
-    const StagedForm form = options->seal ? StagedForm(options->cipher) : StagedForm();
-    const std::unique_ptr<LogReader> reader = (*log)->reader();
-    auto finished = SyncSink::finish_install(api, layout.db, layout.base(), form, *reader, intent);
-    if (!finished) return std::move(finished).error();
-    return ok_status();
+    const LogOptions options = TANIST_TRY(log_options(layout, settings));
+    auto log = TANIST_TRY(Log::open(log_directory, group, options));
+    const StagedForm form = options.seal ? StagedForm(options.cipher) : StagedForm();
+    const std::unique_ptr<LogReader> reader = log->reader();
+    return SyncSink(api, layout.db, layout.base(), form).finish_install(*reader, intent);
 }
 
 bool may_pass(Errc code) {
@@ -44,13 +40,12 @@ Result<bool> settle_unfinished_sync(const SqliteApi& api, const Layout& layout,
     auto plan = read_install_plan(layout.base());
     if (!plan && may_pass(plan.error().code)) return std::move(plan).error();
     if (!plan) return drop();
-    auto intent = IntentFile::open(layout.intent());
-    if (!intent) return std::move(intent).error();
-    const std::optional<Intent> last = intent->read();
+    auto intent = TANIST_TRY(IntentFile::open(layout.intent()));
+    const std::optional<Intent> last = intent.read();
     const bool there = last && !last->syncing && last->done == plan->end;
     if (!there && !(last && last->syncing)) return drop();  // the install had not begun
     if (!there) {
-        Status done = finish_database(api, layout, settings, group, files.path(), *intent);
+        Status done = finish_database(api, layout, settings, group, files.path(), intent);
         if (!done && may_pass(done.error().code)) {
             return Error(done.error()).in("a sync is half installed, and cannot be finished now");
         }

@@ -2,6 +2,8 @@
 
 #include <bit>
 
+#include "replicator/base/limits.h"
+
 namespace tanist {
 namespace {
 
@@ -73,10 +75,6 @@ WalChecksum checksum(ByteView bytes, WalChecksum seed) {
     return checksum_words<kSwap>(bytes, seed);
 }
 
-bool is_page_size(uint32_t bytes) {
-    return std::has_single_bit(bytes) && bytes >= 512 && bytes <= 65536;
-}
-
 }  // namespace
 
 WalChecksum wal_checksum(ByteView bytes, WalChecksum seed, bool big_endian) {
@@ -98,7 +96,7 @@ Result<WalHeader> decode_wal_header(ByteView bytes) {
     header.checkpoint_sequence = load_be32(at + 12);
     header.salt = {load_be32(at + 16), load_be32(at + 20)};
     header.checksum = {load_be32(at + 24), load_be32(at + 28)};
-    if (!is_page_size(header.page_bytes)) {
+    if (!limits::is_page_size(header.page_bytes)) {
         return Error{Errc::corrupt, "impossible page size " + std::to_string(header.page_bytes)};
     }
     const WalChecksum sum =

@@ -31,6 +31,16 @@ double seconds_since(int64_t then_ns, Instant now) {
     return seconds(static_cast<uint64_t>(std::max<int64_t>(now.ns - then_ns, 0)));
 }
 
+// Null if `then_ns` is not set.
+Json seconds_ago(int64_t then_ns, Instant now) {
+    return then_ns == 0 ? Json() : Json(seconds_since(then_ns, now));
+}
+
+// A path may have bytes that are not UTF-8.
+std::string one_line_text(const Json& json) {
+    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+}
+
 Json lag(uint64_t end, uint64_t reached, uint64_t bytes, uint64_t ns) {
     uint64_t behind = end > reached ? end - reached : 0;
     return {{"transactions", behind},
@@ -55,19 +65,11 @@ Json peer_json(const PeerReport& peer, bool late, uint64_t end, Instant now, boo
               {"applied", peer.applied.value},
               {"late", late},
               {"lag", known ? lag(end, reached.value, peer.lag_bytes, peer.lag_ns) : Json()}};
-    json["heard_seconds_ago"] =
-        peer.heard_ns == 0 ? Json() : Json(seconds_since(peer.heard_ns, now));
+    json["heard_seconds_ago"] = seconds_ago(peer.heard_ns, now);
     if (live && peer.state == PeerState::syncing)
         json["sync"] = {{"done_bytes", peer.sync_done_bytes},
                         {"total_bytes", peer.sync_total_bytes}};
     return json;
-}
-
-std::vector<PeerReport> peers_of(const Control& control) {
-    std::vector<PeerReport> peers;
-    size_t count = std::min<size_t>(control->peers.load(), limits::kMembersMax);
-    for (size_t i = 0; i < count; ++i) peers.push_back(control.peer(i));
-    return peers;
 }
 
 // The commits that would be lost if this node were lost now.
@@ -92,9 +94,7 @@ Json commit_rule(const Control& control) {
 // The result of the last comparison of the replicas' databases. Null: there was none.
 Json verified_json(const Layout& layout) {
     constexpr uint64_t kBytesMax = 64 << 10;
-    const Result<Bytes> text = path_exists(layout.verified())
-                                   ? read_file(layout.verified(), kBytesMax)
-                                   : Result<Bytes>(Error{});
+    const Result<Bytes> text = read_file(layout.verified(), kBytesMax);
     if (!text) return {};
     Json json = Json::parse(text->begin(), text->end(), nullptr, false);
     if (!json.is_object() || !json["unix_ns"].is_number_integer()) return {};
@@ -182,11 +182,11 @@ Json degraded_rule(const Control& control) {
 
 void add_primary(Json& json, const Control& control, const Layout& layout, uint64_t end,
                  Instant now, bool live) {
-    std::vector<PeerReport> peers = peers_of(control);
+    const size_t peers = std::min<size_t>(control->peers.load(), limits::kMembersMax);
     Json replicas = Json::array();
     const uint64_t late = control->late_peers.load();
-    for (size_t i = 0; i < peers.size(); ++i) {
-        replicas.push_back(peer_json(peers[i], (late >> i & 1) != 0, end, now, live));
+    for (size_t i = 0; i < peers; ++i) {
+        replicas.push_back(peer_json(control.peer(i), (late >> i & 1) != 0, end, now, live));
     }
     json["replicas"] = replicas;
     json["commits_confirmed"] = {{"committed", control->committed_lsn.load()},
@@ -207,9 +207,8 @@ void add_replica(Json& json, const Control& control, uint64_t applied, Instant n
     const uint64_t delay_ns = control->apply_delay_ns.load();
     const bool held = control->held.load() != 0;
     const bool late = held || delay_ns != 0;
-    int64_t heard = control->primary_heard_ns.load();
     json["primary_end"] = control->primary_lsn.load();
-    json["primary_heard_seconds_ago"] = heard == 0 ? Json() : Json(seconds_since(heard, now));
+    json["primary_heard_seconds_ago"] = seconds_ago(control->primary_heard_ns.load(), now);
     const std::string state = control.text(control->replica_state, sizeof control->replica_state);
     // Without its primary a replica cannot know what it lacks.
     const bool known =
@@ -270,8 +269,7 @@ Json failover_json(Json json, Instant now) {
         json.erase(until);
     }
     const auto set_heard = [&](Json& voter) {
-        const int64_t heard_ns = voter.value("heard_ns", int64_t{0});
-        voter["heard_seconds_ago"] = heard_ns == 0 ? Json() : Json(seconds_since(heard_ns, now));
+        voter["heard_seconds_ago"] = seconds_ago(voter.value("heard_ns", int64_t{0}), now);
         voter.erase("heard_ns");
     };
     for (Json& voter : json["voters"]) set_heard(voter);
@@ -471,7 +469,7 @@ std::string status_with_database(const std::string& status, const Layout& layout
     for (const GroupProblem& problem : read_group_problems(layout)) {
         if (problem.name == name) asked["problem"] = problem.sentence;
     }
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return one_line_text(json);
 }
 
 std::string status_json(const Layout& layout) {
@@ -482,7 +480,7 @@ std::string status_json(const Layout& layout) {
     auto node = read_node_file(layout.node());
     if (!node) {
         json["problem"] = node.error().message;
-        return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+        return one_line_text(json);
     }
     json["role"] = to_string(node->role);
     json["epoch"] = node->epoch.value;
@@ -491,7 +489,7 @@ std::string status_json(const Layout& layout) {
     json["alarm"] = read_alarm(layout);
     if (std::string copy = describe_copy(layout, *node); !copy.empty()) {
         json["problem"] = std::move(copy);
-        return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+        return one_line_text(json);
     }
     auto control = Control::open(layout.control(), false, false);
     if (!control)
@@ -509,16 +507,15 @@ std::string status_json(const Layout& layout) {
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
     if (!listed && json["problem"] == "") json["problem"] = listed.error().message;
     json.erase("operators");  // the status may be open to strangers
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return one_line_text(json);
 }
 
 Result<std::string> membership_json(const Layout& layout) {
-    const Result<NodeFile> node = read_set_up_node(layout);
-    if (!node) return node.error();
+    const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     const Result<Control> control = Control::open(layout.control(), false, false);
     Json json{{"database", layout.named()}};
-    TANIST_TRY(add_members(json, layout, node->role, control ? &*control : nullptr));
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+    TANIST_TRY(add_members(json, layout, node.role, control ? &*control : nullptr));
+    return one_line_text(json);
 }
 
 }  // namespace tanist

@@ -84,10 +84,9 @@ Result<AwsAccount> find_aws_account(const Location& location) {
     if (read) read = config;
     const bool in_file = variable("AWS_ACCESS_KEY_ID").empty();
     if (!in_file && !may_use_environment_keys(location)) {
-        return Error{Errc::invalid,
-                     "a user's file names " + to_string(location) +
-                         ", so root's keys are not sent there; name it in root's --config or "
-                         "environment, or run this as the database's owner"};
+        return invalid("a user's file names " + to_string(location) +
+                       ", so root's keys are not sent there; name it in root's --config or "
+                       "environment, or run this as the database's owner");
     }
     const AwsAccount account{
         .key_id = in_file ? profile["aws_access_key_id"] : variable("AWS_ACCESS_KEY_ID"),
@@ -99,11 +98,10 @@ Result<AwsAccount> find_aws_account(const Location& location) {
                                  variable("AWS_ENDPOINT_URL"), profile["endpoint_url"]}),
         .ca_file = first_given({variable("AWS_CA_BUNDLE"), profile["ca_bundle"]})};
     if (!account.key_id.empty() && !account.secret.empty()) return account;
-    return Error{Errc::invalid,
-                 "no credentials for S3: " +
-                     (read ? keys + " has no keys under [" + name + "]" : read.error().message) +
-                     "; correct that file, or start this process again with AWS_ACCESS_KEY_ID and "
-                     "AWS_SECRET_ACCESS_KEY"};
+    return invalid("no credentials for S3: " +
+                   (read ? keys + " has no keys under [" + name + "]" : read.error().message) +
+                   "; correct that file, or start this process again with AWS_ACCESS_KEY_ID and "
+                   "AWS_SECRET_ACCESS_KEY");
 }
 
 }  // namespace tanist

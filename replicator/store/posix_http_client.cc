@@ -129,7 +129,7 @@ class Transfer {
     Result<ClientReply> run(CURLM* multi, int stop_fd) {
         if (code_ == CURLE_OK) code_ = perform(multi, stop_fd);
         if (code_ == CURLE_ABORTED_BY_CALLBACK) return Error{Errc::busy, "the daemon stops"};
-        if (code_ == CURLE_WRITE_ERROR) return Error{Errc::corrupt, "the reply is too long"};
+        if (code_ == CURLE_WRITE_ERROR) return corrupt("the reply is too long");
         if (code_ != CURLE_OK) {
             return Error{Errc::unreachable,
                          reason_[0] != 0 ? reason_ : curl().easy_strerror(code_)};

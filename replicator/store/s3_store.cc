@@ -76,9 +76,8 @@ class S3Store final : public Store {
             if (token.empty() && !after.empty()) {
                 query += "&start-after=" + encoded(prefix + after, "");
             }
-            const Result<Bytes> page = send("GET", query, {}, 0);
-            if (!page) return page.error();
-            if (!add_page(*page, prefix, objects, token) || objects.size() > kListedMax ||
+            const Bytes page = TANIST_TRY(send("GET", query, {}, 0));
+            if (!add_page(page, prefix, objects, token) || objects.size() > kListedMax ||
                 ++pages > kListPagesMax) {
                 return Error{Errc::io, to_string(location_) +
                                            ": the reply is no listing of S3; check the endpoint"};
@@ -158,15 +157,14 @@ Error s3_error(const ClientReply& reply) {
 std::string s3_target(const std::string& key) { return "/" + encoded(key, "/"); }
 
 Result<ClientReply> send_to_s3(HttpClient& http, const Location& bucket, ClientRequest request) {
-    const Result<AwsAccount> account = find_aws_account(bucket);
-    if (!account) return account.error();
-    request.url = bucket_url(bucket, *account) + request.url;
+    const AwsAccount account = TANIST_TRY(find_aws_account(bucket));
+    request.url = bucket_url(bucket, account) + request.url;
     request.headers.push_back("x-amz-content-sha256: " + sha256_hex(request.body));
     if (!request.body.empty()) request.headers.push_back("content-type: application/octet-stream");
-    if (!account->session_token.empty()) {
-        request.headers.push_back("x-amz-security-token: " + account->session_token);
+    if (!account.session_token.empty()) {
+        request.headers.push_back("x-amz-security-token: " + account.session_token);
     }
-    return http.send(request, {account->ca_file, "", ""}, &*account);
+    return http.send(request, {account.ca_file, "", ""}, &account);
 }
 
 std::unique_ptr<Store> open_s3_store(const Location& location, int stop_fd) {

@@ -31,13 +31,11 @@ class DirectoryStore final : public Store {
     Result<Bytes> get(const std::string& name, size_t bytes_max) override {
         const auto owner = act_as_reader();
         TANIST_TRY(check_way_to(name));
-        const Result<File> file = File::open(root_ + "/" + name, File::Mode::read);
-        if (!file) return file.error();
-        const Result<FileStat> stat = file->stat();
-        if (!stat) return stat.error();
-        if (stat->bytes > bytes_max) return Error{Errc::corrupt, file->path() + " is too long"};
-        Bytes content(stat->bytes);
-        TANIST_TRY(file->read_exactly_at(0, content));
+        const File file = TANIST_TRY(File::open(root_ + "/" + name, File::Mode::read));
+        const FileStat stat = TANIST_TRY(file.stat());
+        if (stat.bytes > bytes_max) return corrupt(file.path() + " is too long");
+        Bytes content(stat.bytes);
+        TANIST_TRY(file.read_exactly_at(0, content));
         return content;
     }
 

@@ -1,7 +1,5 @@
 #include "replicator/sync/install_plan.h"
 
-#include "replicator/base/hash.h"
-#include "replicator/base/log_point.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -17,15 +15,9 @@ std::string path_in(const std::string& directory) { return directory + "/install
 Bytes encode(const InstallPlan& plan) {
     Bytes bytes;
     ByteWriter out(bytes);
-    out.u32(kPlanMagic);
-    out.u32(kPlanVersion);
-    out.u32(plan.replaces ? kPlanReplaces : 0);
-    out.u32(plan.page_bytes);
-    out.u32(plan.db_pages);
-    out.u32(0);
-    encode(plan.base, out);
-    encode(plan.end, out);
-    out.u64(hash64(bytes));
+    out.fields(kPlanMagic, kPlanVersion, plan.replaces ? kPlanReplaces : uint32_t{0});
+    out.fields(plan.page_bytes, plan.db_pages, uint32_t{0}, plan.base, plan.end);
+    out.checksum();
     return bytes;
 }
 
@@ -34,20 +26,16 @@ Bytes encode(const InstallPlan& plan) {
 bool has_install_plan(const std::string& directory) { return path_exists(path_in(directory)); }
 
 Result<InstallPlan> read_install_plan(const std::string& directory) {
-    Result<Bytes> bytes = read_file(path_in(directory), kPlanBytes);
-    if (!bytes) return std::move(bytes).error();
-    ByteReader in(*bytes);
+    Bytes bytes = TANIST_TRY(read_file(path_in(directory), kPlanBytes));
+    ByteReader in(bytes);
     InstallPlan plan;
-    in.u32();
-    in.u32();
-    plan.replaces = in.u32() == kPlanReplaces;
-    plan.page_bytes = in.u32();
-    plan.db_pages = in.u32();
-    in.u32();
-    plan.base = decode_log_point(in);
-    plan.end = decode_log_point(in);
-    if (in.ok() && *bytes == encode(plan)) return plan;
-    return Error{Errc::corrupt, path_in(directory) + " is damaged, or of another version"};
+    uint32_t constant = 0;  // the comparison below checks these
+    uint32_t flags = 0;
+    in.fields(constant, constant, flags, plan.page_bytes, plan.db_pages, constant, plan.base,
+              plan.end);
+    plan.replaces = flags == kPlanReplaces;
+    if (in.ok() && bytes == encode(plan)) return plan;
+    return corrupt(path_in(directory) + " is damaged, or of another version");
 }
 
 Status write_install_plan(const std::string& directory, const InstallPlan& plan) {

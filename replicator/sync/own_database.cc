@@ -19,27 +19,24 @@ class ContentCheck {
 
     // Excludes the pages of later commits, which the database may have or not.
     Status leave_out(const RecordHeader& record) {
-        Result<std::vector<Pgno>> pages = pages_of(record);
-        if (!pages) return std::move(pages).error();
-        for (Pgno pgno : *pages) newer_.insert(pgno.value);
+        const std::vector<Pgno> pages = TANIST_TRY(log_.page_list(record));
+        for (Pgno pgno : pages) newer_.insert(pgno.value);
         db_pages_ = std::min(db_pages_, record.db_pages);
         return ok_status();
     }
     // Whether the database has the record's pages. Call it from the newest commit to older ones.
     Result<bool> has(const RecordHeader& record) {
-        Result<std::vector<Pgno>> pages = pages_of(record);
-        if (!pages) return std::move(pages).error();
+        const std::vector<Pgno> pages = TANIST_TRY(log_.page_list(record));
         db_pages_ = std::min(db_pages_, record.db_pages);
         if (record.page_bytes != reader_.page_bytes()) return false;
         Bytes image(record.page_bytes);
         Bytes present(record.page_bytes);
-        for (uint32_t i = 0; i < pages->size(); ++i) {
-            const uint32_t pgno = (*pages)[i].value;
+        for (uint32_t i = 0; i < pages.size(); ++i) {
+            const uint32_t pgno = pages[i].value;
             if (pgno > db_pages_ || !newer_.insert(pgno).second) continue;
             // A page in the WAL hides the file's page, so it proves nothing about the file.
             if (reader_.is_in_wal(pgno)) continue;
-            const uint64_t at = page_image_offset(record.page_count, record.page_bytes, i);
-            TANIST_TRY(log_.read(record.lsn, kRecordHeaderBytes + at, image));
+            TANIST_TRY(log_.read_image(record, i, image));
             TANIST_TRY(reader_.read(pgno, present));
             if (image != present) return false;
             compared_ += image.size();
@@ -50,26 +47,12 @@ class ContentCheck {
     bool proves_nothing() const { return compared_ == 0; }
 
   private:
-    Result<std::vector<Pgno>> pages_of(const RecordHeader& record) {
-        Bytes list(size_t{record.page_count} * 4);
-        TANIST_TRY(log_.read(record.lsn, kRecordHeaderBytes, list));
-        return decode_page_list(record, list);
-    }
-
     PageReader& reader_;
     LogReader& log_;
     std::unordered_set<uint32_t> newer_;  // older records do not have the last image of these
     uint32_t db_pages_ = UINT32_MAX;
     uint64_t compared_ = 0;
 };
-
-// Whether the record is a commit whose pages went into the database.
-Result<bool> is_applied(LogReader& log, const RecordHeader& record) {
-    if (record.kind != RecordKind::commit || record.encoding != Encoding::raw) return false;
-    Result<bool> aborted = log.is_aborted(record);
-    if (!aborted) return aborted;
-    return !*aborted;
-}
 
 }  // namespace
 
@@ -97,11 +80,8 @@ Result<std::string> why_not_ours(SqliteHandle& database, LogReader& log, const D
     for (Lsn lsn = note.at; lsn.value > first && !check.is_enough(); lsn = Lsn(lsn.value - 1)) {
         const Result<RecordHeader> record = log.header_of(lsn);
         if (!record || record->kind == RecordKind::gap) break;
-        Result<bool> applied = is_applied(log, *record);
-        if (!applied) return std::move(applied).error();
-        Result<bool> there = *applied ? check.has(*record) : Result<bool>(true);
-        if (!there) return std::move(there).error();
-        if (!*there) return std::string(kNotOurs);
+        if (!TANIST_TRY(log.takes_effect(*record))) continue;
+        if (!TANIST_TRY(check.has(*record))) return std::string(kNotOurs);
     }
     const bool touched = note.written_ns != 0 && file->changed_ns >= note.written_ns;
     return std::string(check.proves_nothing() && !reader->has_wal() && touched ? kNotOurs : "");

@@ -32,14 +32,13 @@ Result<std::vector<Hash128>> hash_pages(PageReader& pages, uint32_t first, uint3
 }
 
 Result<std::vector<uint32_t>> find_differing(PageReader& pages, const SyncAsk& ask) {
-    const Result<std::vector<Hash128>> here = hash_pages(pages, ask.first, ask.count);
-    if (!here) return here.error();
+    const std::vector<Hash128> here = TANIST_TRY(hash_pages(pages, ask.first, ask.count));
     const auto hash_at = [](const std::vector<Hash128>& hashes, size_t i) {
         return i < hashes.size() ? hashes[i] : Hash128{};
     };
     std::vector<uint32_t> differing;
-    for (uint32_t i = 0; i < std::max(here->size(), ask.hashes.size()); ++i) {
-        if (hash_at(*here, i) != hash_at(ask.hashes, i)) differing.push_back(ask.first + i);
+    for (uint32_t i = 0; i < std::max(here.size(), ask.hashes.size()); ++i) {
+        if (hash_at(here, i) != hash_at(ask.hashes, i)) differing.push_back(ask.first + i);
     }
     return differing;
 }

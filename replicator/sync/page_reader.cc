@@ -28,9 +28,8 @@ Result<PageReader> PageReader::open(SqliteHandle& handle) {
 // died, the next read of any connection repairs the header.
 Result<WalIndexHeader> PageReader::stable_header() {
     for (int tries = 0; tries < kHeaderTries; ++tries) {
-        Result<std::optional<WalIndexHeader>> header = handle_->header();
-        if (!header) return std::move(header).error();
-        if (header->has_value()) return **header;
+        const std::optional<WalIndexHeader> header = TANIST_TRY(handle_->header());
+        if (header.has_value()) return *header;
         TANIST_TRY(handle_->touch());
     }
     return Error{Errc::busy, handle_->path() + ": the wal-index does not settle"};
@@ -41,12 +40,10 @@ Result<WalIndexHeader> PageReader::stable_header() {
 Status PageReader::freeze() {
     for (;;) {
         TANIST_TRY(refresh());
-        Result<WalCheckpointInfo> info = handle_->checkpoint_info();
-        if (!info) return std::move(info).error();
-        Result<WalIndexHeader> now = stable_header();
-        if (!now) return std::move(now).error();
-        if (now->salt != seen_.salt) continue;  // restarted since refresh(), which happens once
-        if (info->backfilled >= seen_.max_frame) newest_frame_.clear();
+        const WalCheckpointInfo info = TANIST_TRY(handle_->checkpoint_info());
+        const WalIndexHeader now = TANIST_TRY(stable_header());
+        if (now.salt != seen_.salt) continue;  // restarted since refresh(), which happens once
+        if (info.backfilled >= seen_.max_frame) newest_frame_.clear();
         frozen_ = true;
         return ok_status();
     }
@@ -54,25 +51,23 @@ Status PageReader::freeze() {
 
 Status PageReader::refresh() {
     if (frozen_) return ok_status();
-    Result<WalIndexHeader> now = stable_header();
-    if (!now) return std::move(now).error();
-    if (page_bytes_ == 0 || !has_only_grown(seen_, *now)) {
+    const WalIndexHeader now = TANIST_TRY(stable_header());
+    if (page_bytes_ == 0 || !has_only_grown(seen_, now)) {
         newest_frame_.clear();
         seen_ = {};
     }
     volatile void* memory = nullptr;
     uint32_t mapped = 0;
-    for (uint32_t frame = seen_.max_frame + 1; frame <= now->max_frame; ++frame) {
+    for (uint32_t frame = seen_.max_frame + 1; frame <= now.max_frame; ++frame) {
         if (memory == nullptr || region_of_frame(frame) != mapped) {
             mapped = region_of_frame(frame);
-            Result<volatile void*> region = handle_->region(mapped, false);
-            if (!region) return std::move(region).error();
-            if (*region == nullptr) return Error{Errc::busy, handle_->path() + ": no wal-index"};
-            memory = *region;
+            volatile void* region = TANIST_TRY(handle_->region(mapped, false));
+            if (region == nullptr) return Error{Errc::busy, handle_->path() + ": no wal-index"};
+            memory = region;
         }
         newest_frame_[frame_page(memory, frame).value] = frame;
     }
-    seen_ = *now;
+    seen_ = now;
 
     uint8_t start[32];
     if (seen_.max_frame != 0) {
@@ -80,16 +75,14 @@ Status PageReader::refresh() {
         db_pages_ = seen_.db_pages;
         return ok_status();
     }
-    Result<size_t> found = handle_->read_db(0, start);
-    if (!found) return std::move(found).error();
+    TANIST_TRY(handle_->read_db(0, start));
     const uint32_t stored = load_be16(start + 16);
     page_bytes_ = stored == 1 ? limits::kPageBytesMax : stored;
     if (page_bytes_ < limits::kPageBytesMin) {
-        return Error{Errc::invalid, handle_->path() + " has no readable header"};
+        return invalid(handle_->path() + " has no readable header");
     }
-    Result<uint64_t> bytes = handle_->db_bytes();
-    if (!bytes) return std::move(bytes).error();
-    db_pages_ = static_cast<uint32_t>(*bytes / page_bytes_);
+    const uint64_t bytes = TANIST_TRY(handle_->db_bytes());
+    db_pages_ = static_cast<uint32_t>(bytes / page_bytes_);
     return ok_status();
 }
 
@@ -103,14 +96,12 @@ Result<bool> PageReader::read_frames(uint32_t first, MutableBytes images) {
         any = true;
         const MutableBytes image = images.subspan(size_t{i} * page_bytes_, page_bytes_);
         const uint64_t at = wal_frame_offset(found->second, page_bytes_) + kWalFrameHeaderBytes;
-        Result<size_t> bytes = handle_->read_wal(at, image);
-        if (!bytes) return std::move(bytes).error();
-        if (*bytes != page_bytes_) return false;
+        const size_t bytes = TANIST_TRY(handle_->read_wal(at, image));
+        if (bytes != page_bytes_) return false;
     }
     if (!any) return true;
-    Result<WalIndexHeader> now = stable_header();
-    if (!now) return std::move(now).error();
-    return has_only_grown(seen_, *now);
+    const WalIndexHeader now = TANIST_TRY(stable_header());
+    return has_only_grown(seen_, now);
 }
 
 Status PageReader::read(uint32_t first, MutableBytes images) {
@@ -126,11 +117,8 @@ Status PageReader::read_as_stored(uint32_t first, MutableBytes images) {
         if (page_bytes_ != page_bytes) {
             return Error{Errc::refused, handle_->path() + ": the page size changed"};
         }
-        Result<size_t> found = handle_->read_db(uint64_t{first - 1} * page_bytes, images);
-        if (!found) return std::move(found).error();
-        Result<bool> proven = read_frames(first, images);
-        if (!proven) return std::move(proven).error();
-        if (*proven) return ok_status();
+        TANIST_TRY(handle_->read_db(uint64_t{first - 1} * page_bytes, images));
+        if (TANIST_TRY(read_frames(first, images))) return ok_status();
     }
     return Error{Errc::busy, handle_->path() + ": the WAL restarts faster than it can be read"};
 }

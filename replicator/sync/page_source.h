@@ -23,23 +23,28 @@ class SyncPageSource {
   public:
     // Only this object uses `handle`.
     static Result<std::unique_ptr<SyncPageSource>> open(std::unique_ptr<SqliteHandle> handle);
-    ~SyncPageSource();
-    PageReader& pages();
-    uint32_t page_bytes() const;
+    PageReader& pages() { return reader_; }
+    uint32_t page_bytes() const { return reader_.page_bytes(); }
     Result<uint32_t> db_pages();
     // See sync/page_hashes.h.
     Result<std::vector<Hash128>> hashes(uint32_t first, uint32_t count);
     // Sends the pages that differ from the hashes in `ask`, in chunks of at most
     // limits::kBodyBytesMax. The last chunk is marked. Pages beyond the end of the database are
     // skipped. If `send` returns false (the link is full or closed), answer() stops.
-    Status answer(const SyncAsk& ask,
-                  const std::function<bool(uint32_t ask, bool last, std::span<const uint32_t> pages,
-                                           ByteView images)>& send);
+    using Send = std::function<bool(uint32_t ask, bool last, std::span<const uint32_t> pages,
+                                    ByteView images)>;
+    Status answer(const SyncAsk& ask, const Send& send);
 
   private:
-    struct State;
-    explicit SyncPageSource(std::unique_ptr<State> state);
-    std::unique_ptr<State> state_;
+    SyncPageSource(std::unique_ptr<SqliteHandle> handle, PageReader reader)
+        : handle_(std::move(handle)), reader_(std::move(reader)) {}
+
+    std::unique_ptr<SqliteHandle> handle_;
+    PageReader reader_;
+    Bytes read_;
+    // The chunk being filled.
+    std::vector<uint32_t> pages_;
+    Bytes images_;
 };
 
 }  // namespace tanist

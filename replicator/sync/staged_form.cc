@@ -14,10 +14,7 @@ constexpr size_t kNonceBytes = sizeof(SealNonce::bytes);
 // vice versa.
 Bytes bound_to(size_t page_bytes) {
     Bytes bound;
-    ByteWriter out(bound);
-    out.u32(kPageMagic);
-    out.u32(kPageVersion);
-    out.u64(page_bytes);
+    ByteWriter(bound).fields(kPageMagic, kPageVersion, uint64_t{page_bytes});
     return bound;
 }
 

@@ -4,7 +4,6 @@
 #include <bit>
 #include <filesystem>
 
-#include "replicator/base/hash.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/random.h"
 
@@ -21,12 +20,10 @@ constexpr size_t kCopyBytes = 1u << 20;
 Bytes encode_meta(uint32_t page_bytes, const StagedForm& form) {
     Bytes bytes;
     ByteWriter out(bytes);
-    out.u32(kMetaMagic);
-    out.u32(form.sealed() ? kMetaVersionSealed : kMetaVersion);
-    out.u32(page_bytes);
-    out.u32(0);
+    out.fields(kMetaMagic, form.sealed() ? kMetaVersionSealed : kMetaVersion, page_bytes,
+               uint32_t{0});
     if (form.sealed()) out.u64(form.key_id());
-    out.u64(hash64(bytes));
+    out.checksum();
     return bytes;
 }
 
@@ -39,25 +36,19 @@ Status Staging::begin(uint32_t page_bytes, uint32_t db_pages) {
     TANIST_TRY(remove_path(copy_path()));
     if (!is_whole(page_bytes)) TANIST_TRY(start_anew());
     TANIST_TRY(make_private(pages_path()));  // an interrupted install leaves the database's mode
-    Result<File> pages = File::open(pages_path(), File::Mode::write);
-    if (!pages) return std::move(pages).error();
-    pages_ = std::move(pages).value();
-    Result<File> have = File::open(have_path(), File::Mode::create);
-    if (!have) return std::move(have).error();
-    have_ = std::move(have).value();
+    pages_ = TANIST_TRY(File::open(pages_path(), File::Mode::write));
+    have_ = TANIST_TRY(File::open(have_path(), File::Mode::create));
 
     bits_.assign(size_t{db_pages} / 8 + 1, 0);
-    Result<size_t> found = have_.read_at(0, bits_);
-    if (!found) return std::move(found).error();
+    TANIST_TRY(have_.read_at(0, bits_));
     bits_.back() &= static_cast<uint8_t>((1u << (db_pages % 8)) - 1);
     staged_ = 0;
     for (uint8_t byte : bits_) staged_ += static_cast<uint64_t>(std::popcount(byte));
     TANIST_TRY(have_.truncate(bits_.size()));
     TANIST_TRY(have_.write_at(0, bits_));
-    Result<FileStat> stat = pages_.stat();
-    if (!stat) return std::move(stat).error();
+    const FileStat stat = TANIST_TRY(pages_.stat());
     const uint64_t bytes_max = place_of(db_pages + 1);
-    if (stat->bytes > bytes_max) TANIST_TRY(pages_.truncate(bytes_max));
+    if (stat.bytes > bytes_max) TANIST_TRY(pages_.truncate(bytes_max));
     return ok_status();
 }
 
@@ -84,8 +75,7 @@ Status Staging::keep_own_form() {
 
 Status Staging::start_anew() {
     TANIST_TRY(remove());
-    Result<File> pages = File::open(pages_path(), File::Mode::create_new);
-    if (!pages) return std::move(pages).error();
+    TANIST_TRY(File::open(pages_path(), File::Mode::create_new));
     return replace_file(meta_path(), encode_meta(page_bytes_, form_));
 }
 
@@ -133,9 +123,7 @@ Status Staging::write_run(uint32_t first, ByteView images) {
     const size_t count = images.size() / page_bytes_;
     Bytes slots(count * slot_bytes);
     for (size_t i = 0; i < count; ++i) {
-        SealNonce nonce;
-        random_bytes(nonce.bytes.data(), nonce.bytes.size());
-        form_.seal(nonce, Pgno(first + static_cast<uint32_t>(i)),
+        form_.seal(random_id<SealNonce>(), Pgno(first + static_cast<uint32_t>(i)),
                    images.subspan(i * page_bytes_, page_bytes_),
                    MutableBytes(slots).subspan(i * slot_bytes, slot_bytes));
     }
@@ -149,9 +137,8 @@ Status Staging::read_pages(uint32_t first, MutableBytes images,
     const size_t count = images.size() / page_bytes_;
     Bytes slots(form_.sealed() ? count * slot_bytes : 0);
     const MutableBytes stored = form_.sealed() ? MutableBytes(slots) : images;
-    Result<size_t> found = pages_.read_at(place_of(first), stored);
-    if (!found) return std::move(found).error();
-    std::fill(stored.begin() + static_cast<std::ptrdiff_t>(*found), stored.end(), uint8_t{0});
+    const size_t found = TANIST_TRY(pages_.read_at(place_of(first), stored));
+    std::fill(stored.begin() + static_cast<std::ptrdiff_t>(found), stored.end(), uint8_t{0});
     if (!form_.sealed()) return ok_status();
     for (size_t i = 0; i < count; ++i) {
         const uint32_t pgno = first + static_cast<uint32_t>(i);
@@ -168,8 +155,8 @@ Status Staging::read(uint32_t first, MutableBytes images) const {
     std::vector<uint32_t> damaged;
     TANIST_TRY(read_pages(first, images, damaged));
     if (damaged.empty()) return ok_status();
-    return Error{Errc::corrupt, pages_path() + ": the seal of page " +
-                                    std::to_string(damaged.front()) + " does not fit"};
+    return corrupt(pages_path() + ": the seal of page " + std::to_string(damaged.front()) +
+                   " does not fit");
 }
 
 Status Staging::read_or_forget(uint32_t first, MutableBytes images) {
@@ -193,12 +180,8 @@ std::vector<uint32_t> Staging::list(uint32_t last) const {
 
 // Pages on another file system than the database cannot be renamed, so they are copied too.
 Status Staging::become_database(uint32_t db_pages) {
-    bool copies = form_.sealed();
-    if (!copies) {
-        const Result<bool> renames = can_rename_between(directory_, directory_of(db_path_));
-        if (!renames) return renames.error();
-        copies = !*renames;
-    }
+    const bool copies =
+        form_.sealed() || !TANIST_TRY(can_rename_between(directory_, directory_of(db_path_)));
     if (copies) {
         if (Status copied = write_copy(db_pages); !copied) {
             static_cast<void>(remove_path(copy_path()));  // the copy may be what fills the disk
@@ -232,9 +215,8 @@ Status Staging::write_copy(uint32_t db_pages) const {
                          ", needs " + size_text(bytes) + " beside " + db_path_ + ", and " +
                          size_text(*room) + " are free"};
     }
-    Result<File> copy = File::open(copy_path(), File::Mode::create_new);
-    if (!copy) return std::move(copy).error();
-    return copy_pages(*copy, db_pages);
+    File copy = TANIST_TRY(File::open(copy_path(), File::Mode::create_new));
+    return copy_pages(copy, db_pages);
 }
 
 Status Staging::copy_pages(File& copy, uint32_t db_pages) const {

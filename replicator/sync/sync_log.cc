@@ -27,9 +27,8 @@ Status SyncLogFiles::keep() const {
         TANIST_TRY(sync_directory(base_));
     }
     if (path_exists(path())) {
-        Result<std::vector<std::string>> names = list_directory(path());
-        if (!names) return std::move(names).error();
-        for (const std::string& name : *names) {
+        const std::vector<std::string> names = TANIST_TRY(list_directory(path()));
+        for (const std::string& name : names) {
             TANIST_TRY(rename_path(path() + "/" + name, log_ + "/" + name));
         }
         TANIST_TRY(sync_directory(log_));
@@ -41,9 +40,8 @@ Status SyncLogFiles::keep() const {
 }
 
 Status SyncLogFiles::remove_files_of(const std::string& directory) const {
-    Result<std::vector<std::string>> names = list_directory(directory);
-    if (!names) return std::move(names).error();
-    for (const std::string& name : *names) {
+    const std::vector<std::string> names = TANIST_TRY(list_directory(directory));
+    for (const std::string& name : names) {
         const std::string path = directory + "/" + name;
         if (path == this->path()) continue;
         TANIST_TRY(remove_path(path));

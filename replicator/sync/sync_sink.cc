@@ -1,16 +1,12 @@
 #include "replicator/sync/sync_sink.h"
 
 #include <algorithm>
-#include <unordered_map>
 
-#include "replicator/apply/log_pages.h"
 #include "replicator/base/hash.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sync/install_plan.h"
-#include "replicator/sync/page_reader.h"
-#include "replicator/sync/staging.h"
 
 namespace tanist {
 namespace {
@@ -76,114 +72,62 @@ class InstalledPages : public PageSource {
 
 }  // namespace
 
-struct SyncSink::State {
-    State(const SqliteApi& sqlite, std::string db, std::string base, StagedForm form)
-        : api(sqlite),
-          db_path(std::move(db)),
-          directory(std::move(base)),
-          staging(directory, db_path, std::move(form)) {}
-
-    void open_old_copy();
-    Status reopen_old_copy();
-    Status has_room() const;
-    Status hash_range(SyncAsk& ask);
-    Result<LogPoint> gather(LogReader& log, Lsn up_to, LogPages& records) const;
-    Status stage_rest(LogPages& records);
-    Status write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database);
-    Status end_install();
-    Status update_database(PageSource& pages, const LogPoint& end, IntentFile& intent,
-                           Applier* applier);
-    Status replace_database(uint32_t db_pages, const LogPoint& end, IntentFile& intent);
-
-    struct Range {
-        uint32_t first = 0;
-        uint32_t count = 0;
-    };
-    const SqliteApi& api;
-    std::string db_path;
-    std::string directory;
-    Staging staging;
-    SyncBegin began;
-    std::unique_ptr<SqliteHandle> old_copy;  // a database that no applier has open
-    std::optional<PageReader> current;       // of the database that is updated
-    bool replaces = false;  // the staged pages become the database; else they are written into it
-    uint32_t next_page = 1;
-    uint32_t next_ask = 1;
-    std::unordered_map<uint32_t, Range> open_asks;
-    SyncProgress progress;
-};
-
-SyncSink::SyncSink(std::unique_ptr<State> state) : state_(std::move(state)) {}
-SyncSink::~SyncSink() = default;
-SyncProgress SyncSink::progress() const { return state_->progress; }
-bool SyncSink::replaced_database() const { return state_->replaces; }
-
-Result<std::unique_ptr<SyncSink>> SyncSink::open(const SqliteApi& api, const std::string& db_path,
-                                                 const std::string& staging_directory,
-                                                 StagedForm form) {
-    return std::unique_ptr<SyncSink>(
-        new SyncSink(std::make_unique<State>(api, db_path, staging_directory, std::move(form))));
-}
-
-Status SyncSink::State::has_room() const {
-    const Result<uint64_t> room = free_bytes(directory);
-    if (!room || *room >= progress.bytes_total) return ok_status();
+Status SyncSink::has_room() const {
+    const Result<uint64_t> room = free_bytes(directory_);
+    if (!room || *room >= progress_.bytes_total) return ok_status();
     return Error{Errc::no_space, "the copy of the database needs " +
-                                     size_text(progress.bytes_total) + ", and " + size_text(*room) +
-                                     " are free on the disk of " + directory};
+                                     size_text(progress_.bytes_total) + ", and " +
+                                     size_text(*room) + " are free on the disk of " + directory_};
 }
 
 // A database that cannot be opened is replaced, so the reason does not matter.
 // An empty file is no replica: the sqlite3 shell creates one when it opens a missing database. It
 // becomes private like any new replica, because the primary's database may be.
-void SyncSink::State::open_old_copy() {
-    const Result<FileStat> file = stat_path(db_path);
-    if (file && file->bytes == 0 && !make_private(db_path)) return;
-    SqliteHandle::Options options;
-    options.switch_to_wal = true;
-    Result<std::unique_ptr<SqliteHandle>> handle = SqliteHandle::open(api, db_path, options);
-    if (handle.ok()) old_copy = std::move(handle).value();
+void SyncSink::open_old_copy() {
+    const Result<FileStat> file = stat_path(db_path_);
+    if (file && file->bytes == 0 && !make_private(db_path_)) return;
+    auto handle = SqliteHandle::open(api_, db_path_, {.switch_to_wal = true});
+    if (handle.ok()) old_copy_ = std::move(handle).value();
 }
 
 // An install that failed late has closed the copy.
-Status SyncSink::State::reopen_old_copy() {
-    if (!old_copy) open_old_copy();
-    return old_copy ? ok_status() : Status(Error{Errc::io, "cannot open " + db_path});
+Status SyncSink::reopen_old_copy() {
+    if (!old_copy_) open_old_copy();
+    return old_copy_ ? ok_status() : Status(Error{Errc::io, "cannot open " + db_path_});
 }
 
 Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current) {
-    State& state = *state_;
-    state.began = begin;
-    state.current.reset();
-    state.old_copy.reset();
-    state.next_page = 1;
-    state.open_asks.clear();
-    state.progress = {.bytes_total = uint64_t{begin.page_bytes} * begin.db_pages};
+    began_ = begin;
+    current_.reset();
+    old_copy_.reset();
+    next_page_ = 1;
+    open_asks_.clear();
+    progress_ = {.bytes_total = uint64_t{begin.page_bytes} * begin.db_pages};
     if (begin.db_pages == 0 || begin.page_bytes < limits::kPageBytesMin ||
         begin.page_bytes > limits::kPageBytesMax) {
-        return Error{Errc::invalid, "a sync of a database without pages"};
+        return invalid("a sync of a database without pages");
     }
-    if (current == nullptr) state.open_old_copy();
-    SqliteHandle* readable = current != nullptr ? current : state.old_copy.get();
+    if (current == nullptr) open_old_copy();
+    SqliteHandle* readable = current != nullptr ? current : old_copy_.get();
     if (readable != nullptr) {
         Result<PageReader> reader = PageReader::open(*readable);
         if (!reader && current != nullptr) return std::move(reader).error();
         if (reader.ok() && reader->page_bytes() == begin.page_bytes) {
-            state.current = std::move(reader).value();
+            current_ = std::move(reader).value();
         }
     }
-    state.replaces = !state.current;
-    if (state.replaces) state.old_copy.reset();
-    TANIST_TRY(state.staging.begin(begin.page_bytes, begin.db_pages));
-    const bool is_first = !state.current && state.staging.empty();
-    return is_first ? state.has_room() : ok_status();
+    replaces_ = !current_;
+    if (replaces_) old_copy_.reset();
+    TANIST_TRY(staging_.begin(begin.page_bytes, begin.db_pages));
+    const bool is_first = !current_ && staging_.empty();
+    return is_first ? has_room() : ok_status();
 }
 
 // Fills in the hash of each page that the replica has, staged or in the present database. A missing
 // page has hash zero, which matches no content.
-Status SyncSink::State::hash_range(SyncAsk& ask) {
-    if (!current && staging.empty()) return ok_status();
-    const size_t page_bytes = began.page_bytes;
+Status SyncSink::hash_range(SyncAsk& ask) {
+    if (!current_ && staging_.empty()) return ok_status();
+    const size_t page_bytes = began_.page_bytes;
     ask.hashes.resize(ask.count);
     Bytes present(std::min<size_t>(kInstallReadBytes, size_t{ask.count} * page_bytes));
     Bytes staged(present.size());
@@ -191,21 +135,21 @@ Status SyncSink::State::hash_range(SyncAsk& ask) {
         const uint32_t part =
             std::min(ask.count - done, static_cast<uint32_t>(present.size() / page_bytes));
         const uint32_t first = ask.first + done;
-        if (current) {
-            TANIST_TRY(current->read(first, MutableBytes(present).first(part * page_bytes)));
+        if (current_) {
+            TANIST_TRY(current_->read(first, MutableBytes(present).first(part * page_bytes)));
         }
-        const bool any_staged = staging.has_any(first, part);
-        if (!current && !any_staged) {
+        const bool any_staged = staging_.has_any(first, part);
+        if (!current_ && !any_staged) {
             done += part;
             continue;
         }
         if (any_staged) {
             TANIST_TRY(
-                staging.read_or_forget(first, MutableBytes(staged).first(part * page_bytes)));
+                staging_.read_or_forget(first, MutableBytes(staged).first(part * page_bytes)));
         }
         for (uint32_t i = 0; i < part; ++i) {
-            const bool is_staged = staging.has(first + i);
-            const bool is_present = current && first + i <= current->db_pages();
+            const bool is_staged = staging_.has(first + i);
+            const bool is_present = current_ && first + i <= current_->db_pages();
             if (!is_staged && !is_present) continue;
             const Bytes& from = is_staged ? staged : present;
             ask.hashes[done + i] = hash128(ByteView(from).subspan(i * page_bytes, page_bytes));
@@ -214,75 +158,63 @@ Status SyncSink::State::hash_range(SyncAsk& ask) {
     }
     // The install must write page 1 with a replica's write version, so the primary must send that
     // page.
-    if (ask.first == 1 && !staging.has(1)) ask.hashes[0] = Hash128{};
+    if (ask.first == 1 && !staging_.has(1)) ask.hashes[0] = Hash128{};
     while (!ask.hashes.empty() && ask.hashes.back().is_zero()) ask.hashes.pop_back();
     return ok_status();
 }
 
 Result<std::optional<SyncAsk>> SyncSink::next_ask() {
-    State& state = *state_;
-    if (state.next_page > state.began.db_pages) return std::optional<SyncAsk>{};
+    if (next_page_ > began_.db_pages) return std::optional<SyncAsk>{};
     SyncAsk ask;
-    ask.first = state.next_page;
-    ask.count = std::min<uint32_t>({state.began.db_pages - state.next_page + 1, kAskPages,
-                                    static_cast<uint32_t>(kAskBytes / state.began.page_bytes)});
-    TANIST_TRY(state.hash_range(ask));
-    ask.ask = state.next_ask++;
-    state.next_page += ask.count;
-    state.open_asks[ask.ask] = {ask.first, ask.count};
+    ask.first = next_page_;
+    ask.count = std::min<uint32_t>({began_.db_pages - next_page_ + 1, kAskPages,
+                                    static_cast<uint32_t>(kAskBytes / began_.page_bytes)});
+    TANIST_TRY(hash_range(ask));
+    ask.ask = next_ask_++;
+    next_page_ += ask.count;
+    open_asks_[ask.ask] = {ask.first, ask.count};
     return std::optional<SyncAsk>(std::move(ask));
 }
 
 Status SyncSink::got(const SyncPages& pages) {
-    State& state = *state_;
-    const auto found = state.open_asks.find(pages.ask);
-    if (found == state.open_asks.end()) {
-        return Error{Errc::invalid, "sync pages for a range that was not asked for"};
-    }
-    const State::Range range = found->second;
-    if (pages.images.size() != pages.pages.size() * size_t{state.began.page_bytes}) {
-        return Error{Errc::corrupt, "sync pages of another page size"};
+    const auto found = open_asks_.find(pages.ask);
+    if (found == open_asks_.end()) return invalid("sync pages for a range that was not asked for");
+    const Range range = found->second;
+    if (pages.images.size() != pages.pages.size() * size_t{began_.page_bytes}) {
+        return corrupt("sync pages of another page size");
     }
     for (uint32_t pgno : pages.pages) {
         if (pgno < range.first || pgno - range.first >= range.count) {
-            return Error{Errc::corrupt, "a sync page outside the range asked for"};
+            return corrupt("a sync page outside the range asked for");
         }
     }
-    TANIST_TRY(state.staging.put(pages.pages, pages.images));
-    state.progress.bytes_received += pages.images.size();
+    TANIST_TRY(staging_.put(pages.pages, pages.images));
+    progress_.bytes_received += pages.images.size();
     if (pages.last) {
-        state.progress.bytes_done += uint64_t{range.count} * state.began.page_bytes;
-        state.open_asks.erase(found);
+        progress_.bytes_done += uint64_t{range.count} * began_.page_bytes;
+        open_asks_.erase(found);
     }
     return ok_status();
 }
 
-bool SyncSink::complete() const {
-    return state_->open_asks.empty() && state_->next_page > state_->began.db_pages;
-}
+bool SyncSink::complete() const { return open_asks_.empty() && next_page_ > began_.db_pages; }
 
 // Adds the records after the base to `records` and returns the point that they lead to.
-Result<LogPoint> SyncSink::State::gather(LogReader& log, Lsn up_to, LogPages& records) const {
-    LogPoint end{began.base, began.base_chain};
+Result<LogPoint> SyncSink::gather(LogReader& log, Lsn up_to, LogPages& records) const {
+    LogPoint end{began_.base, began_.base_chain};
     while (end.position.lsn < up_to) {
-        Result<RecordHeader> record = log.header_of(end.position.lsn.next());
-        if (!record) return std::move(record).error();
-        const std::string name = "record " + to_string(record->position());
-        if (record->previous != end.chain) {
-            return Error{Errc::corrupt, name + " does not continue the sync's base"};
+        const RecordHeader record = TANIST_TRY(log.header_of(end.position.lsn.next()));
+        const std::string name = "record " + to_string(record.position());
+        if (record.previous != end.chain) {
+            return corrupt(name + " does not continue the sync's base");
         }
-        const bool is_commit = record->kind == RecordKind::commit;
-        if (record->kind == RecordKind::gap ||
-            (is_commit && record->page_bytes != began.page_bytes)) {
+        const bool is_commit = record.kind == RecordKind::commit;
+        if (record.kind == RecordKind::gap ||
+            (is_commit && record.page_bytes != began_.page_bytes)) {
             return Error{Errc::refused, name + ": the database moved during the sync; sync anew"};
         }
-        Result<bool> aborted = false;
-        if (is_commit) {
-            aborted = log.is_aborted(*record);
-            if (!aborted) return std::move(aborted).error();
-        }
-        if (is_commit && !*aborted) TANIST_TRY(records.add(*record));
-        end = {record->position(), record->chain};
+        if (TANIST_TRY(log.takes_effect(record))) TANIST_TRY(records.add(record));
+        end = record.point();
     }
     records.finish();
     return end;
@@ -290,127 +222,113 @@ Result<LogPoint> SyncSink::State::gather(LogReader& log, Lsn up_to, LogPages& re
 
 Result<LogPoint> SyncSink::install(LogReader& log, Lsn up_to, IntentFile& intent,
                                    Applier* applier) {
-    State& state = *state_;
-    if (!complete()) return Error{Errc::invalid, "the sync is not complete"};
+    if (!complete()) return invalid("the sync is not complete");
     LogPages records(log, {});
-    Result<LogPoint> end = state.gather(log, up_to, records);
-    if (!end) return std::move(end).error();
-    const uint32_t db_pages = records.db_pages() != 0 ? records.db_pages() : state.began.db_pages;
-    if (state.replaces) TANIST_TRY(state.stage_rest(records));
-    if (!state.replaces && applier == nullptr) TANIST_TRY(state.reopen_old_copy());
-    SqliteHandle* database = applier != nullptr ? &applier->handle() : state.old_copy.get();
-    TANIST_TRY(state.write_plan(*end, db_pages, state.replaces ? nullptr : database));
-    if (state.replaces) {
-        TANIST_TRY(state.replace_database(db_pages, *end, intent));
+    const LogPoint end = TANIST_TRY(gather(log, up_to, records));
+    const uint32_t db_pages = records.db_pages() != 0 ? records.db_pages() : began_.db_pages;
+    if (replaces_) TANIST_TRY(stage_rest(records));
+    if (!replaces_ && applier == nullptr) TANIST_TRY(reopen_old_copy());
+    SqliteHandle* database = applier != nullptr ? &applier->handle() : old_copy_.get();
+    TANIST_TRY(write_plan(end, db_pages, replaces_ ? nullptr : database));
+    if (replaces_) {
+        TANIST_TRY(replace_database(db_pages, end, intent));
     } else {
-        InstalledPages pages(state.staging, records, state.began.page_bytes, db_pages);
-        TANIST_TRY(state.update_database(pages, *end, intent, applier));
+        InstalledPages pages(staging_, records, began_.page_bytes, db_pages);
+        TANIST_TRY(update_database(pages, end, intent, applier));
     }
-    TANIST_TRY(state.end_install());
-    return *end;
+    TANIST_TRY(end_install());
+    return end;
 }
 
 // From here on a crash does not undo the install: the next start finishes it. Everything that the
 // install builds on must therefore be durable, also database pages that the sync found in place.
 // None of it may be written again, because a power failure could tear it.
-Status SyncSink::State::write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database) {
-    TANIST_TRY(staging.sync());
+Status SyncSink::write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database) {
+    TANIST_TRY(staging_.sync());
     if (database != nullptr) {
         TANIST_TRY(database->sync_wal());
         TANIST_TRY(database->sync_db());
     }
-    return write_install_plan(directory, {.base = {began.base, began.base_chain},
-                                          .end = end,
-                                          .page_bytes = began.page_bytes,
-                                          .db_pages = db_pages,
-                                          .replaces = database == nullptr});
+    return write_install_plan(directory_, {.base = {began_.base, began_.base_chain},
+                                           .end = end,
+                                           .page_bytes = began_.page_bytes,
+                                           .db_pages = db_pages,
+                                           .replaces = database == nullptr});
 }
 
-Status SyncSink::State::end_install() {
-    current.reset();
-    old_copy.reset();
-    return staging.remove();
+Status SyncSink::end_install() {
+    current_.reset();
+    old_copy_.reset();
+    return staging_.remove();
 }
 
 // Page images are whole, so steps that were done before the crash can be repeated.
-Result<LogPoint> SyncSink::finish_install(const SqliteApi& api, const std::string& db_path,
-                                          const std::string& staging_directory, StagedForm form,
-                                          LogReader& log, IntentFile& intent) {
-    Result<InstallPlan> plan = read_install_plan(staging_directory);
-    if (!plan) return std::move(plan).error();
-    State state(api, db_path, staging_directory, std::move(form));
-    const bool staged = state.staging.is_whole(plan->page_bytes);
-    if (plan->replaces && !staged) {
+Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
+    const InstallPlan plan = TANIST_TRY(read_install_plan(directory_));
+    const bool staged = staging_.is_whole(plan.page_bytes);
+    if (plan.replaces && !staged) {
         // The staged pages have become the database; otherwise they would still be here.
-        intent.speaks_of(db_path);
-        TANIST_TRY(intent.write_at_rest(
-            {.done = plan->end, .target = plan->end, .durable = plan->end}, true));
-        return plan->end;
+        intent.speaks_of(db_path_);
+        return intent.write_at_rest(Intent::at(plan.end, plan.end), true);
     }
-    if (!staged) return Error{Errc::corrupt, "the pages of a sync are gone"};
-    state.began = {.base = plan->base.position,
-                   .base_chain = plan->base.chain,
-                   .page_bytes = plan->page_bytes,
-                   .db_pages = plan->db_pages};
-    TANIST_TRY(state.staging.begin(plan->page_bytes, plan->db_pages));
-    if (plan->replaces) {
-        TANIST_TRY(state.replace_database(plan->db_pages, plan->end, intent));
-        TANIST_TRY(state.end_install());
-        return plan->end;
+    if (!staged) return corrupt("the pages of a sync are gone");
+    began_ = {.base = plan.base.position,
+              .base_chain = plan.base.chain,
+              .page_bytes = plan.page_bytes,
+              .db_pages = plan.db_pages};
+    TANIST_TRY(staging_.begin(plan.page_bytes, plan.db_pages));
+    if (plan.replaces) {
+        TANIST_TRY(replace_database(plan.db_pages, plan.end, intent));
+        return end_install();
     }
-    TANIST_TRY(state.reopen_old_copy());
+    TANIST_TRY(reopen_old_copy());
     LogPages records(log, {});
-    Result<LogPoint> end = state.gather(log, plan->end.position.lsn, records);
-    if (!end) return std::move(end).error();
-    if (*end != plan->end) return Error{Errc::corrupt, "the log of a sync is another one"};
-    InstalledPages pages(state.staging, records, plan->page_bytes, plan->db_pages);
-    TANIST_TRY(state.update_database(pages, *end, intent, nullptr));
-    TANIST_TRY(state.end_install());
-    return *end;
+    const LogPoint end = TANIST_TRY(gather(log, plan.end.position.lsn, records));
+    if (end != plan.end) return corrupt("the log of a sync is another one");
+    InstalledPages pages(staging_, records, plan.page_bytes, plan.db_pages);
+    TANIST_TRY(update_database(pages, end, intent, nullptr));
+    return end_install();
 }
 
-Status SyncSink::State::update_database(PageSource& pages, const LogPoint& end, IntentFile& intent,
-                                        Applier* applier) {
+Status SyncSink::update_database(PageSource& pages, const LogPoint& end, IntentFile& intent,
+                                 Applier* applier) {
     if (applier != nullptr) return applier->install(pages, end);
-    Result<std::unique_ptr<SqliteHandle>> checkpoints = SqliteHandle::open(api, db_path, {});
-    if (!checkpoints) return std::move(checkpoints).error();
-    WalWriter writer(*old_copy, **checkpoints);
+    std::unique_ptr<SqliteHandle> checkpoints = TANIST_TRY(SqliteHandle::open(api_, db_path_, {}));
+    WalWriter writer(*old_copy_, *checkpoints);
     TANIST_TRY(intent.write({.target = end, .syncing = true}, true));
     TANIST_TRY(writer.commit(pages, true, kInstallLockPatience));
     // Pages that the sync found in place may never have been synced to the disk.
-    TANIST_TRY(old_copy->sync_db());
+    TANIST_TRY(old_copy_->sync_db());
     // The last close writes the WAL back. The intent must be newer than that change of the file.
-    current.reset();
-    old_copy.reset();
-    checkpoints->reset();
-    intent.speaks_of(db_path);
-    return intent.write_at_rest({.done = end, .target = end, .durable = end}, true);
+    current_.reset();
+    old_copy_.reset();
+    checkpoints.reset();
+    intent.speaks_of(db_path_);
+    return intent.write_at_rest(Intent::at(end, end), true);
 }
 
 // Adds the records' pages and a replica's page 1, because the staged pages become the database.
-Status SyncSink::State::stage_rest(LogPages& records) {
-    Bytes image(began.page_bytes);
+Status SyncSink::stage_rest(LogPages& records) {
+    Bytes image(began_.page_bytes);
     for (uint32_t i = 0; i < records.page_count(); ++i) {
-        Result<Pgno> pgno = records.page(i, image);
-        if (!pgno) return std::move(pgno).error();
-        TANIST_TRY(staging.put({&pgno->value, 1}, image));
+        const Pgno pgno = TANIST_TRY(records.page(i, image));
+        TANIST_TRY(staging_.put({&pgno.value, 1}, image));
     }
-    TANIST_TRY(staging.read(1, image));
+    TANIST_TRY(staging_.read(1, image));
     set_replica_page_1(image);
     if (!is_replica_page_1(image)) {
-        return Error{Errc::invalid, "the primary's database has no plain SQLite header"};
+        return invalid("the primary's database has no plain SQLite header");
     }
     image[kReadVersionAt] = kReadVersionWal;
     const uint32_t page_1 = 1;
-    return staging.put({&page_1, 1}, image);
+    return staging_.put({&page_1, 1}, image);
 }
 
-Status SyncSink::State::replace_database(uint32_t db_pages, const LogPoint& end,
-                                         IntentFile& intent) {
+Status SyncSink::replace_database(uint32_t db_pages, const LogPoint& end, IntentFile& intent) {
     TANIST_TRY(intent.write({.target = end, .syncing = true}, true));
-    TANIST_TRY(staging.become_database(db_pages));
-    intent.speaks_of(db_path);
-    return intent.write_at_rest({.done = end, .target = end, .durable = end}, true);
+    TANIST_TRY(staging_.become_database(db_pages));
+    intent.speaks_of(db_path_);
+    return intent.write_at_rest(Intent::at(end, end), true);
 }
 
 }  // namespace tanist

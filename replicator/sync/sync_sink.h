@@ -22,9 +22,12 @@
 
 #include <memory>
 #include <string>
+#include <unordered_map>
 
 #include "replicator/apply/applier.h"
-#include "replicator/sync/staged_form.h"
+#include "replicator/apply/log_pages.h"
+#include "replicator/sync/page_reader.h"
+#include "replicator/sync/staging.h"
 #include "replicator/wire/message.h"
 
 namespace tanist {
@@ -37,10 +40,12 @@ struct SyncProgress {
 
 class SyncSink {
   public:
-    static Result<std::unique_ptr<SyncSink>> open(const SqliteApi& api, const std::string& db_path,
-                                                  const std::string& staging_directory,
-                                                  StagedForm form);
-    ~SyncSink();
+    SyncSink(const SqliteApi& api, const std::string& db_path, const std::string& staging_directory,
+             StagedForm form)
+        : api_(api),
+          db_path_(db_path),
+          directory_(staging_directory),
+          staging_(staging_directory, db_path, std::move(form)) {}
     // Begins a sync. `current` reads the present database and must outlive the sync. It is null if
     // no applier has the database open. An old copy of the database may exist all the same; it is
     // then compared and updated like any other, or replaced if it cannot be opened.
@@ -58,17 +63,40 @@ class SyncSink {
     // Finishes an install that a crash interrupted after its plan was written
     // (sync/install_plan.h), at whatever step. `log` holds the sync's records, as for install().
     // corrupt: the install cannot be finished.
-    static Result<LogPoint> finish_install(const SqliteApi& api, const std::string& db_path,
-                                           const std::string& staging_directory, StagedForm form,
-                                           LogReader& log, IntentFile& intent);
+    Status finish_install(LogReader& log, IntentFile& intent);
     // True: install() has replaced the database file, and handles on the old file must be closed.
-    bool replaced_database() const;
-    SyncProgress progress() const;
+    bool replaced_database() const { return replaces_; }
+    SyncProgress progress() const { return progress_; }
 
   private:
-    struct State;
-    explicit SyncSink(std::unique_ptr<State> state);
-    std::unique_ptr<State> state_;
+    struct Range {
+        uint32_t first = 0;
+        uint32_t count = 0;
+    };
+    void open_old_copy();
+    Status reopen_old_copy();
+    Status has_room() const;
+    Status hash_range(SyncAsk& ask);
+    Result<LogPoint> gather(LogReader& log, Lsn up_to, LogPages& records) const;
+    Status stage_rest(LogPages& records);
+    Status write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database);
+    Status end_install();
+    Status update_database(PageSource& pages, const LogPoint& end, IntentFile& intent,
+                           Applier* applier);
+    Status replace_database(uint32_t db_pages, const LogPoint& end, IntentFile& intent);
+
+    const SqliteApi& api_;
+    std::string db_path_;
+    std::string directory_;
+    Staging staging_;
+    SyncBegin began_;
+    std::unique_ptr<SqliteHandle> old_copy_;  // a database that no applier has open
+    std::optional<PageReader> current_;       // of the database that is updated
+    bool replaces_ = false;  // the staged pages become the database; else they are written into it
+    uint32_t next_page_ = 1;
+    uint32_t next_ask_ = 1;
+    std::unordered_map<uint32_t, Range> open_asks_;
+    SyncProgress progress_;
 };
 
 }  // namespace tanist

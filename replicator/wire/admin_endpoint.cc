@@ -11,9 +11,7 @@ Result<AdminEndpoint> AdminEndpoint::in(const std::string& directory) {
     AdminEndpoint endpoint;
     std::string path = path_in(directory);
     if (path.size() > kSocketPathBytesMax) {
-        auto opened = File::open(directory + "/.", File::Mode::read);
-        if (!opened) return std::move(opened).error();
-        endpoint.directory_ = std::move(opened).value();
+        endpoint.directory_ = TANIST_TRY(File::open(directory + "/.", File::Mode::read));
         path = path_in("/proc/self/fd/" + std::to_string(endpoint.directory_.fd()));
     }
     endpoint.text_ = "ipc://" + path;

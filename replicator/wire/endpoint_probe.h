@@ -3,6 +3,8 @@
 
 #include <string>
 
+#include "replicator/os/file.h"
+
 namespace tanist {
 
 // A connection attempt in the background. Destroying the object ends the attempt. The server of a
@@ -18,18 +20,13 @@ class EndpointProbe {
                   // bars us
     };
     explicit EndpointProbe(const std::string& endpoint);
-    EndpointProbe(EndpointProbe&& other) noexcept;
-    EndpointProbe& operator=(EndpointProbe&& other) noexcept;
-    ~EndpointProbe();
 
     // Readable when look() may return something new. -1: the result is final.
-    int fd() const { return fd_; }
+    int fd() const { return fd_.get(); }
     Seen look();
 
   private:
-    void close();
-
-    int fd_ = -1;
+    OwnedFd fd_;
     Seen seen_ = Seen::nothing;
 };
 

@@ -14,6 +14,7 @@
 
 #include "replicator/base/keys.h"
 #include "replicator/base/result.h"
+#include "replicator/os/file.h"
 
 namespace tanist {
 
@@ -25,17 +26,14 @@ class KeyAnnouncement {
   public:
     // `port`: the port that the key's holder serves. 0: the holder only connects.
     static Result<KeyAnnouncement> make(const CurveKey& key, uint16_t port);
-    KeyAnnouncement(KeyAnnouncement&& other) noexcept;
-    KeyAnnouncement& operator=(KeyAnnouncement&& other) noexcept;
-    ~KeyAnnouncement();
     // Readable after another process looked up the key. Such a connection needs no answer, but
     // fills the kernel's queue until clear_queue().
-    int fd() const { return fd_; }
+    int fd() const { return fd_.get(); }
     void clear_queue() const;
 
   private:
     explicit KeyAnnouncement(int fd) : fd_(fd) {}
-    int fd_ = -1;
+    OwnedFd fd_;
 };
 
 // Returns the user whose process announces `key` as its client key, if any.

@@ -28,17 +28,16 @@ uint16_t loopback_port(const std::string& endpoint) {
 Status Loopback::begin() {
     if (!announcements_.empty()) return ok_status();
     const CurvePair fresh = fresh_();
-    Result<KeyAnnouncement> announced = KeyAnnouncement::make(fresh.open, 0);
-    if (!announced) return std::move(announced).error();
-    announcements_.push_back(std::move(*announced));
+    KeyAnnouncement announced = TANIST_TRY(KeyAnnouncement::make(fresh.open, 0));
+    announcements_.push_back(std::move(announced));
     pair_ = fresh;
     return ok_status();
 }
 
 Status Loopback::serve(const std::string& endpoint) {
-    Result<KeyAnnouncement> announced = KeyAnnouncement::make(pair_.open, loopback_port(endpoint));
-    if (!announced) return std::move(announced).error();
-    announcements_.push_back(std::move(*announced));
+    KeyAnnouncement announced =
+        TANIST_TRY(KeyAnnouncement::make(pair_.open, loopback_port(endpoint)));
+    announcements_.push_back(std::move(announced));
     return ok_status();
 }
 

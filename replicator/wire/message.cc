@@ -1,18 +1,14 @@
 #include "replicator/wire/message.h"
 
-#include <algorithm>
-
+#include "replicator/base/choice.h"
 #include "replicator/base/hash.h"
-#include "replicator/wire/message_role.h"
 
 namespace tanist {
 namespace {
 
 constexpr size_t kNameBytesMax = 255;
 constexpr size_t kTextBytesMax = 1024;
-constexpr size_t kChecksummedBytes = kEnvelopeBytes - 8;
-
-Error corrupt(std::string what) { return {Errc::corrupt, std::move(what)}; }
+constexpr uint8_t kIsWitness = 1, kIsNofailover = 2;
 
 uint16_t flags_known(MessageType type) {
     if (type == MessageType::data) return kDataLast | kDataReceiptWanted | kDataDeltas;
@@ -33,359 +29,192 @@ size_t body_bytes_max(MessageType type) {
     }
 }
 
-bool is_page_bytes(uint32_t bytes) {
-    return bytes >= limits::kPageBytesMin && bytes <= limits::kPageBytesMax &&
-           (bytes & (bytes - 1)) == 0;
+// The last field of a body takes the rest of the frame.
+void transfer_rest(ByteWriter& out, ByteView bytes) { out.raw(bytes); }
+void transfer_rest(ByteReader& in, ByteView& bytes) { bytes = in.raw(in.left()); }
+void transfer_rest(ByteReader& in, Bytes& bytes) { ByteWriter(bytes).raw(in.raw(in.left())); }
+void transfer_rest(ByteWriter& out, std::string_view text, size_t bytes_max) {
+    out.raw(view_of(text.substr(0, bytes_max)));
+}
+void transfer_rest(ByteReader& in, std::string& text, size_t) { text = as_text(in.raw(in.left())); }
+
+// The layouts of docs/wire-protocol.md. Most serve both directions.
+
+void transfer(auto& io, Is<Envelope> auto& m) {
+    io.fields(m.type, m.flags, m.stream, m.session, m.epoch, m.lsn, m.offset);
+    io.fields(m.body_bytes, m.body_hash);
 }
 
-void put(ByteWriter& out, Position position) {
-    out.u64(position.epoch.value);
-    out.u64(position.lsn.value);
+void transfer(auto& io, Is<Hello> auto& m) {
+    io.fields(m.version_min, m.version_max, m.capabilities, m.cluster, m.group, m.node);
+    io.fields(m.page_bytes, m.db_pages, m.log_first, m.end, m.end_chain);
+    io.text(m.name, kNameBytesMax);
 }
 
-Position take_position(ByteReader& in) {
-    Position position;
-    position.epoch = Epoch(in.u64());
-    position.lsn = Lsn(in.u64());
-    return position;
+void transfer(auto& io, Is<Welcome> auto& m) {
+    io.fields(m.version, m.state, m.capabilities, m.cluster, m.group, m.node);
+    io.fields(m.end, m.end_chain, m.durable, m.applied, m.credit);
+    io.text(m.name, kNameBytesMax);
 }
 
-std::string cut(const std::string& text, size_t bytes_max) { return text.substr(0, bytes_max); }
-
-// One writer and one reader per body. Layouts: docs/wire-protocol.md.
-
-void put(ByteWriter& out, const Hello& hello) {
-    out.u16(hello.version_min);
-    out.u16(hello.version_max);
-    out.u32(hello.capabilities);
-    out.from(hello.cluster.bytes);
-    out.from(hello.group.bytes);
-    out.from(hello.node.bytes);
-    out.u32(hello.page_bytes);
-    out.u32(hello.db_pages);
-    out.u64(hello.log_first.value);
-    put(out, hello.end);
-    out.from(hello.end_chain.bytes);
-    out.text(cut(hello.name, kNameBytesMax));
+void transfer(auto& io, Is<Refuse> auto& m) {
+    io.fields(m.code);
+    io.text(m.text, kTextBytesMax);
 }
 
-Body take_hello(ByteReader& in) {
-    Hello hello;
-    hello.version_min = in.u16();
-    hello.version_max = in.u16();
-    hello.capabilities = in.u32();
-    in.into(hello.cluster.bytes);
-    in.into(hello.group.bytes);
-    in.into(hello.node.bytes);
-    hello.page_bytes = in.u32();
-    hello.db_pages = in.u32();
-    hello.log_first = Lsn(in.u64());
-    hello.end = take_position(in);
-    in.into(hello.end_chain.bytes);
-    hello.name = in.text(kNameBytesMax);
-    return hello;
+void transfer(auto& io, Is<Data> auto& m) {
+    io.fields(m.committed);
+    transfer_rest(io, m.bytes);
 }
 
-void put(ByteWriter& out, const Welcome& welcome) {
-    out.u16(welcome.version);
-    out.u16(static_cast<uint16_t>(welcome.state));
-    out.u32(welcome.capabilities);
-    out.from(welcome.cluster.bytes);
-    out.from(welcome.group.bytes);
-    out.from(welcome.node.bytes);
-    put(out, welcome.end);
-    out.from(welcome.end_chain.bytes);
-    out.u64(welcome.durable.value);
-    out.u64(welcome.applied.value);
-    out.u64(welcome.credit);
-    out.text(cut(welcome.name, kNameBytesMax));
+void transfer(auto& io, Is<Heartbeat> auto& m) {
+    io.fields(m.sent_unix_ns, m.end, m.committed, m.log_bytes);
 }
 
-Body take_welcome(ByteReader& in) {
-    Welcome welcome;
-    welcome.version = in.u16();
-    welcome.state = static_cast<ReplicaState>(in.u16());
-    welcome.capabilities = in.u32();
-    in.into(welcome.cluster.bytes);
-    in.into(welcome.group.bytes);
-    in.into(welcome.node.bytes);
-    welcome.end = take_position(in);
-    in.into(welcome.end_chain.bytes);
-    welcome.durable = Lsn(in.u64());
-    welcome.applied = Lsn(in.u64());
-    welcome.credit = in.u64();
-    welcome.name = in.text(kNameBytesMax);
-    return welcome;
+void transfer(auto& io, Is<Ack> auto& m) {
+    io.fields(m.received, m.durable, m.applied, m.credit, m.echo_unix_ns);
 }
 
-void put(ByteWriter& out, const Refuse& refuse) {
-    out.u16(static_cast<uint16_t>(refuse.code));
-    out.text(cut(refuse.text, kTextBytesMax));
+void transfer(auto& io, Is<SyncBegin> auto& m) {
+    io.fields(m.base, m.base_chain, m.page_bytes, m.db_pages);
 }
 
-Body take_refuse(ByteReader& in) {
-    Refuse refuse;
-    refuse.code = static_cast<RefuseCode>(in.u16());
-    refuse.text = in.text(kTextBytesMax);
-    return refuse;
+void transfer(auto& io, Is<Join> auto& m) {
+    io.fields(m.secret, m.node);
+    transfer_rest(io, m.list);
 }
 
-void put(ByteWriter& out, const Data& data) {
-    out.u64(data.committed.value);
-    out.raw(data.bytes);
+void transfer(auto& io, Is<Joined> auto& m) {
+    io.fields(m.node);
+    io.text(m.name, kNameBytesMax);
 }
 
-Body take_data(ByteReader& in) {
-    Data data;
-    data.committed = Lsn(in.u64());
-    data.bytes = in.raw(in.left());
-    return data;
+void transfer(auto& io, Is<Vote> auto& m) {
+    io.fields(m.from);
+    transfer_rest(io, m.message);
 }
 
-void put(ByteWriter& out, const Heartbeat& beat) {
-    out.i64(beat.sent_unix_ns);
-    put(out, beat.end);
-    out.u64(beat.committed.value);
-    out.u64(beat.log_bytes);
+void transfer(auto& io, Is<Voters> auto& m) {
+    io.fields(m.from);
+    transfer_rest(io, m.list);
 }
 
-Body take_heartbeat(ByteReader& in) {
-    Heartbeat beat;
-    beat.sent_unix_ns = in.i64();
-    beat.end = take_position(in);
-    beat.committed = Lsn(in.u64());
-    beat.log_bytes = in.u64();
-    return beat;
+void transfer(auto& io, Is<StatusText> auto& m) {
+    transfer_rest(io, m.json, limits::kFrameBytesMax);
 }
 
-void put(ByteWriter& out, const Ack& ack) {
-    out.u64(ack.received.value);
-    out.u64(ack.durable.value);
-    out.u64(ack.applied.value);
-    out.u64(ack.credit);
-    out.i64(ack.echo_unix_ns);
+void transfer(auto& io, Is<Command> auto& m) {
+    transfer_rest(io, m.json, limits::kControlBodyBytesMax);
 }
 
-Body take_ack(ByteReader& in) {
-    Ack ack;
-    ack.received = Lsn(in.u64());
-    ack.durable = Lsn(in.u64());
-    ack.applied = Lsn(in.u64());
-    ack.credit = in.u64();
-    ack.echo_unix_ns = in.i64();
-    return ack;
+void transfer(auto& io, Is<CommandResult> auto& m) {
+    transfer_rest(io, m.json, limits::kFrameBytesMax);
 }
 
-void put(ByteWriter& out, const NeedSync& need) { out.text(cut(need.reason, kTextBytesMax)); }
-
-Body take_need_sync(ByteReader& in) { return NeedSync{in.text(kTextBytesMax)}; }
-
-void put(ByteWriter& out, const SyncBegin& begin) {
-    put(out, begin.base);
-    out.from(begin.base_chain.bytes);
-    out.u32(begin.page_bytes);
-    out.u32(begin.db_pages);
+void transfer(auto& io, Is<Roster> auto& m) {
+    transfer_rest(io, m.text, limits::kControlBodyBytesMax);
 }
 
-Body take_sync_begin(ByteReader& in) {
-    SyncBegin begin;
-    begin.base = take_position(in);
-    in.into(begin.base_chain.bytes);
-    begin.page_bytes = in.u32();
-    begin.db_pages = in.u32();
-    return begin;
+void transfer(auto&, Is<StatusAsk> auto&) {}
+void transfer(auto& io, Is<NeedSync> auto& m) { io.text(m.reason, kTextBytesMax); }
+void transfer(auto& io, Is<MembersList> auto& m) { transfer_rest(io, m.list); }
+void transfer(auto& io, Is<MembersHave> auto& m) { io.fields(m.version); }
+void transfer(auto& io, Is<NewKey> auto& m) { io.fields(m.key, m.by_old, m.by_new); }
+void transfer(auto& io, Is<HistoryAsk> auto& m) { io.fields(m.lsn); }
+
+void transfer(ByteWriter& out, const SyncAsk& m) {
+    out.fields(m.ask, m.first, m.count, static_cast<uint32_t>(m.hashes.size()));
+    for (const Hash128& hash : m.hashes) out.fields(hash);
 }
 
-void put(ByteWriter& out, const SyncAsk& ask) {
-    out.u32(ask.ask);
-    out.u32(ask.first);
-    out.u32(ask.count);
-    out.u32(static_cast<uint32_t>(ask.hashes.size()));
-    for (const Hash128& hash : ask.hashes) out.from(hash.bytes);
+void transfer(ByteReader& in, SyncAsk& m) {
+    in.fields(m.ask, m.first, m.count);
+    const size_t hashes = in.u32();
+    if (hashes > limits::kSyncAskPagesMax || in.left() != hashes * sizeof(Hash128))
+        return in.fail();
+    m.hashes.resize(hashes);
+    for (Hash128& hash : m.hashes) in.fields(hash);
 }
 
-Body take_sync_ask(ByteReader& in) {
-    SyncAsk ask;
-    ask.ask = in.u32();
-    ask.first = in.u32();
-    ask.count = in.u32();
-    uint32_t hashes = in.u32();
-    if (hashes > limits::kSyncAskPagesMax || in.left() != size_t{hashes} * 16) {
-        in.raw(in.left() + 1);  // the reader fails, and decode_body() refuses the message
-        return ask;
-    }
-    ask.hashes.resize(hashes);
-    for (Hash128& hash : ask.hashes) in.into(hash.bytes);
-    return ask;
+// A record's epoch is never zero, so epoch zero means "unknown".
+void transfer(ByteWriter& out, const History& m) {
+    out.fields(m.asked, m.known ? LogPoint{m.position, m.chain} : LogPoint{});
 }
 
-void put(ByteWriter& out, const SyncPages& pages) {
-    out.u32(pages.ask);
-    out.u32(pages.page_bytes);
-    out.u32(static_cast<uint32_t>(pages.pages.size()));
-    out.u32(0);
-    for (uint32_t page : pages.pages) out.u32(page);
-    if (pages.pages.size() % 2 != 0) out.u32(0);
-    out.raw(pages.images);
+void transfer(ByteReader& in, History& m) {
+    in.fields(m.asked, m.position, m.chain);
+    m.known = m.position.epoch.value != 0;
+    if (!m.known && LogPoint{m.position, m.chain} != LogPoint{}) in.fail();
 }
 
-Result<Body> take_sync_pages(ByteReader& in, bool last) {
-    SyncPages pages;
-    pages.last = last;
-    pages.ask = in.u32();
-    pages.page_bytes = in.u32();
-    uint32_t count = in.u32();
-    uint32_t reserved = in.u32();
-    if (!in.ok() || reserved != 0 || (pages.page_bytes != 0 && !is_page_bytes(pages.page_bytes))) {
+void transfer(ByteWriter& out, const VotersHave& m) {
+    out.fields(m.node, m.epoch, m.version, m.priority);
+    out.u8((m.witness ? kIsWitness : 0) | (m.nofailover ? kIsNofailover : 0));
+}
+
+void transfer(ByteReader& in, VotersHave& m) {
+    in.fields(m.node, m.epoch, m.version, m.priority);
+    const uint8_t flags = in.u8();
+    m.witness = (flags & kIsWitness) != 0;
+    m.nofailover = (flags & kIsNofailover) != 0;
+    if ((flags & ~(kIsWitness | kIsNofailover)) != 0) in.fail();
+}
+
+void transfer(ByteWriter& out, const SyncEnd& m) { out.fields(m.end, m.db_pages, uint32_t{0}); }
+
+void transfer(ByteWriter& out, const SyncPages& m) {
+    out.fields(m.ask, m.page_bytes, static_cast<uint32_t>(m.pages.size()), uint32_t{0});
+    for (uint32_t page : m.pages) out.u32(page);
+    if (m.pages.size() % 2 != 0) out.u32(0);
+    out.raw(m.images);
+}
+
+template <class Content>
+Result<Body> take_body(ByteReader& in, uint16_t /*flags*/) {
+    Content content;
+    transfer(in, content);
+    return Body(std::move(content));
+}
+
+template <>
+Result<Body> take_body<SyncEnd>(ByteReader& in, uint16_t /*flags*/) {
+    SyncEnd m;
+    in.fields(m.end, m.db_pages);
+    if (in.u32() != 0) return corrupt("sync_end: reserved field is not zero");
+    return Body(m);
+}
+
+template <>
+Result<Body> take_body<SyncPages>(ByteReader& in, uint16_t flags) {
+    SyncPages m;
+    m.last = (flags & kSyncPagesLast) != 0;
+    in.fields(m.ask, m.page_bytes);
+    const size_t count = in.u32();
+    if (in.u32() != 0 || !in.ok() || (m.page_bytes != 0 && !limits::is_page_size(m.page_bytes))) {
         return corrupt("sync_pages: bad page size or reserved field");
     }
-    size_t images = size_t{count} * pages.page_bytes;
-    if (images > limits::kBodyBytesMax || in.left() != padded(size_t{count} * 4) + images) {
+    const size_t images = count * m.page_bytes;
+    if (images > limits::kBodyBytesMax || in.left() != padded(count * 4) + images) {
         return corrupt("sync_pages: the page count does not fit the length");
     }
-    pages.pages.resize(count);
-    for (uint32_t& page : pages.pages) {
+    m.pages.resize(count);
+    for (uint32_t& page : m.pages) {
         page = in.u32();
         if (page == 0) return corrupt("sync_pages: page number 0");
     }
     if (count % 2 != 0 && in.u32() != 0) return corrupt("sync_pages: padding is not zero");
-    pages.images = in.raw(images);
-    return Body(std::move(pages));
+    m.images = in.raw(images);
+    return Body(std::move(m));
 }
 
-void put(ByteWriter& out, const SyncEnd& end) {
-    put(out, end.end);
-    out.u32(end.db_pages);
-    out.u32(0);
+// The reader of each type of body, in the order of the wire numbers.
+template <class... Contents>
+constexpr auto readers_of(std::type_identity<std::variant<Contents...>>) {
+    return std::array{&take_body<Contents>...};
 }
+constexpr auto kBodyReaders = readers_of(std::type_identity<Body>());
 
-Body take_sync_end(ByteReader& in, bool& reserved_zero) {
-    SyncEnd end;
-    end.end = take_position(in);
-    end.db_pages = in.u32();
-    reserved_zero = in.u32() == 0;
-    return end;
-}
-
-std::string take_json(ByteReader& in) {
-    ByteView json = in.raw(in.left());
-    return {reinterpret_cast<const char*>(json.data()), json.size()};
-}
-
-void put(ByteWriter&, const StatusAsk&) {}
-void put(ByteWriter& out, const StatusText& status) {
-    out.raw(view_of(std::string_view(status.json).substr(0, limits::kFrameBytesMax)));
-}
-
-Bytes take_rest(ByteReader& in) {
-    ByteView rest = in.raw(in.left());
-    return {rest.begin(), rest.end()};
-}
-
-void put(ByteWriter& out, const Join& join) {
-    out.from(join.secret);
-    out.from(join.node.bytes);
-    out.raw(join.list);
-}
-
-Body take_join(ByteReader& in) {
-    Join join;
-    in.into(join.secret);
-    in.into(join.node.bytes);
-    join.list = take_rest(in);
-    return join;
-}
-
-void put(ByteWriter& out, const Joined& joined) {
-    out.from(joined.node.bytes);
-    out.text(cut(joined.name, kNameBytesMax));
-}
-
-Body take_joined(ByteReader& in) {
-    Joined joined;
-    in.into(joined.node.bytes);
-    joined.name = in.text(kNameBytesMax);
-    return joined;
-}
-
-void put(ByteWriter& out, const MembersList& members) { out.raw(members.list); }
-void put(ByteWriter& out, const MembersHave& have) { out.u64(have.version); }
-
-void put(ByteWriter& out, const NewKey& announced) {
-    out.from(announced.key.bytes);
-    out.from(announced.by_old.bytes);
-    out.from(announced.by_new.bytes);
-}
-
-Body take_new_key(ByteReader& in) {
-    NewKey announced;
-    in.into(announced.key.bytes);
-    in.into(announced.by_old.bytes);
-    in.into(announced.by_new.bytes);
-    return announced;
-}
-
-Result<Body> take_body(const Envelope& envelope, ByteReader& in) {
-    switch (envelope.type) {
-        case MessageType::hello:
-            return take_hello(in);
-        case MessageType::welcome:
-            return take_welcome(in);
-        case MessageType::refuse:
-            return take_refuse(in);
-        case MessageType::data:
-            return take_data(in);
-        case MessageType::heartbeat:
-            return take_heartbeat(in);
-        case MessageType::ack:
-            return take_ack(in);
-        case MessageType::need_sync:
-            return take_need_sync(in);
-        case MessageType::sync_begin:
-            return take_sync_begin(in);
-        case MessageType::sync_ask:
-            return take_sync_ask(in);
-        case MessageType::sync_pages:
-            return take_sync_pages(in, (envelope.flags & kSyncPagesLast) != 0);
-        case MessageType::sync_end: {
-            bool reserved_zero = false;
-            Body body = take_sync_end(in, reserved_zero);
-            if (in.ok() && !reserved_zero) return corrupt("sync_end: reserved field is not zero");
-            return body;
-        }
-        case MessageType::status_ask:
-            return Body(StatusAsk{});
-        case MessageType::status:
-            return Body(StatusText{take_json(in)});
-        case MessageType::join:
-            return take_join(in);
-        case MessageType::joined:
-            return take_joined(in);
-        case MessageType::members:
-            return Body(MembersList{take_rest(in)});
-        case MessageType::members_have:
-            return Body(MembersHave{in.u64()});
-        case MessageType::new_key:
-            return take_new_key(in);
-        case MessageType::command:
-            return Body(Command{take_json(in)});
-        case MessageType::command_result:
-            return Body(CommandResult{take_json(in)});
-        case MessageType::history_ask:
-            return Body(HistoryAsk{Lsn(in.u64())});
-        case MessageType::history:
-            return Body(take_history(in));
-        case MessageType::roster:
-            return Body(Roster{take_json(in)});
-        case MessageType::vote:
-            return Body(take_vote(in));
-        case MessageType::voters:
-            return Body(take_voters(in));
-        case MessageType::voters_have:
-            return Body(take_voters_have(in));
-    }
-    return corrupt("unknown message type");
-}
+bool is_known(MessageType type) { return type >= MessageType::hello && type <= kMessageTypeLast; }
 
 // Checks the values of the fields; their presence is already checked.
 const char* why_invalid(const Body& body) {
@@ -394,7 +223,7 @@ const char* why_invalid(const Body& body) {
             return "hello: the version range is empty";
         }
         // A database without pages has no page size yet.
-        if (hello->page_bytes != 0 && !is_page_bytes(hello->page_bytes)) {
+        if (hello->page_bytes != 0 && !limits::is_page_size(hello->page_bytes)) {
             return "hello: not a page size";
         }
     } else if (auto* welcome = std::get_if<Welcome>(&body)) {
@@ -409,7 +238,7 @@ const char* why_invalid(const Body& body) {
         if (data->bytes.empty()) return "data: empty chunk";
         if (data->bytes.size() > limits::kBodyBytesMax) return "data: chunk too long";
     } else if (auto* begin = std::get_if<SyncBegin>(&body)) {
-        if (!is_page_bytes(begin->page_bytes)) return "sync_begin: not a page size";
+        if (!limits::is_page_size(begin->page_bytes)) return "sync_begin: not a page size";
     } else if (auto* ask = std::get_if<SyncAsk>(&body)) {
         if (ask->count > limits::kSyncAskPagesMax) return "sync_ask: too many pages";
         if (ask->hashes.size() > ask->count) return "sync_ask: more hashes than pages";
@@ -425,23 +254,14 @@ uint16_t flags_of(const Body& body) {
     return pages != nullptr && pages->last ? kSyncPagesLast : uint16_t{0};
 }
 
-void write_envelope(const Envelope& envelope, ByteView body, Bytes& out) {
-    out.clear();
-    out.reserve(kEnvelopeBytes);
-    ByteWriter writer(out);
-    writer.u32(kWireMagic);
-    writer.u16(kWireVersion);
-    writer.u16(kEnvelopeBytes);
-    writer.u16(static_cast<uint16_t>(envelope.type));
-    writer.u16(envelope.flags);
-    writer.u32(envelope.stream);
-    writer.u64(envelope.session);
-    writer.u64(envelope.epoch.value);
-    writer.u64(envelope.lsn.value);
-    writer.u64(envelope.offset);
-    writer.u32(static_cast<uint32_t>(body.size()));
-    writer.u32(body.empty() ? 0 : static_cast<uint32_t>(hash64(body)));
-    writer.u64(hash64(ByteView(out).first(kChecksummedBytes)));
+void write_envelope(Envelope envelope, ByteView body, Bytes& out) {
+    envelope.body_bytes = static_cast<uint32_t>(body.size());
+    envelope.body_hash = body.empty() ? 0 : static_cast<uint32_t>(hash64(body));
+    out.resize(kEnvelopeBytes);
+    SpanWriter writer(out);
+    writer.fields(kWireMagic, kWireVersion, uint16_t{kEnvelopeBytes});
+    transfer(writer, envelope);
+    writer.checksum();
 }
 
 }  // namespace
@@ -461,23 +281,12 @@ Result<Envelope> decode_envelope(ByteView frame) {
     }
     if (in.u16() != kEnvelopeBytes) return corrupt("envelope: wrong header length");
     Envelope envelope;
-    uint16_t type = in.u16();
-    envelope.flags = in.u16();
-    envelope.stream = in.u32();
-    envelope.session = in.u64();
-    envelope.epoch = Epoch(in.u64());
-    envelope.lsn = Lsn(in.u64());
-    envelope.offset = in.u64();
-    envelope.body_bytes = in.u32();
-    envelope.body_hash = in.u32();
-    if (in.u64() != hash64(frame.first(kChecksummedBytes))) {
-        return corrupt("envelope: wrong checksum");
+    transfer(in, envelope);
+    in.checksum();
+    if (!in.ok()) return corrupt("envelope: wrong checksum");
+    if (!is_known(envelope.type)) {
+        return corrupt("unknown message type " + std::to_string(static_cast<int>(envelope.type)));
     }
-    if (type < static_cast<uint16_t>(MessageType::hello) ||
-        type > static_cast<uint16_t>(kMessageTypeLast)) {
-        return corrupt("unknown message type " + std::to_string(type));
-    }
-    envelope.type = static_cast<MessageType>(type);
     if ((envelope.flags & ~flags_known(envelope.type)) != 0) {
         return corrupt(std::string(to_string(envelope.type)) + ": unknown flags");
     }
@@ -503,8 +312,9 @@ Result<Body> decode_body(const Envelope& envelope, ByteView frame) {
     if (!frame.empty() && static_cast<uint32_t>(hash64(frame)) != envelope.body_hash) {
         return corrupt(name + ": wrong body hash");
     }
+    if (!is_known(envelope.type)) return corrupt("unknown message type");
     ByteReader in(frame);
-    Result<Body> body = take_body(envelope, in);
+    Result<Body> body = kBodyReaders[static_cast<size_t>(envelope.type) - 1](in, envelope.flags);
     if (!body.ok()) return body;
     if (!in.ok()) return corrupt(name + ": body too short");
     if (in.left() != 0) return corrupt(name + ": bytes after the body");
@@ -515,7 +325,7 @@ Result<Body> decode_body(const Envelope& envelope, ByteView frame) {
 void encode(const Message& message, Bytes& envelope_out, Bytes& body_out) {
     body_out.clear();
     ByteWriter writer(body_out);
-    std::visit([&](const auto& body) { put(writer, body); }, message.body);
+    std::visit([&](const auto& body) { transfer(writer, body); }, message.body);
     Envelope envelope = message.envelope;
     envelope.type = type_of(message.body);
     // The flags of a data message come from the caller. All other flags follow from the body.
@@ -525,10 +335,20 @@ void encode(const Message& message, Bytes& envelope_out, Bytes& body_out) {
     write_envelope(envelope, body_out, envelope_out);
 }
 
+bool send_message(Link& link, LinkId to, const Message& message) {
+    Bytes envelope;
+    Bytes frame;
+    encode(message, envelope, frame);
+    return link.send(to, envelope, std::move(frame));
+}
+
+bool send_message(Link& link, LinkId to, uint64_t session, Epoch epoch, Body body) {
+    return send_message(link, to,
+                        {{.session = session, .epoch = epoch, .lsn = {}}, std::move(body)});
+}
+
 Bytes encode_data(const Envelope& envelope, Lsn committed, bool last, Bytes& body) {
-    for (size_t i = 0; i < kDataPrefixBytes; ++i) {
-        body[i] = static_cast<uint8_t>(committed.value >> (8 * i));
-    }
+    SpanWriter(body).fields(committed);
     Envelope header = envelope;
     header.type = MessageType::data;
     header.flags = (envelope.flags & (kDataReceiptWanted | kDataDeltas)) | (last ? kDataLast : 0);
@@ -542,7 +362,7 @@ void encode_sync_pages(const Envelope& envelope, const SyncPages& pages, Bytes& 
     body_out.clear();
     body_out.reserve(16 + padded(pages.pages.size() * 4) + pages.images.size());
     ByteWriter writer(body_out);
-    put(writer, pages);
+    transfer(writer, pages);
     Envelope header = envelope;
     header.type = MessageType::sync_pages;
     header.flags = pages.last ? kSyncPagesLast : uint16_t{0};
@@ -565,8 +385,7 @@ const char* to_string(MessageType type) {
         "status_ask", "status",    "join",           "joined",      "members",    "members_have",
         "new_key",    "command",   "command_result", "history_ask", "history",    "roster",
         "vote",       "voters",    "voters_have"};
-    auto number = static_cast<size_t>(type);
-    return number < std::size(kNames) ? kNames[number] : "?";
+    return name_in(kNames, type);
 }
 
 const char* to_string(RefuseCode code) {
@@ -585,8 +404,7 @@ const char* to_string(RefuseCode code) {
                                              "not allowed",
                                              "invitation",
                                              "invitation used"};
-    auto number = static_cast<size_t>(code);
-    return number < std::size(kNames) ? kNames[number] : "?";
+    return name_in(kNames, code);
 }
 
 }  // namespace tanist

@@ -7,7 +7,6 @@
 #include <cerrno>
 #include <cstring>
 #include <optional>
-#include <utility>
 
 #include "replicator/wire/endpoint_probe.h"
 
@@ -58,41 +57,26 @@ std::optional<ProbeAddress> address_of(const std::string& endpoint) {
 EndpointProbe::EndpointProbe(const std::string& endpoint) {
     const std::optional<ProbeAddress> to = address_of(endpoint);
     if (!to) return;
-    fd_ = ::socket(to->bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd_ < 0) return;
-    if (::connect(fd_, reinterpret_cast<const sockaddr*>(&to->bytes), to->size) == 0) return;
+    fd_ = OwnedFd(::socket(to->bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    if (!fd_) return;
+    if (::connect(fd(), reinterpret_cast<const sockaddr*>(&to->bytes), to->size) == 0) return;
     if (errno == EINPROGRESS) return;
     const bool is_path = to->bytes.ss_family == AF_UNIX;
     if (errno == ECONNREFUSED || (is_path && errno == ENOENT)) seen_ = Seen::refused;
-    close();
-}
-
-EndpointProbe::EndpointProbe(EndpointProbe&& other) noexcept
-    : fd_(std::exchange(other.fd_, -1)), seen_(other.seen_) {}
-
-EndpointProbe& EndpointProbe::operator=(EndpointProbe&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    seen_ = other.seen_;
-    return *this;
-}
-
-EndpointProbe::~EndpointProbe() { close(); }
-
-void EndpointProbe::close() {
-    if (fd_ >= 0) ::close(std::exchange(fd_, -1));
+    fd_.close();
 }
 
 EndpointProbe::Seen EndpointProbe::look() {
-    if (fd_ < 0) return seen_;
+    if (!fd_) return seen_;
     char first = 0;
-    const ssize_t got = ::recv(fd_, &first, 1, MSG_DONTWAIT);
+    const ssize_t got = ::recv(fd(), &first, 1, MSG_DONTWAIT);
     if (got < 0 && (errno == EAGAIN || errno == EINTR || errno == ENOTCONN)) return seen_;
     if (got > 0) {
         seen_ = Seen::greeted;
     } else {
         seen_ = got < 0 && errno == ECONNREFUSED ? Seen::refused : Seen::dropped;
     }
-    close();
+    fd_.close();
     return seen_;
 }
 

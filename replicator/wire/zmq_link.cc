@@ -18,20 +18,13 @@
 #include "replicator/wire/link.h"
 #include "replicator/wire/loopback.h"
 #include "replicator/wire/message.h"
+#include "replicator/wire/unix_socket.h"
 #include "replicator/wire/zmq_peers.h"
 #include "replicator/wire/zmq_socket.h"
 #include "replicator/wire/zmq_unread.h"
 #include "replicator/wire/zmq_zap.h"
 
 namespace tanist {
-
-// Defined in posix_endpoint.cc.
-bool unix_socket_answers(const std::string& path);
-bool unix_socket_exists(const std::string& path);
-bool unix_path_is_taken(const std::string& path);
-// refused: another user can put a socket at the path of this ipc endpoint. Without keys, the
-// directory decides who can be at the other end.
-Status refuse_public_path(const std::string& endpoint);
 
 namespace {
 
@@ -121,7 +114,7 @@ class ZmqLink final : public Link {
         // libzmq unlinks the path before it binds. That would take the endpoint from a running
         // daemon.
         if (endpoint.starts_with("ipc://") && !endpoint.starts_with("ipc://@") &&
-            unix_socket_answers(endpoint.substr(6))) {
+            user_serving(endpoint.substr(6))) {
             return bind_error(endpoint, EADDRINUSE, "");
         }
         if (endpoint.starts_with("ipc://") && unix_path_is_taken(endpoint.substr(6))) {
@@ -147,9 +140,7 @@ class ZmqLink final : public Link {
     }
 
     Result<std::string> bind_secured(const std::string& endpoint) override {
-        if (own_.open.is_zero()) {
-            return Error{Errc::invalid, endpoint + " cannot be secured without keys"};
-        }
+        if (own_.open.is_zero()) return invalid(endpoint + " cannot be secured without keys");
         return bind(endpoint, Guard::keys);
     }
 
@@ -187,9 +178,7 @@ class ZmqLink final : public Link {
     }
 
     Result<LinkId> connect_secured(const std::string& endpoint, const CurveKey& server) override {
-        if (own_.open.is_zero()) {
-            return Error{Errc::invalid, endpoint + " cannot be reached without keys"};
-        }
+        if (own_.open.is_zero()) return invalid(endpoint + " cannot be reached without keys");
         return connect_as(endpoint, &server);
     }
 
@@ -484,8 +473,8 @@ class ZmqLink final : public Link {
         constexpr int kTriesForThePath = 40;
         if (!binder.endpoint.starts_with("ipc://")) return false;
         const std::string path = binder.endpoint.substr(6);
-        return unix_socket_exists(path) && (binder.tries < kTriesForThePath ||
-                                            unix_socket_answers(path) || unix_path_is_taken(path));
+        return unix_socket_exists(path) &&
+               (binder.tries < kTriesForThePath || user_serving(path) || unix_path_is_taken(path));
     }
 
     static bool try_bind(Binder& binder) {
@@ -500,23 +489,15 @@ class ZmqLink final : public Link {
         return binder.bound;
     }
 
-    // Reads the frames after the routing id. If `from` is 0 in the result, the message was dropped.
-    Incoming take_frames(zmq::socket_t& socket, LinkId from, bool have_first,
-                         zmq::message_t first) {
+    // Reads the frames after `first`. If `from` is 0 in the result, the message was dropped.
+    Incoming take_frames(zmq::socket_t& socket, LinkId from, zmq::message_t first) {
         auto received = std::make_shared<Received>();
         received->envelope = std::move(first);
-        size_t parts = have_first ? 1 : 0;
-        bool more = have_first ? received->envelope.more() : true;
+        const bool has_body = received->envelope.more() && take(socket, received->body);
+        const bool has_more = has_body && received->body.more();
         zmq::message_t extra;
-        while (more) {
-            zmq::message_t& part = parts == 0   ? received->envelope
-                                   : parts == 1 ? received->body
-                                                : extra;
-            if (!take(socket, part)) break;
-            more = part.more();
-            ++parts;
-        }
-        if (parts == 0 || parts > 2 || received->envelope.size() != kEnvelopeBytes ||
+        for (bool more = has_more; more;) more = take(socket, extra) && extra.more();
+        if (has_more || received->envelope.size() != kEnvelopeBytes ||
             received->body.size() > limits::kFrameBytesMax) {
             ++dropped_;
             return {};
@@ -525,7 +506,7 @@ class ZmqLink final : public Link {
         Incoming incoming;
         incoming.from = from;
         incoming.envelope = Frame(received, view_of(received->envelope));
-        if (parts == 2) incoming.body = Frame(received, view_of(received->body));
+        if (has_body) incoming.body = Frame(received, view_of(received->body));
         return incoming;
     }
 
@@ -539,7 +520,9 @@ class ZmqLink final : public Link {
         }
         const LinkId from = peers_.number_of(index, id.to_string(), last_id_ + 1);
         last_id_ = std::max(last_id_, from);
-        Incoming incoming = take_frames(socket, from, false, {});
+        zmq::message_t first;
+        take(socket, first);  // a missing frame is empty, so the message is dropped
+        Incoming incoming = take_frames(socket, from, std::move(first));
         if (binders_[index].guard == Guard::loopback) {
             incoming.caller.other_user = user_id_ != kOurUser;
         }
@@ -557,7 +540,7 @@ class ZmqLink final : public Link {
     std::optional<Incoming> read_connector(LinkId id, Connector& connector) {
         zmq::message_t first;
         if (!take(connector.socket, first)) return std::nullopt;
-        Incoming incoming = take_frames(connector.socket, id, true, std::move(first));
+        Incoming incoming = take_frames(connector.socket, id, std::move(first));
         incoming.caller = connector.server;
         return incoming;
     }

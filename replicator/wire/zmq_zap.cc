@@ -14,9 +14,7 @@ constexpr int kZapEnforceDomain = 93;
 constexpr size_t kFrames = 7;
 constexpr size_t kFramesMax = 16;
 
-std::string raw(ByteView bytes) {
-    return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
+std::string raw(ByteView bytes) { return std::string(as_text(bytes)); }
 
 }  // namespace
 
@@ -38,17 +36,13 @@ std::string AllowedKeys::user_id(ByteView curve_key) const {
 const Caller* AllowedKeys::caller(const std::string& user_id) {
     if (auto found = by_user_id_.find(user_id); found != by_user_id_.end()) return &found->second;
     if (!strangers_ || !user_id.starts_with('?')) return nullptr;
-    Caller stranger;
-    stranger.kind = Caller::Kind::stranger;
-    if (!parse_hex(std::string_view(user_id).substr(1), stranger.curve.bytes.data(),
-                   stranger.curve.bytes.size())) {
-        return nullptr;
-    }
+    const std::optional<CurveKey> curve = from_hex<CurveKey>(std::string_view(user_id).substr(1));
+    if (!curve) return nullptr;
     // The stranger's key may have been added to the list since it connected.
-    if (auto known = by_curve_.find(raw(stranger.curve.bytes)); known != by_curve_.end()) {
+    if (auto known = by_curve_.find(raw(curve->bytes)); known != by_curve_.end()) {
         return &by_user_id_.at(known->second);
     }
-    stranger_ = stranger;
+    stranger_ = {Caller::Kind::stranger, {}, *curve, {}};
     return &stranger_;
 }
 

@@ -12,20 +12,14 @@ namespace {
 
 using namespace tanist;
 
-class MemorySource : public SegmentSource {
-  public:
-    explicit MemorySource(ByteView bytes) : bytes_(bytes) {}
-    uint64_t bytes() const override { return bytes_.size(); }
-    Result<size_t> read_at(uint64_t offset, MutableBytes out) const override {
-        if (offset >= bytes_.size()) return size_t{0};
-        const size_t count = std::min<size_t>(out.size(), bytes_.size() - offset);
-        std::copy_n(bytes_.begin() + static_cast<ptrdiff_t>(offset), count, out.begin());
-        return count;
-    }
-
-  private:
-    ByteView bytes_;
-};
+SegmentSource source_of(ByteView bytes) {
+    return {bytes.size(), [bytes](uint64_t offset, MutableBytes out) -> Result<size_t> {
+                if (offset >= bytes.size()) return size_t{0};
+                const size_t count = std::min<size_t>(out.size(), bytes.size() - offset);
+                std::copy_n(bytes.begin() + static_cast<ptrdiff_t>(offset), count, out.begin());
+                return count;
+            }};
+}
 
 void require(bool holds) {
     if (!holds) std::abort();
@@ -51,14 +45,13 @@ void try_deltas(ByteView bytes) {
 
 // A scan stops at the hash of the stored bytes, but a reader decodes without it.
 void try_stored_deltas(ByteView bytes) {
-    const MemorySource source(bytes);
+    const StoredRead read = source_of(bytes).read;
     for (size_t at = kRecordsAt; at + kRecordHeaderBytes < bytes.size(); at += 8) {
         const Result<StoredHead> head = RecordForm().open_head(bytes.subspan(at));
         if (!head || !head->is_delta()) continue;
         Bytes payload(head->header.payload_bytes);
-        static_cast<void>(StoredDeltas().decode(std::bind_front(&MemorySource::read_at, &source),
-                                                at, *head, bytes.subspan(at + kRecordHeaderBytes),
-                                                payload));
+        static_cast<void>(StoredDeltas().decode(read, at, *head,
+                                                bytes.subspan(at + kRecordHeaderBytes), payload));
     }
 }
 
@@ -81,7 +74,7 @@ void try_segment(ByteView bytes) {
     for (bool power_lost : {false, true}) {
         ask.power_lost = power_lost;
         ask.check_payloads = power_lost;
-        Result<SegmentScan> scan = scan_segment(MemorySource(bytes), ask);
+        Result<SegmentScan> scan = scan_segment(source_of(bytes), ask);
         if (!scan.ok()) continue;
         require(scan->end_offset <= bytes.size());
         require(scan->end_offset + scan->torn_bytes <= bytes.size());

@@ -1,9 +1,9 @@
 #include "replicator/config/state/audit.h"
 
-#include <ctime>
 #include <nlohmann/json.hpp>
 
 #include "replicator/base/bytes.h"
+#include "replicator/base/text/utc_time.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -16,13 +16,8 @@ Status append_line(const std::string& path, const std::string& line);
 namespace {
 
 std::string utc(int64_t unix_ns) {
-    const auto seconds = static_cast<std::time_t>(unix_ns / 1'000'000'000);
-    std::tm parts{};
-    char text[32] = "";
-    if (gmtime_r(&seconds, &parts) != nullptr) {
-        std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts);
-    }
-    return text;
+    const std::string text = to_string(UtcTime(std::chrono::seconds(unix_ns / 1'000'000'000)));
+    return text.substr(0, text.find('.')) + "Z";
 }
 
 // If two processes do this at the same time, one of the files stays short.

@@ -16,16 +16,15 @@ namespace tanist {
 Status append_line(const std::string& path, const std::string& line);
 
 Status append_line(const std::string& path, const std::string& line) {
-    Result<File> file = File::open(path, File::Mode::append);
-    if (!file) return std::move(file).error();
+    File file = TANIST_TRY(File::open(path, File::Mode::append));
     // The file may be a pipe to a collector. Block if the pipe is full, so that no line is dropped.
-    ::fcntl(file->fd(), F_SETFL, O_APPEND);
-    if (::write(file->fd(), line.data(), line.size()) != std::ssize(line)) {
+    ::fcntl(file.fd(), F_SETFL, O_APPEND);
+    if (::write(file.fd(), line.data(), line.size()) != std::ssize(line)) {
         return Error{Errc::io, "cannot append to " + path + ": " + std::strerror(errno)};
     }
     // Records about an attack must survive a power failure.
-    const bool is_pipe = ::lseek(file->fd(), 0, SEEK_CUR) < 0;
-    return is_pipe ? ok_status() : file->sync_data();
+    const bool is_pipe = ::lseek(file.fd(), 0, SEEK_CUR) < 0;
+    return is_pipe ? ok_status() : file.sync_data();
 }
 
 std::string local_user() {

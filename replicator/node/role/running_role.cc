@@ -130,7 +130,7 @@ void RunningRole::stop(Nanos patience) {
         witness = std::move(witness_);
     }
     if (engine) engine->stop(patience);
-    if (replica) replica->stop(patience);
+    if (replica) replica->stop();
 }
 
 void RunningRole::end_daemon(const Error& why) {

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "replicator/base/hash.h"
-#include "replicator/base/log_point.h"
 
 namespace tanist {
 namespace {
@@ -126,7 +125,7 @@ Bytes encode_archived(const LogPoint& position) {
     ByteWriter out(bytes);
     out.u32(kArchiveMagic);
     out.u32(kArchiveVersion);
-    encode(position, out);
+    out.fields(position);
     out.u64(hash64(bytes));
     return bytes;
 }
@@ -134,7 +133,8 @@ Bytes encode_archived(const LogPoint& position) {
 std::optional<LogPoint> decode_archived(ByteView bytes) {
     ByteReader in(bytes);
     if (in.u32() != kArchiveMagic || in.u32() != kArchiveVersion) return std::nullopt;
-    const LogPoint position = decode_log_point(in);
+    LogPoint position;
+    in.fields(position);
     const size_t hashed = in.at();
     const uint64_t hash = in.u64();
     if (!in.ok() || in.left() != 0 || hash != hash64(bytes.first(hashed))) return std::nullopt;

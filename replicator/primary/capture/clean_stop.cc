@@ -1,7 +1,6 @@
 #include "replicator/primary/capture/clean_stop.h"
 
 #include "replicator/base/hash.h"
-#include "replicator/base/log_point.h"
 
 namespace tanist {
 
@@ -15,7 +14,7 @@ Bytes encode_clean_stop(const CleanStop& stop) {
     ByteWriter out(bytes);
     out.u32(kCleanStopMagic);
     out.u32(kCleanStopVersion);
-    encode(stop.log_end, out);
+    out.fields(stop.log_end);
     out.u32(stop.wal.salt1);
     out.u32(stop.wal.salt2);
     out.u32(stop.wal.frame);
@@ -37,7 +36,7 @@ std::optional<CleanStop> decode_clean_stop(ByteView bytes) {
     ByteReader in(bytes);
     if (in.u32() != kCleanStopMagic || in.u32() != kCleanStopVersion) return std::nullopt;
     CleanStop stop;
-    stop.log_end = decode_log_point(in);
+    in.fields(stop.log_end);
     stop.wal.salt1 = in.u32();
     stop.wal.salt2 = in.u32();
     stop.wal.frame = in.u32();

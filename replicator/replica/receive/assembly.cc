@@ -7,20 +7,19 @@ namespace tanist {
 Status RecordAssembly::begin(const From& from, ByteView bytes, const LogPoint& previous,
                              GroupId group) {
     if (bytes.size() < kRecordHeaderBytes) {
-        return Error{Errc::corrupt, "the first chunk of a record lacks its header"};
+        return corrupt("the first chunk of a record lacks its header");
     }
-    auto header = decode_record_header(bytes.first(kRecordHeaderBytes));
-    if (!header.ok()) return std::move(header).error();
-    if (header->lsn != from.lsn || header->group != group) {
-        return Error{Errc::corrupt, "a record is not the one its envelope announces"};
+    auto header = TANIST_TRY(decode_record_header(bytes.first(kRecordHeaderBytes)));
+    if (header.lsn != from.lsn || header.group != group) {
+        return corrupt("a record is not the one its envelope announces");
     }
-    if (header->previous != previous.chain || header->epoch < previous.position.epoch ||
-        header->epoch > from.epoch) {
-        return Error{Errc::refused, "record " + to_string(header->position()) +
+    if (header.previous != previous.chain || header.epoch < previous.position.epoch ||
+        header.epoch > from.epoch) {
+        return Error{Errc::refused, "record " + to_string(header.position()) +
                                         " does not continue the history here, which ends at " +
                                         to_string(previous.position)};
     }
-    header_ = *header;
+    header_ = header;
     offset_ = 0;
     open_ = true;
     return ok_status();
@@ -32,8 +31,8 @@ Result<RecordAssembly::Step> RecordAssembly::take(const From& from, ByteView byt
     step.begins = !open_;
     if (open_ ? from.lsn != header_.lsn || from.offset != offset_
               : from.lsn != previous.position.lsn.next() || from.offset != 0) {
-        return Error{Errc::invalid,
-                     "a chunk of record " + std::to_string(from.lsn.value) + " came out of order"};
+        return invalid("a chunk of record " + std::to_string(from.lsn.value) +
+                       " came out of order");
     }
     if (step.begins) TANIST_TRY(begin(from, bytes, previous, group));
     uint64_t total = header_.record_bytes();
@@ -46,7 +45,7 @@ Result<RecordAssembly::Step> RecordAssembly::take(const From& from, ByteView byt
     for (uint64_t at = std::max(offset_, payload_end); at < end; ++at) {
         if (bytes[at - offset_] != 0) {
             open_ = false;
-            return Error{Errc::corrupt, "the padding of a record is not zero"};
+            return corrupt("the padding of a record is not zero");
         }
     }
     offset_ = end;

@@ -26,7 +26,7 @@ void Receiver::State::end_session(const std::string& why) {
     if (!session) return;
     // An install no longer needs the primary. The sync's log is dropped before the open record is
     // abandoned, so that the answer has the end of the other log.
-    if (sync < SyncStep::installing) abort_sync(why);
+    if (sync < SyncStep::installing) abort_sync();
     abandon();
     session.reset();
     ack_at.reset();
@@ -119,8 +119,6 @@ void Receiver::State::hello(const ev::Received& event, const Hello& hello) {
     session.emplace();
     session->id = event.envelope.session;
     session->link = event.from;
-    session->node = hello.node;
-    session->name = hello.name;
     session->epoch = event.envelope.epoch;
     heard = now;
     process = static_cast<uint32_t>(session->id >> 32);
@@ -192,7 +190,7 @@ void Receiver::State::welcome() {
     // Another primary may send different records for the LSNs that are not here yet.
     publish_settled(committed_here);
     send(session->link, session->id, epoch, welcome);
-    emit(act::Report{"connected to the primary " + session->name + ", epoch " +
+    emit(act::Report{"connected to the primary " + primary_name + ", epoch " +
                      std::to_string(session->epoch.value)});
 }
 
@@ -238,7 +236,7 @@ void Receiver::State::data(const Envelope& envelope, const Data& data) {
     Status taken = take_records(envelope, bytes);
     if (taken.ok() && !at_gap && ((envelope.flags & kDataLast) != 0) == assembly.open()) {
         assembly.drop();
-        taken = Error{Errc::corrupt, "the records of a message do not add up to its length"};
+        taken = corrupt("the records of a message do not add up to its length");
     }
     if (!taken.ok()) {
         const bool other = taken.error().code == Errc::refused;
@@ -252,18 +250,17 @@ Status Receiver::State::take_records(const Envelope& envelope, const Frame& fram
     ByteView bytes = frame;
     RecordAssembly::From from{envelope.lsn, envelope.offset, envelope.epoch};
     while (!bytes.empty()) {
-        auto step = assembly.take(from, bytes, accepted, self.group);
-        if (!step.ok()) return std::move(step).error();
-        bytes = bytes.subspan(step->used);
-        if (step->begins && assembly.header().kind == RecordKind::gap) {
+        auto step = TANIST_TRY(assembly.take(from, bytes, accepted, self.group));
+        bytes = bytes.subspan(step.used);
+        if (step.begins && assembly.header().kind == RecordKind::gap) {
             meet_gap(assembly.header().lsn);
             break;
         }
-        session->credit.part(step->part.size());
-        if (step->begins) emit(act::AppendBegin{assembly.header()});
-        if (!step->part.empty()) emit(act::AppendPart{step->part, frame});
-        if (!step->finishes) break;
-        accepted = {assembly.header().position(), assembly.header().chain};
+        session->credit.part(step.part.size());
+        if (step.begins) emit(act::AppendBegin{assembly.header()});
+        if (!step.part.empty()) emit(act::AppendPart{step.part, frame});
+        if (!step.finishes) break;
+        accepted = assembly.header().point();
         unanswered.push_back({accepted, session->credit.queued()});
         emit(act::AppendFinish{assembly.header()});
         from = {from.lsn.next(), 0, envelope.epoch};
@@ -328,7 +325,7 @@ void Receiver::State::heartbeat(const Heartbeat& beat) {
     primary_end = beat.end;
     const bool settles = beat.committed > committed;
     committed = std::max(committed, beat.committed);
-    emit(act::PrimaryHeard{beat.end, beat.sent_unix_ns, beat.log_bytes});
+    emit(act::PrimaryHeard{beat.end, beat.log_bytes});
     if (settles) return ack_after(last_ack);
     ack();
 }

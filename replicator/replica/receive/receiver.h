@@ -148,7 +148,7 @@ struct AppendBegin {
 };  // then parts, then finish
 struct AppendPart {
     ByteView bytes;  // of the payload, no padding
-    Frame decoded;   // owns the bytes; if empty, the Frame of the Received event does
+    Frame frame;     // owns the bytes; if empty, the Frame of the Received event does
 };
 struct AppendFinish {
     RecordHeader header;
@@ -172,13 +172,12 @@ struct SyncBegan {
 };
 struct SyncGotPages {
     SyncPages pages;
-};  // images are valid only during handling
+    Frame frame = {};  // the caller's place for the owner of the images
+};
 struct SyncComplete {
     SyncEnd end;
-};  // all ranges have arrived
-struct SyncAborted {
-    std::string reason;
-};  // session lost; staged pages are kept
+};                      // all ranges have arrived
+struct SyncAborted {};  // session lost; staged pages are kept
 // Asks for the pages whose hashes differ from the primary's.
 struct Compare {
     uint64_t session;
@@ -186,7 +185,6 @@ struct Compare {
 };
 struct PrimaryHeard {
     Position end;
-    int64_t sent_unix_ns;
     uint64_t log_bytes;
 };
 struct Report {

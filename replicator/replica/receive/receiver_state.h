@@ -48,7 +48,7 @@ struct Receiver::State {
     std::map<uint32_t, size_t> asks;
     int comparisons = 0;  // Compare not yet answered, of any session
     uint32_t last_ask = 0;
-    Instant sync_heard, now, heard, last_ack, refused_at;
+    Instant sync_heard, now, heard, last_ack;
     std::optional<receiver_event::NeedsSync> spoiled;  // a request that came before SyncLogKept
     std::optional<Instant> ack_at;
     bool asked_all = false, stopping = false;
@@ -87,7 +87,7 @@ struct Receiver::State {
     void meet_gap(Lsn lsn);
     void ask_for_sync(const std::string& why);
     void drop_sync();
-    void abort_sync(const std::string& why);
+    void abort_sync();
     bool is_second_process(const receiver_event::Received& event);
     bool acceptable(const receiver_event::Received& event, const Hello& hello);
     void hello(const receiver_event::Received& event, const Hello& hello);

@@ -25,7 +25,7 @@ void Receiver::State::meet_gap(Lsn lsn) {
     const std::string what = "record " + std::to_string(lsn.value) +
                              ": the primary's database changed in a way that its log did not see";
     if (sync == SyncStep::none) publish_settled(accepted.position.lsn);
-    abort_sync(what);
+    abort_sync();
     ask_for_sync(what);
 }
 
@@ -47,7 +47,7 @@ void Receiver::State::begin_sync(const ev::Received& event, const SyncBegin& beg
     if (sync >= SyncStep::installing) {
         return break_session(RefuseCode::unknown_session, "a sync is being installed");
     }
-    abort_sync("a new sync begins");
+    abort_sync();
     abandon();
     at_gap = false;
     sync = SyncStep::opening;
@@ -87,10 +87,10 @@ void Receiver::State::drop_sync() {
     emit(act::DropSyncLog{});
 }
 
-void Receiver::State::abort_sync(const std::string& why) {
+void Receiver::State::abort_sync() {
     if (sync == SyncStep::none) return;
     drop_sync();
-    emit(act::SyncAborted{why});
+    emit(act::SyncAborted{});
 }
 
 void Receiver::State::on(const ev::SyncWantsRange& event) {

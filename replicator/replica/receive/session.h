@@ -24,8 +24,6 @@ struct Session {
     uint64_t id = 0;
     LinkId link = 0;
     LinkId sync_link = 0;
-    NodeKey node;
-    std::string name;
     Epoch epoch;
     Opening opening = Opening::making_durable;
     CreditWindow credit;

@@ -17,13 +17,10 @@ std::vector<PeerNetwork> networks_over_limit(std::vector<PeerNetwork> connection
         if (count > most) found.push_back({*at, count});
         at = end;
     }
-    std::stable_sort(
-        found.begin(), found.end(),
-        [](const ConnectionCount& a, const ConnectionCount& b) { return a.count > b.count; });
+    std::ranges::stable_sort(found, std::greater(), &ConnectionCount::count);
     if (found.size() > kBarredMax) found.resize(kBarredMax);
     std::vector<PeerNetwork> networks;
-    for (const ConnectionCount& connection_count : found)
-        networks.push_back(connection_count.network);
+    for (const ConnectionCount& one : found) networks.push_back(one.network);
     return networks;
 }
 

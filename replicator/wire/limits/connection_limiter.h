@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "replicator/os/clock.h"
+#include "replicator/os/file.h"
 #include "replicator/wire/limits/connection_count.h"
 
 namespace tanist {
@@ -27,11 +28,8 @@ class ConnectionLimiter {
     // Null: `reason` has an errno, or 0 if the host is not a numeric address. libzmq may still know
     // such a host (the name of an interface).
     static std::unique_ptr<ConnectionLimiter> open(const std::string& endpoint, int& reason);
-    ~ConnectionLimiter();
-    ConnectionLimiter(const ConnectionLimiter&) = delete;
-    ConnectionLimiter& operator=(const ConnectionLimiter&) = delete;
 
-    int fd() const { return fd_; }  // readable: a new connection waits
+    int fd() const { return fd_.get(); }  // readable: a new connection waits
     // Returns a duplicate for ZMQ_USE_FD, which libzmq closes. -1: no descriptor is left.
     int share() const;
     enum class State { open, barred, shut };
@@ -40,13 +38,13 @@ class ConnectionLimiter {
     State maintain(Instant now);
 
   private:
-    ConnectionLimiter(int fd, std::string endpoint, uint16_t port, int most)
-        : fd_(fd), endpoint_(std::move(endpoint)), port_(port), most_(most) {}
+    ConnectionLimiter(OwnedFd fd, std::string endpoint, uint16_t port, int most)
+        : fd_(std::move(fd)), endpoint_(std::move(endpoint)), port_(port), most_(most) {}
     std::vector<PeerNetwork> connections() const;
     bool drop_all_new(bool drop);
     void report(State state, Instant now);
     void bar(const std::vector<PeerNetwork>& networks);
-    int fd_;
+    OwnedFd fd_;
     std::string endpoint_;
     uint16_t port_;
     int most_;  // descriptors in use beyond which the state is `shut`

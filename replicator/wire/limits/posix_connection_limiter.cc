@@ -8,11 +8,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 
+#include "replicator/base/text/number.h"
 #include "replicator/os/notes.h"
 #include "replicator/wire/limits/connection_limiter.h"
 
@@ -42,23 +41,19 @@ bool parse(const std::string& endpoint, Address& out) {
     const size_t colon = endpoint.rfind(':');
     std::string host = endpoint.substr(6, colon - 6);
     const std::string port_text = endpoint.substr(colon + 1);
-    uint16_t port = 0;
-    if (port_text != "*") {
-        const char* end = port_text.data() + port_text.size();
-        auto parsed = std::from_chars(port_text.data(), end, port);
-        if (parsed.ec != std::errc{} || parsed.ptr != end) return false;
-    }
+    const std::optional<uint16_t> port = port_text == "*" ? 0 : parse_number<uint16_t>(port_text);
+    if (!port) return false;
     if (host == "*") host = "0.0.0.0";
     if (host.starts_with('[') && host.ends_with(']')) {
         auto* v6 = reinterpret_cast<sockaddr_in6*>(&out.storage);
         v6->sin6_family = AF_INET6;
-        v6->sin6_port = htons(port);
+        v6->sin6_port = htons(*port);
         out.bytes = sizeof *v6;
         return ::inet_pton(AF_INET6, host.substr(1, host.size() - 2).c_str(), &v6->sin6_addr) == 1;
     }
     auto* v4 = reinterpret_cast<sockaddr_in*>(&out.storage);
     v4->sin_family = AF_INET;
-    v4->sin_port = htons(port);
+    v4->sin_port = htons(*port);
     out.bytes = sizeof *v4;
     return ::inet_pton(AF_INET, host.c_str(), &v4->sin_addr) == 1;
 }
@@ -152,7 +147,8 @@ bool attach(int fd, Filter filter) {
     return ::setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program) == 0;
 }
 
-bool detach(int fd) {
+bool drop_from(int fd, const std::vector<PeerNetwork>& networks) {
+    if (!networks.empty()) return attach(fd, filter_of(networks));
     const int unused = 0;
     return ::setsockopt(fd, SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused) == 0;
 }
@@ -170,22 +166,16 @@ std::unique_ptr<ConnectionLimiter> ConnectionLimiter::open(const std::string& en
     Address address;
     reason = 0;
     if (!parse(endpoint, address)) return nullptr;
-    const int fd =
-        ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    reason = fd < 0 ? errno : listen_on(fd, address);
-    if (reason != 0) {
-        if (fd >= 0) ::close(fd);
-        return nullptr;
-    }
+    OwnedFd fd(::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    reason = fd ? listen_on(fd.get(), address) : errno;
+    if (reason != 0) return nullptr;
     std::string bound =
         endpoint.substr(0, endpoint.rfind(':') + 1) + std::to_string(port_of(address));
-    return std::unique_ptr<ConnectionLimiter>(
-        new ConnectionLimiter(fd, std::move(bound), port_of(address), descriptors_allowed()));
+    return std::unique_ptr<ConnectionLimiter>(new ConnectionLimiter(
+        std::move(fd), std::move(bound), port_of(address), descriptors_allowed()));
 }
 
-ConnectionLimiter::~ConnectionLimiter() { ::close(fd_); }
-
-int ConnectionLimiter::share() const { return ::fcntl(fd_, F_DUPFD_CLOEXEC, 0); }
+int ConnectionLimiter::share() const { return ::fcntl(fd(), F_DUPFD_CLOEXEC, 0); }
 
 // Returns the origins of the connections that came in through this port. libzmq owns their
 // descriptors; this function only queries them.
@@ -209,20 +199,16 @@ std::vector<PeerNetwork> ConnectionLimiter::connections() const {
 }
 
 bool ConnectionLimiter::drop_all_new(bool drop) {
-    if (drop) return attach(fd_, {step(BPF_RET | BPF_K, 0)});
-    return barred_.empty() ? detach(fd_) : attach(fd_, filter_of(barred_));
+    return drop ? attach(fd(), {step(BPF_RET | BPF_K, 0)}) : drop_from(fd(), barred_);
 }
 
 void ConnectionLimiter::bar(const std::vector<PeerNetwork>& networks) {
-    if (networks == barred_) return;
-    const bool done = shut_ || (networks.empty() ? detach(fd_) : attach(fd_, filter_of(networks)));
-    if (done) barred_ = networks;
+    if (networks != barred_ && (shut_ || drop_from(fd(), networks))) barred_ = networks;
 }
 
 // The kernel hands out the lowest free number. At least so many descriptors are in use.
 ConnectionLimiter::State ConnectionLimiter::maintain(Instant now) {
-    const int lowest = ::fcntl(fd_, F_DUPFD_CLOEXEC, 0);
-    if (lowest >= 0) ::close(lowest);
+    const int lowest = OwnedFd(share()).get();
     const bool many = lowest < 0 || lowest > most_ / kShare;
     const bool due = now - counted_ >= kCountEvery || lowest > counted_at_ + kCountAfter;
     if ((many || !barred_.empty()) && due) {

@@ -26,9 +26,9 @@ struct StoreFixture : LogFixture {
         const RecordHeader header = reader->header_of(Lsn(lsn)).value();
         const auto payload = std::make_shared<Bytes>(reader->payload(header).value());
         std::deque<StoreCommand> made;
-        made.push_back(store_command::Begin{header});
-        made.push_back(store_command::Part{Frame(payload, *payload), *payload});
-        made.push_back(store_command::Finish{header});
+        made.push_back(receiver_action::AppendBegin{header});
+        made.push_back(receiver_action::AppendPart{*payload, Frame(payload, *payload)});
+        made.push_back(receiver_action::AppendFinish{header});
         return made;
     }
     bool append_here(uint64_t lsn) {

@@ -57,7 +57,7 @@ struct HalfSynced {
         auto source =
             SyncPageSource::open(SqliteHandle::open(linked_sqlite(), primary.path(), {}).value())
                 .value();
-        sink = SyncSink::open(linked_sqlite(), layout.db, layout.base(), {}).value();
+        sink = std::make_unique<SyncSink>(linked_sqlite(), layout.db, layout.base(), StagedForm());
         base = primary.end();
         REQUIRE(sink->begin({base.position, base.chain, 4096, primary.db_pages()}, nullptr).ok());
         while (auto ask = sink->next_ask().value()) {

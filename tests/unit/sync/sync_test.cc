@@ -38,7 +38,7 @@ struct Sync {
         source =
             SyncPageSource::open(SqliteHandle::open(linked_sqlite(), primary.path(), {}).value())
                 .value();
-        sink = SyncSink::open(linked_sqlite(), path, dir.path("base"), form).value();
+        sink = std::make_unique<SyncSink>(linked_sqlite(), path, dir.path("base"), form);
         SyncBegin begin;
         begin.base = primary.end().position;
         begin.base_chain = primary.end().chain;
