@@ -1,5 +1,19 @@
 // The checkers: what must be true of the whole cluster, seen from outside, at every step. Each
 // invariant has the name that docs/failover.md gives it. A breach is remembered once, the first.
+//
+// Without a forced or lossy election, a second token for an epoch or the loss of a confirmed commit
+// always fails the run. These checks have premises:
+// - S3, one vote for each epoch, ignores a vote for a clone after the voter lost its ballot. That
+//   vote went to the original's address, so no token has it.
+// - S7, a leader has all commits, ignores commits of epochs below a forced one that the leader's
+// log
+//   continues. The operator accepted that loss; the commits must be saved.
+// - S8, no committed record is cut, ignores a node that has neither shown the record nor promised
+//   the epoch that committed it. No commit counted this copy (seed 871370).
+// - V2, no needless failover, ignores a primary that needs an authority which has just served
+//   another node. It has no majority for one promise.
+// - V2 also ignores `writes_only` with lost messages and a clock beyond its bound. One lost
+//   heartbeat then looks like three.
 #pragma once
 
 #include <map>
