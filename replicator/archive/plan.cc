@@ -1,7 +1,6 @@
 #include "replicator/archive/plan.h"
 
 #include <algorithm>
-#include <ranges>
 #include <set>
 
 #include "replicator/archive/log_file.h"
@@ -49,8 +48,8 @@ class Planner {
             const bool exact = base.from == base.last && base.last.position == wanted;
             if (exact) return RestorePlan{base, {}, wanted, base.time};
         }
-        for (const Timeline& timeline : timelines_ | std::views::reverse) {
-            if (wanted <= timeline.logs.front()->from.position) return gap_before(timeline);
+        for (auto timeline = timelines_.rbegin(); timeline != timelines_.rend(); ++timeline) {
+            if (wanted <= timeline->logs.front()->from.position) return gap_before(*timeline);
         }
         return missing("has no record " + to_string(wanted));
     }
@@ -102,7 +101,8 @@ class Planner {
     Result<RestorePlan> plan(const Timeline& timeline, const RecordMark& target) const {
         std::vector<ArchivedFile> bases = catalog_.bases;
         std::ranges::stable_sort(bases, {}, &ArchivedFile::from);
-        for (const ArchivedFile& base : bases | std::views::reverse) {
+        std::ranges::reverse(bases);
+        for (const ArchivedFile& base : bases) {
             if (base.last.lsn() > target.point.lsn() || !timeline.spans(base)) continue;
             if (base.last != timeline.logs.front()->from) {
                 const std::optional<RecordMark> mark =

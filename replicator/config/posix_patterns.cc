@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <ranges>
 #include <utility>
 
 #include "replicator/base/limits.h"
@@ -194,8 +193,8 @@ Result<std::optional<Patterns>> take_group(const std::string& path,
         }
     }
     if (root.empty() && sources.empty()) return invalid(path + " names no database");
-    if (root.empty())
-        root = std::ranges::min(sources | std::views::values, {}, &Source::directory).directory;
+    const auto directory_in = [](const auto& entry) { return entry.second.directory; };
+    if (root.empty()) root = directory_in(*std::ranges::min_element(sources, {}, directory_in));
     std::vector<std::string> all;
     for (const auto& [table, source] : sources) {
         if (root.empty() || !source.directory.starts_with(root)) {

@@ -1,5 +1,6 @@
 #include "replicator/http/answers.h"
 
+#include "replicator/base/peer_state.h"
 #include "replicator/config/settings.h"
 #include "replicator/status/fields.h"
 
@@ -10,7 +11,6 @@ constexpr double kHeardLately = 5;  // seconds
 
 // CMake makes a string literal of page.html.
 constexpr const char* kPage =
-#include "replicator/base/peer_state.h"
 #include "replicator/http/page.inc"
     ;
 

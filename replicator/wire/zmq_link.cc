@@ -275,7 +275,8 @@ class ZmqLink final : public Link {
         for (size_t i = 0; i < connectors_.size(); ++i) {
             auto next = connectors_.upper_bound(last_turn_);
             if (next == connectors_.end()) next = connectors_.begin();
-            auto& [id, connector] = *next;
+            const LinkId id = next->first;
+            Connector& connector = next->second;
             last_turn_ = id;
             if (auto incoming =
                     receive_from(connector.news, [&] { return read_connector(id, connector); }))

@@ -193,12 +193,20 @@ void check_name(const SourceFile& file, Breaches& out) {
     }
 }
 
+// clang 14, which builds the fuzz targets, cannot compile the views of libstdc++ 12.
+void check_views(const SourceFile& file, Breaches& out) {
+    for (size_t i = 0; is_product(file) && i < file.lines.size(); ++i) {
+        if (file.lines[i].find("std::views::") == std::string::npos) continue;
+        out.push_back({"views", static_cast<int>(i + 1), "clang 14 cannot build std::views"});
+    }
+}
+
 }  // namespace
 
 std::vector<std::string> rule_names() {
     return {"direction",       "main",          "os header",   "zmq header",
             "sodium header",   "sqlite header", "file length", "columns",
-            "function length", "file name",     "cycle"};
+            "function length", "file name",     "cycle",       "views"};
 }
 
 std::vector<Breach> check(const SourceFile& file) {
@@ -209,6 +217,7 @@ std::vector<Breach> check(const SourceFile& file) {
     }
     check_size(file, breaches);
     check_name(file, breaches);
+    check_views(file, breaches);
     return breaches;
 }
 

@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <ranges>
 
 #include "failover/cli/commands.h"
 #include "failover/cli/groups.h"
@@ -72,8 +71,9 @@ Json moment_json(const ArchivedFile& file) {
 // Each timeline can be restored from its first base on. A branch is listed from its fork point.
 Json ranges_json(const Catalog& catalog) {
     Json ranges = Json::array();
-    const std::vector<Timeline> timelines = timelines_of(catalog);
-    for (const Timeline& timeline : timelines | std::views::reverse) {
+    std::vector<Timeline> timelines = timelines_of(catalog);
+    std::ranges::reverse(timelines);
+    for (const Timeline& timeline : timelines) {
         const ArchivedFile& end = *timeline.logs.back();
         const ArchivedFile* begin = timeline.first_base(catalog);
         const char* state = begin == nullptr ? "no base" : timeline.shared > 0 ? "branch" : "ok";

@@ -8,3 +8,4 @@
 #include "replicator/tanistd_main.cc"
 
 // A line that is longer than one hundred columns, which a reader of two files side by side cannot see.
+auto backwards = std::views::reverse;
