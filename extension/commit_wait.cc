@@ -256,6 +256,9 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, const void* data, 
         file.last_error = "a database of a group takes no write in locking_mode=EXCLUSIVE";
         return kUnreplicated;
     }
+    if (count == static_cast<int>(kWalHeaderBytes) && offset == 0) {
+        new_wal_ = WalMoment{.salt1 = load_be32(bytes + 16), .salt2 = load_be32(bytes + 20)};
+    }
     if (!withholds_) {
         // The lease may have run out since the transaction began.
         if (ends && writing_ && !file.may_commit()) {
@@ -269,11 +272,23 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, const void* data, 
         const int rc = write_real(real, data, static_cast<size_t>(count), offset);
         return rc == SQLITE_OK ? decide(file, real, static_cast<uint32_t>(count)) : rc;
     }
-    if (count == static_cast<int>(kWalHeaderBytes) && offset == 0) {
-        new_wal_ = WalMoment{.salt1 = load_be32(bytes + 16), .salt2 = load_be32(bytes + 20)};
-    }
     if (ends) return withhold(real, data, offset);
     return write_real(real, data, static_cast<size_t>(count), offset);
+}
+
+int CommitWait::decide_before_visible(DatabaseFile& file) {
+    if (!writing_ || !urgent_) return SQLITE_OK;
+    if (file.in_group() || policy_.rule.level == AckLevel::applied) {
+        file.last_error = "rolled back: SQLite would not report an unmet " +
+                          to_string(policy_.rule) +
+                          " in a transaction that also writes two files with rollback journals; "
+                          "put those in WAL mode";
+        log_line(file, file.last_error);
+        return kRuleImpossible;
+    }
+    if (std::exchange(policy_.mode, CommitMode::before_visible) == CommitMode::pipelined)
+        withholds_ = true;
+    return SQLITE_OK;
 }
 
 int CommitWait::withhold(sqlite3_file* real, const void* data, int64_t offset) {

@@ -66,6 +66,9 @@ class CommitWait {
     // -- called by the -wal file; a writer holds WRITE, or a checkpointer syncs.
     int write(DatabaseFile& file, sqlite3_file* real, const void* data, int count, int64_t offset);
     int sync(sqlite3_file* real, int flags);
+    // Call before the writes of a commit whose COMMIT_PHASETWO cannot fail. A pipelined commit is
+    // then held back. kRuleImpossible: its rule can be met only after it is visible.
+    int decide_before_visible(DatabaseFile& file);
 
     // -- called in COMMIT_PHASETWO; WRITE is free again. Returns SQLITE_OK or
     // kCommittedUnconfirmed.

@@ -464,6 +464,9 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         rc = root_vfs()->xOpen(root_vfs(), name, file, flags, out_flags);
         const int wanted = SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READWRITE;
         if (rc == SQLITE_OK && (flags & wanted) == wanted) mend_copy_of_replica(file);
+        const int new_super_journal = SQLITE_OPEN_SUPER_JOURNAL | SQLITE_OPEN_CREATE;
+        if (rc == SQLITE_OK && (flags & new_super_journal) == new_super_journal)
+            watch_super_journal(file);
         return rc;
     }
     int opened_flags = flags;

@@ -1,5 +1,7 @@
 #include "extension/wal_file.h"
 
+#include <utility>
+
 #include "extension/database_file.h"
 #include "extension/host.h"
 #include "extension/wrapped_file.h"
@@ -9,6 +11,10 @@ namespace tanist {
 namespace {
 
 const sqlite3_io_methods& real_methods(sqlite3_file* file) { return *real_of(file)->pMethods; }
+
+// Of the super-journal that this thread has open; null: none. It is open during the first phase of
+// one COMMIT, and SQLite ignores all errors of that COMMIT's second phase.
+thread_local const sqlite3_io_methods* super_journal_methods = nullptr;
 
 int wal_close(sqlite3_file* file) noexcept {
     wrapped(file)->database->wal = nullptr;
@@ -23,6 +29,9 @@ int wal_read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) noe
 int wal_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offset) noexcept {
     DatabaseFile& db = *wrapped(file)->database;
     try {
+        if (super_journal_methods != nullptr) {
+            if (const int rc = db.commits.decide_before_visible(db); rc != SQLITE_OK) return rc;
+        }
         if (offset == 0 && count >= static_cast<int>(kWalHeaderBytes)) db.gate.wal_begins(db, in);
         return db.commits.write(db, real_of(file), in, count, offset);
     } catch (...) {
@@ -81,6 +90,16 @@ constexpr sqlite3_io_methods kWalMethods = {
 };
 
 }  // namespace
+
+void watch_super_journal(sqlite3_file* file) {
+    thread_local sqlite3_io_methods watching;
+    super_journal_methods = std::exchange(file->pMethods, &watching);
+    watching = *super_journal_methods;
+    watching.xClose = [](sqlite3_file* closed) noexcept {
+        closed->pMethods = std::exchange(super_journal_methods, nullptr);
+        return closed->pMethods->xClose(closed);
+    };
+}
 
 int open_wal_file(sqlite3_vfs* root, const char* name, sqlite3_file* file, int flags,
                   int* out_flags, DatabaseFile& database) {

@@ -14,4 +14,7 @@ struct DatabaseFile;
 int open_wal_file(sqlite3_vfs* root, const char* name, sqlite3_file* file, int flags,
                   int* out_flags, DatabaseFile& database);
 
+// Call when the VFS beneath has created a super-journal in `file`.
+void watch_super_journal(sqlite3_file* file);
+
 }  // namespace tanist

@@ -337,3 +337,52 @@ TEST_CASE("sync: a checkpoint truncates the WAL only behind a durable log") {
         CHECK((*control)->durable_lsn.load() >= control->captured().position.lsn.value);
     }
 }
+
+namespace {
+
+// A transaction that also writes two files with rollback journals has a super-journal.
+struct WithSuperJournal {
+    SyncCluster cluster;
+    App app{cluster.uri("&ack=durable:1&commit_mode=pipelined&ack_timeout=1min")};
+
+    WithSuperJournal() {
+        for (const std::string name : {"a", "b"})
+            REQUIRE(app.run("ATTACH '" + cluster.path(name) + "' AS " + name) == SQLITE_OK);
+        REQUIRE(app.run("CREATE TABLE t(x); CREATE TABLE a.t(x); CREATE TABLE b.t(x)") == 0);
+    }
+    int write_all() {
+        return app.run(
+            "BEGIN; INSERT INTO t VALUES(zeroblob(99999)); INSERT INTO a.t VALUES(1);"
+            "INSERT INTO b.t VALUES(1); COMMIT");
+    }
+    std::string rows() {
+        return app.ask(
+            "SELECT count(*) FROM (SELECT x FROM t UNION ALL SELECT x FROM a.t UNION ALL "
+            "SELECT x FROM b.t)");
+    }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(WithSuperJournal, "super-journal: a pipelined commit is confirmed or fails") {
+    SUBCASE("in one piece") {}
+    SUBCASE("spilled into a new WAL") {
+        REQUIRE(app.run("PRAGMA cache_size=5; PRAGMA main.wal_checkpoint(TRUNCATE)") == SQLITE_OK);
+    }
+    CHECK(write_all() == SQLITE_OK);
+    CHECK(app.ask("SELECT tanist_last_commit()") == "confirmed");
+    cluster.stop_replica();
+    app.ask("PRAGMA tanist_ack_timeout='100ms'");
+    CHECK(write_all() == SQLITE_IOERR);
+    CHECK(rows() == "3");
+    CHECK(app.run("INSERT INTO t VALUES(1)") == SQLITE_IOERR);
+    CHECK(rows() == "4");  // the next commit is pipelined again
+    cluster.go_on_replica();
+    CHECK(cluster.replica_answers("SELECT count(*) FROM t", "2"));
+}
+
+TEST_CASE_FIXTURE(WithSuperJournal, "super-journal: a commit that waits for `applied` is refused") {
+    app.ask("PRAGMA tanist_ack='applied:1'");
+    CHECK(write_all() == SQLITE_READONLY);
+    CHECK(rows() == "0");
+}
