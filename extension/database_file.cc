@@ -138,7 +138,23 @@ Status apply_choices(DatabaseFile& file, const UriSource& uri) {
     return ok_status();
 }
 
+// SQLite resolves links before it opens a file. This is the name that the program gave last.
+thread_local std::string given_name;
+
+// A database may have been moved, and a link put in its place. Requires: `layout` has no node file.
+Status refuse_directory_left_behind(const Layout& layout) {
+    const std::string left = given_name + "-tanist";
+    if (!path_exists(left + "/node") || real_path(given_name) != layout.db ||
+        judge_directory(given_name, left).trust == DirectoryTrust::foreign)
+        return ok_status();
+    return Error{Errc::refused, given_name + " is replicated, and is now a link to " + layout.db +
+                                    "; stop its tanistd, then run: mv " + left + " " +
+                                    layout.directory + " && tanist init --keep " + layout.db};
+}
+
 }  // namespace
+
+void note_given_name(const char* name) { given_name = name; }
 
 void log_line(DatabaseFile& file, const std::string& sentence) {
     sqlite3_log(SQLITE_NOTICE, "tanist: %s", sentence.c_str());
@@ -410,6 +426,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
     } else if (node.error().code != Errc::not_found) {
         return explain(file->layout, std::move(node).error());
     }
+    if (!node.ok()) TANIST_TRY(refuse_directory_left_behind(file->layout));
     if (file->node_role == Role::unknown && !in_uri) {
         if (!in_environment) return std::unique_ptr<DatabaseFile>();
         file->only_if_main = true;

@@ -138,6 +138,9 @@ struct DatabaseFile {
 // Returns the value of a URI parameter, or nothing.
 using UriSource = std::function<std::optional<std::string>(const std::string& name)>;
 
+// Call with a name as the program gave it, before find_database() on the same thread.
+void note_given_name(const char* name);
+
 // The database at `path`, if it has a node file or replicas are given. Null: pass through. Errors:
 // a setting is wrong, or this process cannot read or trust the files.
 Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, const UriSource& uri);

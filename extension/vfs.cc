@@ -506,7 +506,10 @@ int vfs_access(sqlite3_vfs*, const char* name, int flags, int* out) noexcept {
     return root_vfs()->xAccess(root_vfs(), name, flags, out);
 }
 int vfs_full_pathname(sqlite3_vfs*, const char* name, int bytes, char* out) noexcept {
-    return root_vfs()->xFullPathname(root_vfs(), name, bytes, out);
+    return guarded(SQLITE_CANTOPEN, [&] {
+        note_given_name(name);
+        return root_vfs()->xFullPathname(root_vfs(), name, bytes, out);
+    });
 }
 void* vfs_dl_open(sqlite3_vfs*, const char* name) noexcept {
     return root_vfs()->xDlOpen(root_vfs(), name);

@@ -146,3 +146,20 @@ TEST_CASE("set up: TANIST_REPLICAS means the main database, not one that is atta
     CHECK(!path_exists(Layout(dir.path("copy.db")).directory));
     CHECK(!path_exists(Layout(dir.path("other.db")).directory));
 }
+
+TEST_CASE("set up: a database that was moved behind a link, without its directory, is refused") {
+    const SetUp set_up;
+    const std::string moved = set_up.dir.path("moved.db");
+    REQUIRE(rename_path(set_up.db, moved).ok());
+    REQUIRE(::symlink("moved.db", set_up.db.c_str()) == 0);
+    const std::string said = open_says(set_up.db);
+    CHECK_MESSAGE(contains(said, "mv " + set_up.db + "-tanist " + moved + "-tanist"), said);
+    REQUIRE(rename_path(set_up.db + "-tanist", moved + "-tanist").ok());
+    CHECK(open_says("file:" + set_up.db + "?ship=daemon") == "opened");
+}
+
+TEST_CASE("set up: a database whose WAL is indexed by Turso is refused") {
+    const SetUp set_up;
+    REQUIRE(replace_file(set_up.db + "-tshm", {}).ok());
+    CHECK(contains(open_says(set_up.db), "multiprocess_wal"));
+}
