@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "replicator/config/commit_settings.h"
+#include "replicator/members/setup.h"
 #include "replicator/os/event.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
@@ -67,6 +68,7 @@ Status start(const SqliteApi& api, const std::string& path) {
     std::lock_guard lock(hosted_mutex());
     if (hosted().contains(path)) return ok_status();
     Layout layout(path);
+    TANIST_TRY(read_set_up_node(layout));  // a new primary would know no replica and no rule
     auto settings = read_settings_with_rule(layout);
     if (!settings) return std::move(settings).error();
     const Settings of_files = *settings;
