@@ -1,6 +1,7 @@
 #include "extension/database_file.h"
 
 #include <algorithm>
+#include <atomic>
 #include <memory>
 #include <utility>
 
@@ -138,6 +139,19 @@ Status apply_choices(DatabaseFile& file, const UriSource& uri) {
     return ok_status();
 }
 
+std::atomic<int> active_files{0};
+
+// SQLite takes no lock that its process seems to hold, and a child of fork() holds none. Another
+// program may then delete the WAL under it. An application that forks with an open connection has
+// that fault without Tanist, too; one that closes first must not get it from an engine.
+Status refuse_inherited_engine(const std::string& path) {
+    if (active_files.load() > 0 || !has_inherited_engine()) return ok_status();
+    return Error{Errc::refused,
+                 path +
+                     " cannot be locked here: this process was forked while an engine ran on "
+                     "threads of its parent; a program that forks needs ship = \"daemon\""};
+}
+
 // SQLite resolves links before it opens a file. This is the name that the program gave last.
 thread_local std::string given_name;
 
@@ -161,6 +175,10 @@ void log_line(DatabaseFile& file, const std::string& sentence) {
     if (std::exchange(file.told, sentence) == sentence) return;
     const ActingAsOwner owner(file.layout.db);
     write_engine_log(file.layout, kSaidByApplication + sentence);
+}
+
+DatabaseFile::~DatabaseFile() {
+    if (active) active_files.fetch_sub(1);
 }
 
 Role DatabaseFile::role() const {
@@ -437,6 +455,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
         if (!settings.ok()) return explain(file->layout, std::move(settings).error());
         file->settings = std::move(*settings);
     }
+    TANIST_TRY(refuse_inherited_engine(path));
     TANIST_TRY(apply_choices(*file, uri));
     TANIST_TRY(check_commit_mode(file->layout, file->settings.commit));
     TANIST_TRY(restore_if_missing(*file));
@@ -470,6 +489,7 @@ Status activate_files(DatabaseFile& file) {
     }
     file.elects = has_voters(file.layout);
     file.active = true;
+    active_files.fetch_add(1);
     if (file.node_role != Role::primary || start_daemon_at_open(file)) return ok_status();
     if (file.ensure_engine() && file.control) file.wait_for_engine_to_watch();
     return ok_status();

@@ -30,6 +30,7 @@ namespace tanist {
 
 struct DatabaseFile {
     explicit DatabaseFile(const std::string& path) : layout(path), opened_as(path) {}
+    ~DatabaseFile();
     DatabaseFile(const DatabaseFile&) = delete;
     DatabaseFile& operator=(const DatabaseFile&) = delete;
 

@@ -35,6 +35,9 @@ class StartingDaemon {
 // `own_archive`: see DatabaseFile.
 Status start_engine(const Layout& layout, ShipHost ship, const std::string& own_archive);
 
+// True in a child of fork() whose parent's engine thread had a database open then.
+bool has_inherited_engine();
+
 // Lets tanistd restore a missing database (archive/restore.h), and waits for that however long it
 // takes. So this process loads neither libcurl nor zstd.
 // False: `by_path`, and the archive has only databases of other paths.

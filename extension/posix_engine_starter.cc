@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
@@ -206,6 +207,9 @@ bool sqlite_allows_threads() {
     return has_mutex;
 }
 
+// Null until the engine's module is loaded.
+std::atomic<bool (*)()> ship_is_inherited{nullptr};
+
 Status start_thread(const Layout& layout) {
     if (!sqlite_allows_threads()) {
         return cannot_start(layout, "this program's SQLite allows no second thread");
@@ -216,6 +220,8 @@ Status start_thread(const Layout& layout) {
     if (handle == nullptr) return cannot_start(layout, ::dlerror());
     auto start = reinterpret_cast<Start>(::dlsym(handle, "tanist_ship_start"));
     if (start == nullptr) return cannot_start(layout, module + " is not of this version");
+    ship_is_inherited.store(
+        reinterpret_cast<bool (*)()>(::dlsym(handle, "tanist_ship_is_inherited")));
     const int rc = start(sqlite3_api, layout.db.c_str(), queue_note);
     deliver_notes();
     if (rc != SQLITE_OK) return cannot_start(layout, "its thread did not start");
@@ -255,6 +261,11 @@ Status start_engine(const Layout& layout, ShipHost ship, const std::string& own_
     auto started = start_daemon(layout, own_archive);
     if (started.ok() || ship == ShipHost::daemon) return started;
     return start_thread(layout).ok() ? ok_status() : started;
+}
+
+bool has_inherited_engine() {
+    const auto ask = ship_is_inherited.load();
+    return ask != nullptr && ask();
 }
 
 Result<bool> run_restore(const Layout& layout, const Settings& settings,

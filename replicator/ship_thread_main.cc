@@ -4,6 +4,7 @@
 // The engine's threads block all signals. An engine ends when the database has been unused for a
 // while, when its node was superseded, or with the process. Nothing needs to be done at exit: all
 // important state is in files that survive SIGKILL.
+#include <atomic>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -47,6 +48,27 @@ std::map<std::string, std::unique_ptr<Hosted>>& hosted() {
         owner = process_id();
     }
     return *map;
+}
+
+// The engines' open connections, and the process that opened them.
+std::atomic<int> connections{0};
+std::atomic<int> connections_of{0};
+
+SqliteApi counting_connections(const SqliteApi& host) {
+    static const SqliteApi real = host;
+    SqliteApi api = host;
+    api.open_v2 = [](const char* path, sqlite3** db, int flags, const char* vfs) {
+        if (connections.fetch_add(1) == 0) connections_of.store(process_id());
+        const int rc = real.open_v2(path, db, flags, vfs);
+        if (*db == nullptr) connections.fetch_sub(1);
+        return rc;
+    };
+    api.close = [](sqlite3* db) {
+        const int rc = real.close(db);
+        if (db != nullptr) connections.fetch_sub(1);
+        return rc;
+    };
+    return api;
 }
 
 void run_until_finished(const SqliteApi& api, const std::string& path, Hosted* mine) {
@@ -104,7 +126,8 @@ extern "C" __attribute__((visibility("default"))) int tanist_ship_start(
     void (*sink)(tanist::NoteLevel, const std::string&)) noexcept {
     try {
         tanist::set_note_sink(sink);
-        static const tanist::SqliteApi api = tanist::host_sqlite(routines);
+        static const tanist::SqliteApi api =
+            tanist::counting_connections(tanist::host_sqlite(routines));
         tanist::Status started = tanist::start(api, db_path);
         if (started || tanist::engine_lives(tanist::Layout(db_path).ship_lock())) return 0;
         tanist::note(tanist::NoteLevel::error, "the engine did not start in the application",
@@ -112,4 +135,9 @@ extern "C" __attribute__((visibility("default"))) int tanist_ship_start(
     } catch (...) {
     }
     return 1;
+}
+
+// True in a child of fork() if an engine of its parent had a database open then.
+extern "C" __attribute__((visibility("default"))) bool tanist_ship_is_inherited() noexcept {
+    return tanist::connections.load() > 0 && tanist::connections_of.load() != tanist::process_id();
 }

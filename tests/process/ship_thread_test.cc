@@ -1,6 +1,7 @@
 // ship=thread: the engine inside the application. Each application is a child of the test, because
 // the engine's threads would stay in the test itself.
 #include <signal.h>
+#include <sys/stat.h>
 
 #include <filesystem>
 #include <fstream>
@@ -94,6 +95,35 @@ TEST_CASE("ship=thread: when the parent of a fork has gone, the child gets an en
     });
     CHECK_MESSAGE(position.find(':') == 1, position);
     CHECK(cluster.replica_answers(kCount, "2"));
+}
+
+// SQLite takes no lock that its process seems to hold, and a child inherits only that belief.
+TEST_CASE("ship=thread: a child is refused if only the engine had the database open at the fork") {
+    Cluster cluster;
+    const std::string uri = cluster.uri("&ship=thread");
+    const std::string said = in_child([&] {
+        App(uri).run("CREATE TABLE t(x)");
+        ::mkfifo(cluster.path("never").c_str(), 0600);
+        const Child stays({"sqlite3", cluster.primary(), ".timeout 30000",
+                           "INSERT INTO t VALUES(1)", ".read " + cluster.path("never")},
+                          ChildOptions{});
+        cluster.replica_answers(kCount, "1");
+        return in_child([&] { return App(uri).sentence(); });
+    });
+    CHECK_MESSAGE(said.find("ship = \"daemon\"") != std::string::npos, said);
+}
+
+TEST_CASE("ship=thread: an engine does not set a database up whose directory was removed") {
+    Cluster cluster;
+    CHECK(in_child([&] {
+              App app(cluster.uri("&ship=thread"));
+              app.run("CREATE TABLE t(x)");
+              cluster.replica_answers(kCount, "0");
+              std::filesystem::rename(cluster.primary() + "-tanist", cluster.path("removed"));
+              eventually([] { return who_takes_signals() == "there is no thread"; });
+              return std::to_string(app.run("INSERT INTO t VALUES(1)"));
+          }) == "0");
+    CHECK_FALSE(path_exists(cluster.primary() + "-tanist"));
 }
 
 // The application is back, and with it the engine of a primary that another has replaced.
