@@ -198,6 +198,7 @@ Result<bool> Capturer::State::restart(Nanos patience) {
     // If the file has another program's WAL, its frames would be written back as ours.
     Result<bool> ready = wal_file_is_known();
     if (!ready || !*ready) return ready;
+    write_back_is_timed = false;
     ready = write_back_all();
     if (!ready) return ready;
     if (!*ready) wal_file_is_too_long = false;  // a cut file would be as long again at once
@@ -242,13 +243,18 @@ Result<bool> Capturer::State::write_back_all() {
 
 // Requires: checkpoint_lock. False: a reader needs the old pages of some frame up to `target`.
 Result<bool> Capturer::State::write_back(uint32_t target) {
-    if (read_checkpoint_info(index).backfilled >= target) return true;
+    const uint32_t before = read_checkpoint_info(index).backfilled;
+    if (before >= target) return true;
     if (check_file(true) == FileChange::restored) return false;
     const Instant begun = boot_now();
     Result<SqliteHandle::Checkpointed> done = checkpoints.checkpoint_passive();
-    write_back_took = boot_now() - begun;
     if (!done && done.error().code != Errc::busy) return std::move(done).error();
-    return read_checkpoint_info(index).backfilled >= target;
+    const uint32_t after = read_checkpoint_info(index).backfilled;
+    if (after > before) {  // otherwise nothing was synced
+        write_back_took = boot_now() - begun;
+        write_back_is_timed = true;
+    }
+    return after >= target;
 }
 
 // Takes READ1 to READ4 first, then READ0, so that no transaction can begin, and only then WRITE. So
@@ -270,7 +276,8 @@ Result<bool> Capturer::State::restart_between_transactions(bool cut, Nanos patie
     // try.
     const Nanos bearable =
         wal_bytes() <= options.wal_bytes_max / 2 ? kQuickWriteBack : kSlowWriteBack;
-    if (!is_written_back && write_back_took > bearable && spare) return false;
+    const bool may_be_slow = !write_back_is_timed || (write_back_took > bearable && spare);
+    if (!is_written_back && may_be_slow) return false;
     locked = write_back(known.wal.frame);  // what writers added during the write-back
     if (!locked || !*locked) return locked;
     EngineWrites told(control);

@@ -15,11 +15,31 @@ int slow_checkpoint(sqlite3* db, const char* schema, int mode, int* frames, int*
     return sqlite3_wal_checkpoint_v2(db, schema, mode, frames, backfilled);
 }
 
+// Called once, right before the engine takes the read slots for a restart.
+std::function<void()> before_read_slots;
+sqlite3_io_methods watched_methods;
+decltype(sqlite3_io_methods::xShmLock) real_shm_lock = nullptr;
+
+int watch_read_slots(sqlite3* db, const char* schema, int operation, void* out) {
+    const int rc = sqlite3_file_control(db, schema, operation, out);
+    if (operation != SQLITE_FCNTL_FILE_POINTER) return rc;
+    sqlite3_file* file = *static_cast<sqlite3_file**>(out);
+    watched_methods = *std::exchange(file->pMethods, &watched_methods);
+    real_shm_lock = watched_methods.xShmLock;
+    watched_methods.xShmLock = [](sqlite3_file* of, int first, int count, int flags) {
+        if (first == lock_read(1) && count > 1 && before_read_slots)
+            std::exchange(before_read_slots, nullptr)();
+        return real_shm_lock(of, first, count, flags);
+    };
+    return rc;
+}
+
 struct SlowDisk : Primary {
     SqliteApi api = linked_sqlite();
     SlowDisk() {
         api.wal_checkpoint_v2 = slow_checkpoint;
-        handle = open_handle();
+        api.file_control = watch_read_slots;
+        handle = std::move(SqliteHandle::open(api, path, {})).value();
         Result<std::unique_ptr<SqliteHandle>> slow = SqliteHandle::open(api, path, {});
         REQUIRE(slow.ok());
         checkpoints = std::move(*slow);
@@ -27,7 +47,7 @@ struct SlowDisk : Primary {
         open_log();
         start_capture();
     }
-    ~SlowDisk() { during_checkpoint = nullptr; }
+    ~SlowDisk() { during_checkpoint = before_read_slots = nullptr; }
 };
 
 TEST_CASE("write_back: the application reads and writes meanwhile, without a busy timeout") {
@@ -47,6 +67,19 @@ TEST_CASE("write_back: the application reads and writes meanwhile, without a bus
     CHECK(p.header().max_frame == 0);  // the second pass found nobody at work
     CHECK(p.poll().commits <= 1);
     CHECK(p.count(RecordKind::gap) == 1);
+}
+
+TEST_CASE("write_back: readers never wait for a disk whose speed is not known") {
+    SlowDisk p;
+    Stock app(p.path);
+    app.run("PRAGMA wal_autocheckpoint=0");
+    for (int k = 0; k < 20; ++k) app.run("INSERT INTO t VALUES(NULL, zeroblob(3000))");
+    app.run("PRAGMA wal_checkpoint");
+    (void)p.poll();
+    before_read_slots = [&] { app.run("INSERT INTO t VALUES(NULL, 1)"); };
+    during_checkpoint = [] { FAIL("it writes back while it holds the read slots"); };
+    p.maintain();
+    CHECK(before_read_slots == nullptr);
 }
 
 }  // namespace
