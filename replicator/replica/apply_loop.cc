@@ -7,6 +7,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/shared_lock.h"
 #include "replicator/sync/own_database.h"
 #include "replicator/sync/page_hashes.h"
 #include "replicator/sync/record_check.h"
@@ -30,6 +31,13 @@ constexpr uint64_t kRecordsPerLook = 50;
 // A sync replaces a damaged file, such as a partial copy. It must not replace a file that only
 // lacks permissions.
 bool means_damaged_file(const Error& error) { return error.code == Errc::corrupt; }
+
+// Of -wal and -shm; 0: missing.
+std::array<uint64_t, 2> wal_inodes(const std::string& db) {
+    const Result<FileStat> wal = stat_path(db + "-wal");
+    const Result<FileStat> index = stat_path(db + "-shm");
+    return {wal ? wal->inode : 0, index ? index->inode : 0};
+}
 
 }  // namespace
 
@@ -119,12 +127,16 @@ void ApplyLoop::look_after_database(bool idle) {
     const Result<FileStat> found = stat_path(shared_.layout.db);
     const bool untouched =
         found && found->inode == database_.inode && found->modified_ns == database_.modified_ns;
-    if (untouched) return;
     const Lsn at = applier_->applied().position.lsn;
-    const Result<std::string> happened =
-        why_not_ours(applier_->handle(), *reader_,
-                     {database_.inode, intent_written_ns(), at, at, kRecordsPerLook});
-    if (happened.ok() && happened->empty() && found) database_ = *found;
+    Result<std::string> happened = std::string();
+    if (!untouched) {
+        happened = why_not_ours(applier_->handle(), *reader_,
+                                {database_.inode, intent_written_ns(), at, at, kRecordsPerLook});
+    }
+    if (happened.ok() && happened->empty()) {
+        if (found) database_ = *found;
+        happened = look_after_wal();
+    }
     if (!happened.ok() || happened->empty()) return;
     // The applier's connections may have the former file open.
     unpacker_.reset();
@@ -142,6 +154,19 @@ void ApplyLoop::need_sync(const std::string& reason) {
     shared_.to_net.put(receiver_event::NeedsSync{reason});
 }
 
+// New readers find other files by these names than the applier writes, and may write them back.
+// Earlier readers would mix the old files with new ones, so the applier changes over without them.
+std::string ApplyLoop::look_after_wal() {
+    const std::string& db = shared_.layout.db;
+    if (wal_inodes(db) == wal_inodes_) return "";
+    const std::string happened = "has lost its -wal or -shm";
+    if (const Result<SharedLock> file = SharedLock::open(db); file && !file->others())
+        return happened;
+    shared_.control.set_problem(db + " " + happened +
+                                ", so reads may be wrong; close its readers for two seconds");
+    return "";
+}
+
 std::string ApplyLoop::why_log_does_not_fit(const LogPoint& at) {
     LogStat stat = shared_.log->stat();
     if (at == stat.base || at == stat.end) return "";
@@ -156,6 +181,7 @@ Status ApplyLoop::open_applier() {
     applier_ = TANIST_TRY(Applier::open(shared_.api, shared_.layout.db, intent_, *reader_));
     has_database_.store(true);
     if (auto file = stat_path(shared_.layout.db)) database_ = *file;
+    wal_inodes_ = wal_inodes(shared_.layout.db);
     if (const std::optional<RecordHeader> last = applier_->waits_for()) {
         // If may_be_at() cannot exclude the record, the replay waits for the primary.
         Result<bool> there = may_be_at(applier_->handle(), *reader_, *last);

@@ -2,6 +2,7 @@
 // In a delta sync it stages and installs pages.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <thread>
 
@@ -55,6 +56,7 @@ class ApplyLoop {
     Status open_applier();
     Status compare_with_note(const Intent& last);
     void look_after_database(bool idle);
+    std::string look_after_wal();  // what happened, if the applier can be opened anew; else ""
     int64_t intent_written_ns() const;
     Status begin_anew(const std::string& happened);
     std::string why_log_does_not_fit(const LogPoint& at);
@@ -73,6 +75,7 @@ class ApplyLoop {
     bool log_was_short_ = false;
     std::string not_ours_;  // why only a sync can continue: the database is another one
     FileStat database_;     // as of the last check
+    std::array<uint64_t, 2> wal_inodes_{};  // of the applier's -wal and -shm
     Instant looked_at_;
     bool syncing_ = false;
     bool stuck_ = false;     // the net thread was told that a sync is needed

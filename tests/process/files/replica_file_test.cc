@@ -166,6 +166,24 @@ TEST_CASE("replica file: an equal copy of the primary in its place becomes read-
         [&] { return StockSqlite(pair.replica).run("DELETE FROM t WHERE 0") == SQLITE_READONLY; }));
 }
 
+TEST_CASE("replica file: a -wal or -shm that is removed is made again when its readers have gone") {
+    WithBackup pair;
+    std::string suffix;
+    SUBCASE("-wal") { suffix = "-wal"; }
+    SUBCASE("-shm") { suffix = "-shm"; }
+    {
+        StockSqlite reader(pair.replica);
+        reader.must("SELECT count(*) FROM t");
+        fs::remove(pair.replica + suffix);
+        CHECK(eventually([&] {
+            return shell(pair.dir, kTanist + " status replica.db").says("close its readers");
+        }));
+    }
+    CHECK(eventually([&] { return pair.told("replica.db has lost its -wal or -shm"); }));
+    pair.touch_one_row();
+    CHECK(pair.equal_soon());
+}
+
 TEST_CASE("replica file: one that was removed is made again") {
     WithBackup pair;
     fs::remove(pair.replica);
