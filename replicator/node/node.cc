@@ -248,8 +248,11 @@ Result<std::unique_ptr<Node>> Node::start(const SqliteApi& api, NodeOptions opti
     // If the start fails, the destructor stops what has begun.
     std::unique_ptr<Node> node(new Node(std::make_unique<Parts>(api, std::move(options))));
     TANIST_TRY(node->parts_->open());
-    TANIST_TRY(node->parts_->start());
-    return node;
+    const Status started = node->parts_->start();
+    if (started) return node;
+    // Nobody reads the output of an engine that an application started.
+    node->parts_->control.set_problem(started.error().message);
+    return started.error();
 }
 
 Node::Node(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}

@@ -405,6 +405,8 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     json["problem"] = !live             ? no_engine(layout, role)
                       : silence.empty() ? control.problem()
                                         : silence;
+    if (const std::string last = control.problem(); !live && !last.empty())
+        json["problem"] = no_engine(layout, role) + "; the last one said: " + last;
     if (json["problem"] == "" && role == Role::primary) json["problem"] = why_unequal(json);
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);

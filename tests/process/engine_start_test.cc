@@ -91,6 +91,19 @@ TEST_CASE(
     CHECK(cluster.on_replica("SELECT count(*) FROM t") == "1");
 }
 
+TEST_CASE("engine: the status says why none can start, until one does") {
+    const SyncCluster cluster;
+    set_up(cluster);
+    cluster.signal_engine(SIGTERM);
+    REQUIRE(eventually([&] { return cluster.engine_pid() == 0; }));
+    std::ofstream(cluster.primary() + "-tshm").put('x');
+    output_of({TANIST_BUILD_DIR "/tanistd", "--db", cluster.primary()});
+    CHECK(cluster.status_of("app.db").find("multiprocess_wal") != std::string::npos);
+    std::filesystem::remove(cluster.primary() + "-tshm");
+    const Child service = start_service(cluster);
+    CHECK(cluster.status_of("app.db").find("multiprocess_wal") == std::string::npos);
+}
+
 TEST_CASE("engine: what the extension tells the operator is in its log and in the status") {
     const SyncCluster cluster;
     ::setenv("TANIST_DAEMON", "/nowhere/tanistd", 1);
