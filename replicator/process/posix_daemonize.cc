@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -48,6 +49,7 @@ Status leave_caller(const std::string& log_path, int kept) {
     }
     if (!close_all_but(kept)) return system_error("cannot close inherited descriptors");
     ::umask(077);
+    ::prctl(PR_SET_NAME, program_invocation_short_name);  // "exe" after run_instead()
     if (::chdir("/") != 0) return system_error("cannot change the working directory to /");
     return ok_status();
 }
