@@ -7,7 +7,6 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/sqlite/database_header.h"
-#include "replicator/sqlite/shared_lock.h"
 #include "replicator/sync/own_database.h"
 #include "replicator/sync/page_hashes.h"
 #include "replicator/sync/record_check.h"
@@ -124,6 +123,7 @@ void ApplyLoop::look_after_database(bool idle) {
     const Instant now = boot_now();
     if (stuck_ || (!idle && now - looked_at_ < kLookEvery)) return;
     looked_at_ = now;
+    look_after_former_readers();
     const Result<FileStat> found = stat_path(shared_.layout.db);
     const bool untouched =
         found && found->inode == database_.inode && found->modified_ns == database_.modified_ns;
@@ -154,16 +154,26 @@ void ApplyLoop::need_sync(const std::string& reason) {
     shared_.to_net.put(receiver_event::NeedsSync{reason});
 }
 
+// SQLite does not notice that a reader's file was replaced, as by a sync with another page size.
+void ApplyLoop::look_after_former_readers() {
+    if (!former_file_.is_open()) return;
+    const bool is_read = former_file_.others();
+    if (!is_read) former_file_ = {};
+    shared_.control.set_notice(is_read ? shared_.layout.db +
+                                             " is a new file, and a program still reads the former "
+                                             "one; restart its readers, or they see no new commit"
+                                       : "");
+}
+
 // New readers find other files by these names than the applier writes, and may write them back.
 // Earlier readers would mix the old files with new ones, so the applier changes over without them.
 std::string ApplyLoop::look_after_wal() {
     const std::string& db = shared_.layout.db;
     if (wal_inodes(db) == wal_inodes_) return "";
-    const std::string happened = "has lost its -wal or -shm";
-    if (const Result<SharedLock> file = SharedLock::open(db); file && !file->others())
-        return happened;
-    shared_.control.set_problem(db + " " + happened +
-                                ", so reads may be wrong; close its readers for two seconds");
+    if (!file_.others()) return "has lost its -wal or -shm";
+    shared_.control.set_problem(
+        db +
+        " has lost its -wal or -shm, so reads may be wrong; close its readers for two seconds");
     return "";
 }
 
@@ -182,6 +192,11 @@ Status ApplyLoop::open_applier() {
     has_database_.store(true);
     if (auto file = stat_path(shared_.layout.db)) database_ = *file;
     wal_inodes_ = wal_inodes(shared_.layout.db);
+    if (file_.inode() != database_.inode) {
+        Result<SharedLock> file = SharedLock::open(shared_.layout.db);
+        SharedLock former = std::exchange(file_, file ? std::move(*file) : SharedLock());
+        if (former.is_open() && former.others()) former_file_ = std::move(former);
+    }
     if (const std::optional<RecordHeader> last = applier_->waits_for()) {
         // If may_be_at() cannot exclude the record, the replay waits for the primary.
         Result<bool> there = may_be_at(applier_->handle(), *reader_, *last);

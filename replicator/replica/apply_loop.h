@@ -11,6 +11,7 @@
 #include "replicator/process/progress.h"
 #include "replicator/replica/apply_delay.h"
 #include "replicator/replica/replica_state.h"
+#include "replicator/sqlite/shared_lock.h"
 #include "replicator/sync/sync_sink.h"
 
 namespace tanist {
@@ -57,6 +58,7 @@ class ApplyLoop {
     Status compare_with_note(const Intent& last);
     void look_after_database(bool idle);
     std::string look_after_wal();  // what happened, if the applier can be opened anew; else ""
+    void look_after_former_readers();
     int64_t intent_written_ns() const;
     Status begin_anew(const std::string& happened);
     std::string why_log_does_not_fit(const LogPoint& at);
@@ -76,6 +78,8 @@ class ApplyLoop {
     std::string not_ours_;  // why only a sync can continue: the database is another one
     FileStat database_;     // as of the last check
     std::array<uint64_t, 2> wal_inodes_{};  // of the applier's -wal and -shm
+    SharedLock file_;                       // of the applier; it shows readers, and is never taken
+    SharedLock former_file_;                // was replaced, and has readers
     Instant looked_at_;
     bool syncing_ = false;
     bool stuck_ = false;     // the net thread was told that a sync is needed

@@ -184,6 +184,22 @@ TEST_CASE("replica file: a -wal or -shm that is removed is made again when its r
     CHECK(pair.equal_soon());
 }
 
+TEST_CASE("replica file: the status tells of a reader that a new page size has left behind") {
+    WithBackup pair;
+    const auto warns = [&] {
+        return shell(pair.dir, kTanist + " status replica.db").says("restart its readers");
+    };
+    {
+        StockSqlite reader(pair.replica);
+        reader.must("SELECT count(*) FROM t");
+        StockSqlite(pair.dir.path("new.db")).must("PRAGMA page_size=1024; CREATE TABLE t(x)");
+        REQUIRE(eventually([&] { return !fs::exists(pair.primary + "-wal"); }));
+        fs::rename(pair.dir.path("new.db"), pair.primary);
+        CHECK(eventually(warns));
+    }
+    CHECK(eventually([&] { return !warns(); }));
+}
+
 TEST_CASE("replica file: one that was removed is made again") {
     WithBackup pair;
     fs::remove(pair.replica);
