@@ -21,8 +21,8 @@ Result<bool> detach(const std::string& log_path, int kept);
 // Restarts this program in the same process with other arguments. Returns only on failure.
 void run_instead(const std::vector<std::string>& arguments);
 
-// Returns a descriptor that becomes readable when SIGTERM or SIGINT arrives. Ignores SIGPIPE.
-// Resets signals that the parent process blocked or ignored.
+// Returns a descriptor that becomes readable when SIGTERM or SIGINT arrives. Ignores SIGPIPE and
+// SIGXFSZ. Resets signals that the parent process blocked or ignored.
 Result<int> open_stop_signals();
 
 int process_id();

@@ -84,7 +84,10 @@ Result<int> open_stop_signals() {
         sigaddset(&stops, number);
         if (::sigaction(number, &plain, nullptr) != 0) return system_error("sigaction");
     }
-    if (::sigaction(SIGPIPE, &ignored, nullptr) != 0) return system_error("sigaction");
+    // Each of them comes with an error of the call, which can be reported.
+    for (int number : {SIGPIPE, SIGXFSZ}) {
+        if (::sigaction(number, &ignored, nullptr) != 0) return system_error("sigaction");
+    }
     // The parent may have ignored SIGCHLD. Then the exit codes of hooks would be lost.
     if (::sigaction(SIGCHLD, &plain, nullptr) != 0) return system_error("sigaction");
     if (::sigprocmask(SIG_SETMASK, &stops, nullptr) != 0) return system_error("sigprocmask");

@@ -104,6 +104,16 @@ TEST_CASE("engine: the status says why none can start, until one does") {
     CHECK(cluster.status_of("app.db").find("multiprocess_wal") == std::string::npos);
 }
 
+TEST_CASE("engine: an inherited limit on the size of files is reported, and kills nobody") {
+    const SyncCluster cluster;
+    output_of({TANIST_BUILD_DIR "/tanist", "init", "--create", cluster.primary()});
+    const Child limited(
+        {"prlimit", "--fsize=1000000", TANIST_BUILD_DIR "/tanistd", "--db", cluster.primary()},
+        ChildOptions{.log = cluster.path("service.log")});
+    CHECK(eventually(
+        [&] { return cluster.status_of("app.db").find("too large") != std::string::npos; }));
+}
+
 TEST_CASE("engine: what the extension tells the operator is in its log and in the status") {
     const SyncCluster cluster;
     ::setenv("TANIST_DAEMON", "/nowhere/tanistd", 1);
