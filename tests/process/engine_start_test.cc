@@ -114,6 +114,35 @@ TEST_CASE("engine: an inherited limit on the size of files is reported, and kill
         [&] { return cluster.status_of("app.db").find("too large") != std::string::npos; }));
 }
 
+TEST_CASE("engine: a process in a time namespace reads the engine's clock") {
+    const SyncCluster cluster;
+    set_up(cluster);
+    const std::string status = output_of({"unshare", "-Tf", "--boottime=9000",
+                                          TANIST_BUILD_DIR "/tanist", "status", cluster.primary()});
+    if (status.empty()) return;  // no right to make one
+    CHECK_MESSAGE(status.find("problem") == std::string::npos, status);
+}
+
+// `kill 0` would signal the caller's whole process group.
+TEST_CASE("engine: the status names no process while a starting one has not written its own") {
+    const SyncCluster cluster;
+    const Layout layout(cluster.primary());
+    output_of({TANIST_BUILD_DIR "/tanist", "init", "--create", layout.db});
+    REQUIRE(Control::open(layout.control(), true, false).ok());
+    Result<File> lock = File::open(layout.ship_lock(), File::Mode::create);
+    REQUIRE(lock->try_lock(true).value());
+    CHECK(cluster.status_of("app.db").find("\"pid\":null") != std::string::npos);
+}
+
+TEST_CASE("engine: the WAL file of a large transaction is cut while its writer stays") {
+    const SyncCluster cluster;
+    output_of({TANIST_BUILD_DIR "/tanist", "init", "--create", cluster.primary()});
+    std::ofstream(cluster.primary() + "-tanist/tanist.toml") << "wal_bytes_max = \"1MiB\"\n";
+    App app(cluster.uri());
+    REQUIRE(app.run("CREATE TABLE t AS SELECT randomblob(5000000)") == SQLITE_OK);
+    CHECK(eventually([&] { return stat_path(cluster.primary() + "-wal")->bytes < 1 << 20; }));
+}
+
 TEST_CASE("engine: what the extension tells the operator is in its log and in the status") {
     const SyncCluster cluster;
     ::setenv("TANIST_DAEMON", "/nowhere/tanistd", 1);
