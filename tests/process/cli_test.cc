@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 #include <sqlite3.h>
 
+#include <filesystem>
 #include <nlohmann/json.hpp>
 #include <string>
 
@@ -84,7 +85,16 @@ TEST_CASE("cli: with --json even wrong usage is answered in JSON") {
     }
 }
 
-// A command that does not work yet would be worse than none.
+TEST_CASE("cli: with --json the refusal of an untrusted directory is JSON, too") {
+    Cli cli;
+    std::filesystem::create_directory(cli.dir.path("app.db-tanist"));
+    std::filesystem::permissions(cli.dir.path("app.db-tanist"), std::filesystem::perms::all);
+    for (const char* command : {"status app.db", "members list app.db", "verify app.db"}) {
+        CAPTURE(command);
+        CHECK(Json::accept(cli.tanist(std::string(command) + " --json").text));
+    }
+}
+
 TEST_CASE("init: makes a primary once, and says so the second time") {
     Cli cli;
     cli.make_database("app.db");
