@@ -2,8 +2,8 @@
 // in a checkpoint, and first stores that checkpoint's last frame in the wal-index.
 //
 // Setting a WAL aside takes commits back, so it needs proof of a restore: see OverwriteWatch.
-// Other changes never cost a commit. A commit or a checkpoint
-// after a restore makes one database of file and WAL, as it does in plain SQLite.
+// Other changes never cost a commit. A commit or a checkpoint after a restore makes one database of
+// file and WAL, as it does in plain SQLite.
 //
 // The file `changed` records a change for the next engine, until a gap is logged for it.
 #include "replicator/os/layout.h"
@@ -14,6 +14,7 @@ namespace tanist {
 namespace {
 
 constexpr const char* kFileChanged = "another program has written the database file past SQLite";
+constexpr uint64_t kRecalledRecords = 16;
 
 }  // namespace
 
@@ -37,6 +38,22 @@ void Capturer::State::rule_out_checkpoint(const CleanStop& stop) {
     const Result<bool> locked = checkpoint.take(kLockCheckpoint, 1);
     const Result<CleanStop> present = describe_stop(stop.wal);
     if (locked && *locked && present && *present == stop) clear_backfill_attempted(index);
+}
+
+// An older backup lacks the last commits, also those that an earlier engine has captured. A record
+// that cannot be read only makes the sample smaller.
+void Capturer::State::recall_written_pages(LogReader& reader, Lsn last) {
+    const uint64_t records = std::min(last.value, kRecalledRecords);
+    for (Lsn lsn(last.value - records + 1); lsn <= last; lsn = lsn.next()) {
+        const Result<RecordHeader> record = reader.header_of(lsn);
+        if (!record) continue;
+        Bytes list(size_t{record->page_count} * 4);
+        if (!reader.read(lsn, kRecordHeaderBytes, list)) continue;
+        const Result<std::vector<Pgno>> written = decode_page_list(*record, list);
+        if (!written) continue;
+        for (const Pgno page : *written)
+            options.overwrites->note_page(page.value, record->page_bytes);
+    }
 }
 
 void Capturer::State::see_file() {

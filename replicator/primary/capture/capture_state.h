@@ -87,6 +87,7 @@ struct Capturer::State {
     bool file_is_as_of(const WalExtent& wal) const;
     FileChange compare_file();
     void rule_out_checkpoint(const CleanStop& stop);
+    void recall_written_pages(LogReader& reader, Lsn last);
     void see_file();
     void record_change(FileChange change, const WalExtent& at);
     void resume_from_change();

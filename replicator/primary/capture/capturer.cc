@@ -163,6 +163,7 @@ Status Capturer::State::resume_from_records(const WalIndexHeader& now) {
     const RecordHeader& record = **found;
     known = {record.wal, record.page_bytes, false};
     TANIST_TRY(resume_from_control(*reader, record.lsn, now));
+    recall_written_pages(*reader, record.lsn);
     if (record.kind != RecordKind::commit) return ok_status();
     if (record.wal.checksum_a != 0 || record.wal.checksum_b != 0) return ok_status();
     // Logged before SQLite computed its checksum: the content must prove the place instead.

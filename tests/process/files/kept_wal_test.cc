@@ -84,6 +84,19 @@ TEST_CASE("file: a program with the extension may start right after a restore") 
     }
 }
 
+TEST_CASE("file: a new engine notices a restore in place that changes only pages far behind") {
+    Cluster cluster;
+    cluster.shell("CREATE TABLE first AS SELECT zeroblob(200000)");
+    back_up_and_go_on(cluster);
+    cluster.kill_engine();
+    cluster.shell("INSERT INTO first VALUES(NULL)");
+    freeze_engine_at_rest(cluster);
+    stock(cluster.primary(), "UPDATE t SET x = 'later'; INSERT INTO u VALUES('later')");
+    restore_backup(cluster, "dd conv=notrunc status=none if=$0 of=$1");
+    cluster.signal_engine(SIGCONT);
+    CHECK(cluster.replica_answers(kShowBoth, "restored"));
+}
+
 TEST_CASE("file: a commit after a restore is kept although the engine has slept through both") {
     for (const std::string& command : kRestores) {
         CAPTURE(command);
