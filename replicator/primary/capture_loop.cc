@@ -124,7 +124,7 @@ void CaptureLoop::stop() {
     if (capturer_->check_file(in_use) == FileChange::restored && !in_use) drop_wal();
     if (!capturer_) return;
     if (keeps_open_.load()) return detach();
-    if (auto closed = capturer_->close_cleanly(); !closed) {
+    if (auto closed = capturer_->close_cleanly(false); !closed) {
         note(NoteLevel::warning, "clean stop not recorded", {{"reason", closed.error().message}});
         // The last connection to close writes back what it knows of the WAL, which other programs
         // may have changed. So these connections stay open until the process ends.

@@ -154,7 +154,7 @@ void CaptureLoop::publish_attached() {
 CaptureLoop::Company CaptureLoop::release(bool program_closes) {
     const FileChange change = capturer_->check_file(program_closes);
     if (change == FileChange::restored) return drop_wal();
-    auto stop = capturer_->close_cleanly();
+    auto stop = capturer_->close_cleanly(program_closes);
     if (!stop || !*stop || file_use_.readers.load() != 0) return Company::unknown;
     if (auto synced = log_.sync(); synced) durable_through(log_.end().position.lsn);
     stood_ = {.bytes = (*stop)->db_bytes,

@@ -10,9 +10,9 @@
 
 namespace tanist {
 
-// Checks every process that this user may inspect; takes some milliseconds. Returns "" or a text
-// such as "process 123 (bindfs)". Programs on other machines, or that this user may not inspect,
-// are not found.
+// Checks every descriptor of every process that this user may inspect, in about 10 us each. Returns
+// "" or a text such as "process 123 (bindfs)". Programs on other machines, or that this user may
+// not inspect, are not found.
 std::string find_foreign_writers(const std::string& db);
 
 // refused: there is such a program; the message has cause and remedy. Call this before SQLite opens

@@ -82,10 +82,14 @@ Result<bool> Capturer::State::wal_ends_here(const WalIndexHeader& now) {
     return beyond->nothing();
 }
 
+Status Capturer::State::refuse_unknown_frames() {
+    foreign_looked_at = raw_header();
+    return judge_wal();
+}
+
 // Call before truncating the WAL: a foreign writer that is idle now would later write past its end.
 Status Capturer::State::refuse_cut_beside_others() {
-    foreign_looked_at = raw_header();
-    TANIST_TRY(judge_wal());
+    TANIST_TRY(refuse_unknown_frames());
     const std::string writers = find_foreign_writers(handle.path());
     if (!writers.empty()) foreign = describe_foreign_writers(handle.path(), writers);
     return say_foreign();

@@ -117,9 +117,11 @@ Result<CleanStop> Capturer::State::record_stop() {
     return stop;
 }
 
-Result<std::optional<CleanStop>> Capturer::State::close_cleanly() {
+Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_closes) {
     const std::optional<CleanStop> nothing;
-    TANIST_TRY(refuse_cut_beside_others());
+    // SQLite itself deletes the WAL at a last close, beside any idle program. The search for such
+    // programs would delay each close by 10 us for every descriptor on the machine.
+    TANIST_TRY(program_closes ? refuse_unknown_frames() : refuse_cut_beside_others());
     if (stood && clean_stop_exists && nothing_new()) return stood;
     TANIST_TRY(look_until_caught_up());
     if (prepared) return nothing;

@@ -146,7 +146,7 @@ struct Capturer::State {
     void let_wal_go_when_log_is_full();
     uint64_t wal_bytes() const;
     Result<CleanStop> record_stop();
-    Result<std::optional<CleanStop>> close_cleanly();
+    Result<std::optional<CleanStop>> close_cleanly(bool program_closes);
 
     // -- capture_foreign.cc
     Status look_for_foreign_commits(Instant now);
@@ -154,6 +154,7 @@ struct Capturer::State {
     Status say_foreign() const;
     Result<bool> wal_file_is_known();
     Result<bool> wal_ends_here(const WalIndexHeader& now);
+    Status refuse_unknown_frames();
     Status refuse_cut_beside_others();
 
     // -- capture_restart.cc

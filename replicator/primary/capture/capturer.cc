@@ -62,7 +62,9 @@ Result<bool> Capturer::append_epoch_record() {
     return true;
 }
 Status Capturer::settle_under_write_lock() { return state_->resolve_under_write_lock(); }
-Result<std::optional<CleanStop>> Capturer::close_cleanly() { return state_->close_cleanly(); }
+Result<std::optional<CleanStop>> Capturer::close_cleanly(bool program_closes) {
+    return state_->close_cleanly(program_closes);
+}
 bool Capturer::is_clean() const { return state_->stood && state_->nothing_new(); }
 bool Capturer::compares_file() const { return state_->stood.has_value(); }
 void Capturer::sees_company() {

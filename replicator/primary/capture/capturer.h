@@ -82,8 +82,8 @@ class Capturer {
     // Writes the WAL back, empties it and records where the database stands, so that the next start
     // needs no GAP. Nothing: a program is using the database, and the WAL stays as it is. refused:
     // a program that does not share the wal-index writes the WAL. Then no connection of ours may be
-    // the last to close.
-    Result<std::optional<CleanStop>> close_cleanly();
+    // the last to close. `program_closes`: a program's last close waits for this call.
+    Result<std::optional<CleanStop>> close_cleanly(bool program_closes);
 
     // True if nothing was written since close_cleanly().
     bool is_clean() const;

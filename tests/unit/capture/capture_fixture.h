@@ -122,7 +122,7 @@ class Primary {
         handle.reset();
     }
     void stop_cleanly() {
-        auto closed = capturer->close_cleanly();
+        auto closed = capturer->close_cleanly(false);
         INFO((closed.ok() ? "" : closed.error().message));
         REQUIRE(closed.ok());
         crash();

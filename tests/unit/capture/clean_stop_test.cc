@@ -62,7 +62,7 @@ TEST_CASE("capturer: one that dies before its clean stop is noted has left the W
     p.start();
     Stock app(p.path);
     app.run(insert(1));
-    REQUIRE_FALSE(p.capturer->close_cleanly().ok());
+    REQUIRE_FALSE(p.capturer->close_cleanly(false).ok());
     p.crash();
     p.break_header();
     app.run(insert(2));

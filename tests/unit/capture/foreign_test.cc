@@ -1,8 +1,11 @@
 // Somebody writes the WAL who does not share the wal-index: a program above a FUSE mount, say.
+#include <cstdio>
 #include <utility>
 
 #include "replicator/os/file.h"
 #include "replicator/primary/capture/wal_beyond.h"
+#include "replicator/sqlite/foreign_writers.h"
+#include "tests/support/eventually.h"
 #include "tests/unit/capture/capture_fixture.h"
 
 namespace tanist {
@@ -47,7 +50,8 @@ TEST_CASE("foreign: a WAL with commits that the wal-index does not know stays as
     Beside p;
     write_unknown_commits(p, 2);
     const uint64_t bytes = stat_path(p.path + "-wal")->bytes;
-    const auto closed = p.capturer->close_cleanly();
+    CHECK_FALSE(p.capturer->close_cleanly(true).ok());
+    const auto closed = p.capturer->close_cleanly(false);
     REQUIRE_FALSE(closed.ok());
     CHECK(closed.error().message.find("shared memory") != std::string::npos);
     p.crash();
@@ -57,12 +61,21 @@ TEST_CASE("foreign: a WAL with commits that the wal-index does not know stays as
     CHECK(p.header().max_frame > 2);
 }
 
+TEST_CASE("foreign: the engine searches for an idle writer, unless a program's close waits") {
+    Beside p;
+    FILE* idle = ::popen(("exec 3<>" + p.path + "-wal; exec cat").c_str(), "w");
+    REQUIRE(testing::eventually([&] { return !find_foreign_writers(p.path).empty(); }));
+    CHECK(p.capturer->close_cleanly(true).ok());
+    CHECK_FALSE(p.capturer->close_cleanly(false).ok());
+    ::pclose(idle);
+}
+
 // Its writer may have been killed, and then the next commit overwrites it.
 TEST_CASE("foreign: one commit that nobody sees is no reason to stop, and is not cut off") {
     Beside p;
     write_unknown_commits(p, 1);
     const uint64_t bytes = stat_path(p.path + "-wal")->bytes;
-    CHECK(p.capturer->close_cleanly().ok());
+    CHECK(p.capturer->close_cleanly(false).ok());
     CHECK(stat_path(p.path + "-wal")->bytes == bytes);
 }
 

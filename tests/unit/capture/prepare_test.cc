@@ -246,7 +246,7 @@ TEST_CASE("capturer: an orderly stop has the whole log on the disk before the WA
     Prepared p;
     Stock(p.path).run("INSERT INTO t VALUES(2, 'b')");
     p.look();
-    REQUIRE(p.capturer->close_cleanly().ok());
+    REQUIRE(p.capturer->close_cleanly(false).ok());
     CHECK(p.header().max_frame == 0);
     Result<std::optional<LogSync>> left = p.log->begin_sync(true);
     REQUIRE(left.ok());
