@@ -87,6 +87,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     if (!capturer) return std::move(capturer).error();
     file_lock_.release();
     stood_at_ns_ = 0;
+    alone_since_ = {};
     watch_.arm_for_any_access(db);
     moved_lock_ = {};
     capturer_ = std::move(capturer).value();
