@@ -69,18 +69,11 @@ bool is_wal_in_group(const std::string& name) {
     return node && !is_copy(found->group, *node);
 }
 
-// A method of our file that only calls the same method of the real file.
-template <auto kMethod>
-struct Pass;
-template <class Answer, class... Arguments,
-          Answer (*sqlite3_io_methods::*kMethod)(sqlite3_file*, Arguments...)>
-struct Pass<kMethod> {
-    static Answer call(sqlite3_file* file, Arguments... arguments) noexcept {
-        return (real_of(file)->pMethods->*kMethod)(real_of(file), arguments...);
-    }
-};
-template <auto kMethod>
-constexpr auto pass = Pass<kMethod>::call;
+int forget_database(sqlite3_file* file) noexcept {
+    delete std::exchange(wrapped(file)->database, nullptr);
+    file->pMethods = nullptr;
+    return SQLITE_OK;
+}
 
 int file_close(sqlite3_file* file) noexcept {
     const int rc = real_of(file)->pMethods->xClose(real_of(file));
@@ -89,9 +82,7 @@ int file_close(sqlite3_file* file) noexcept {
         deliver_notes();
         return rc;
     });
-    delete wrapped(file)->database;
-    wrapped(file)->database = nullptr;
-    file->pMethods = nullptr;
+    forget_database(file);
     return rc;
 }
 int file_read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) noexcept {
@@ -288,12 +279,6 @@ constexpr sqlite3_io_methods kMethods = {
 // "unable to open database file". So the open succeeds without a real file, and entry.cc then fails
 // it with the reason. ATTACH has no such hook and fails with SQLite's own message; the log has the
 // reason.
-int refused_close(sqlite3_file* file) noexcept {
-    delete wrapped(file)->database;
-    wrapped(file)->database = nullptr;
-    file->pMethods = nullptr;
-    return SQLITE_OK;
-}
 int refused_read(sqlite3_file*, void* out, int count, sqlite3_int64) noexcept {
     std::memset(out, 0, static_cast<size_t>(count));
     return SQLITE_IOERR_SHORT_READ;
@@ -325,7 +310,7 @@ int refused_device_characteristics(sqlite3_file*) noexcept { return 0; }
 
 constexpr sqlite3_io_methods kRefusedMethods = {
     1,
-    refused_close,
+    forget_database,
     refused_read,
     refused_write,
     refused_truncate,
@@ -499,52 +484,21 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
 }
 
 // The root VFS finds its data through its first argument, so it gets its own pointer.
-int vfs_delete(sqlite3_vfs*, const char* name, int sync) noexcept {
-    return root_vfs()->xDelete(root_vfs(), name, sync);
-}
-int vfs_access(sqlite3_vfs*, const char* name, int flags, int* out) noexcept {
-    return root_vfs()->xAccess(root_vfs(), name, flags, out);
-}
+template <auto kMethod>
+struct PassToRoot;
+template <class Answer, class... Arguments,
+          Answer (*sqlite3_vfs::*kMethod)(sqlite3_vfs*, Arguments...)>
+struct PassToRoot<kMethod> {
+    static Answer call(sqlite3_vfs*, Arguments... arguments) noexcept {
+        return (root_vfs()->*kMethod)(root_vfs(), arguments...);
+    }
+};
+
 int vfs_full_pathname(sqlite3_vfs*, const char* name, int bytes, char* out) noexcept {
     return guarded(SQLITE_CANTOPEN, [&] {
         note_given_name(name);
         return root_vfs()->xFullPathname(root_vfs(), name, bytes, out);
     });
-}
-void* vfs_dl_open(sqlite3_vfs*, const char* name) noexcept {
-    return root_vfs()->xDlOpen(root_vfs(), name);
-}
-void vfs_dl_error(sqlite3_vfs*, int bytes, char* out) noexcept {
-    root_vfs()->xDlError(root_vfs(), bytes, out);
-}
-using Symbol = void (*)(void);
-Symbol vfs_dl_sym(sqlite3_vfs*, void* library, const char* name) noexcept {
-    return root_vfs()->xDlSym(root_vfs(), library, name);
-}
-void vfs_dl_close(sqlite3_vfs*, void* library) noexcept {
-    root_vfs()->xDlClose(root_vfs(), library);
-}
-int vfs_randomness(sqlite3_vfs*, int bytes, char* out) noexcept {
-    return root_vfs()->xRandomness(root_vfs(), bytes, out);
-}
-int vfs_sleep(sqlite3_vfs*, int micros) noexcept { return root_vfs()->xSleep(root_vfs(), micros); }
-int vfs_current_time(sqlite3_vfs*, double* out) noexcept {
-    return root_vfs()->xCurrentTime(root_vfs(), out);
-}
-int vfs_get_last_error(sqlite3_vfs*, int bytes, char* out) noexcept {
-    return root_vfs()->xGetLastError(root_vfs(), bytes, out);
-}
-int vfs_current_time_int64(sqlite3_vfs*, sqlite3_int64* out) noexcept {
-    return root_vfs()->xCurrentTimeInt64(root_vfs(), out);
-}
-int vfs_set_system_call(sqlite3_vfs*, const char* name, sqlite3_syscall_ptr call) noexcept {
-    return root_vfs()->xSetSystemCall(root_vfs(), name, call);
-}
-sqlite3_syscall_ptr vfs_get_system_call(sqlite3_vfs*, const char* name) noexcept {
-    return root_vfs()->xGetSystemCall(root_vfs(), name);
-}
-const char* vfs_next_system_call(sqlite3_vfs*, const char* name) noexcept {
-    return root_vfs()->xNextSystemCall(root_vfs(), name);
 }
 
 sqlite3_vfs vfs_over(sqlite3_vfs* root, const char* name) {
@@ -555,21 +509,21 @@ sqlite3_vfs vfs_over(sqlite3_vfs* root, const char* name) {
     vfs.zName = name;
     vfs.pAppData = root;
     vfs.xOpen = vfs_open;
-    vfs.xDelete = vfs_delete;
-    vfs.xAccess = vfs_access;
+    vfs.xDelete = PassToRoot<&sqlite3_vfs::xDelete>::call;
+    vfs.xAccess = PassToRoot<&sqlite3_vfs::xAccess>::call;
     vfs.xFullPathname = vfs_full_pathname;
-    vfs.xDlOpen = vfs_dl_open;
-    vfs.xDlError = vfs_dl_error;
-    vfs.xDlSym = vfs_dl_sym;
-    vfs.xDlClose = vfs_dl_close;
-    vfs.xRandomness = vfs_randomness;
-    vfs.xSleep = vfs_sleep;
-    vfs.xCurrentTime = vfs_current_time;
-    vfs.xGetLastError = vfs_get_last_error;
-    vfs.xCurrentTimeInt64 = vfs_current_time_int64;
-    vfs.xSetSystemCall = vfs_set_system_call;
-    vfs.xGetSystemCall = vfs_get_system_call;
-    vfs.xNextSystemCall = vfs_next_system_call;
+    vfs.xDlOpen = PassToRoot<&sqlite3_vfs::xDlOpen>::call;
+    vfs.xDlError = PassToRoot<&sqlite3_vfs::xDlError>::call;
+    vfs.xDlSym = PassToRoot<&sqlite3_vfs::xDlSym>::call;
+    vfs.xDlClose = PassToRoot<&sqlite3_vfs::xDlClose>::call;
+    vfs.xRandomness = PassToRoot<&sqlite3_vfs::xRandomness>::call;
+    vfs.xSleep = PassToRoot<&sqlite3_vfs::xSleep>::call;
+    vfs.xCurrentTime = PassToRoot<&sqlite3_vfs::xCurrentTime>::call;
+    vfs.xGetLastError = PassToRoot<&sqlite3_vfs::xGetLastError>::call;
+    vfs.xCurrentTimeInt64 = PassToRoot<&sqlite3_vfs::xCurrentTimeInt64>::call;
+    vfs.xSetSystemCall = PassToRoot<&sqlite3_vfs::xSetSystemCall>::call;
+    vfs.xGetSystemCall = PassToRoot<&sqlite3_vfs::xGetSystemCall>::call;
+    vfs.xNextSystemCall = PassToRoot<&sqlite3_vfs::xNextSystemCall>::call;
     return vfs;
 }
 

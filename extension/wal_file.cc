@@ -38,32 +38,8 @@ int wal_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offse
         return SQLITE_NOMEM;
     }
 }
-int wal_truncate(sqlite3_file* file, sqlite3_int64 bytes) noexcept {
-    return real_methods(file).xTruncate(real_of(file), bytes);
-}
 int wal_sync(sqlite3_file* file, int flags) noexcept {
     return wrapped(file)->database->commits.sync(real_of(file), flags);
-}
-int wal_size(sqlite3_file* file, sqlite3_int64* bytes) noexcept {
-    return real_methods(file).xFileSize(real_of(file), bytes);
-}
-int wal_lock(sqlite3_file* file, int level) noexcept {
-    return real_methods(file).xLock(real_of(file), level);
-}
-int wal_unlock(sqlite3_file* file, int level) noexcept {
-    return real_methods(file).xUnlock(real_of(file), level);
-}
-int wal_check_reserved_lock(sqlite3_file* file, int* held) noexcept {
-    return real_methods(file).xCheckReservedLock(real_of(file), held);
-}
-int wal_file_control(sqlite3_file* file, int op, void* argument) noexcept {
-    return real_methods(file).xFileControl(real_of(file), op, argument);
-}
-int wal_sector_size(sqlite3_file* file) noexcept {
-    return real_methods(file).xSectorSize(real_of(file));
-}
-int wal_device_characteristics(sqlite3_file* file) noexcept {
-    return real_methods(file).xDeviceCharacteristics(real_of(file));
 }
 
 // SQLite uses shared memory and memory maps only through the main database file.
@@ -72,15 +48,15 @@ constexpr sqlite3_io_methods kWalMethods = {
     wal_close,
     wal_read,
     wal_write,
-    wal_truncate,
+    pass<&sqlite3_io_methods::xTruncate>,
     wal_sync,
-    wal_size,
-    wal_lock,
-    wal_unlock,
-    wal_check_reserved_lock,
-    wal_file_control,
-    wal_sector_size,
-    wal_device_characteristics,
+    pass<&sqlite3_io_methods::xFileSize>,
+    pass<&sqlite3_io_methods::xLock>,
+    pass<&sqlite3_io_methods::xUnlock>,
+    pass<&sqlite3_io_methods::xCheckReservedLock>,
+    pass<&sqlite3_io_methods::xFileControl>,
+    pass<&sqlite3_io_methods::xSectorSize>,
+    pass<&sqlite3_io_methods::xDeviceCharacteristics>,
     nullptr,
     nullptr,
     nullptr,

@@ -18,4 +18,17 @@ inline sqlite3_file* real_of(sqlite3_file* file) {
     return reinterpret_cast<sqlite3_file*>(reinterpret_cast<char*>(file) + kRealFileAt);
 }
 
+// A method that only calls the same method of the real file.
+template <auto kMethod>
+struct Pass;
+template <class Answer, class... Arguments,
+          Answer (*sqlite3_io_methods::*kMethod)(sqlite3_file*, Arguments...)>
+struct Pass<kMethod> {
+    static Answer call(sqlite3_file* file, Arguments... arguments) noexcept {
+        return (real_of(file)->pMethods->*kMethod)(real_of(file), arguments...);
+    }
+};
+template <auto kMethod>
+constexpr auto pass = Pass<kMethod>::call;
+
 }  // namespace tanist
