@@ -41,6 +41,20 @@ bool read_consistently(const std::atomic<uint32_t>& word, Read read) {
     return false;
 }
 
+using Text = std::span<std::atomic<uint8_t>>;
+
+void write_text(std::atomic<uint32_t>& word, Text field, const std::string& text) {
+    SequenceWriter writer(word);
+    Control::set_text(field.data(), field.size(), text);
+}
+
+// "": its writer has died.
+std::string read_text(const std::atomic<uint32_t>& word, Text field) {
+    std::string text;
+    const auto read = [&] { text = Control::text(field.data(), field.size()); };
+    return read_consistently(word, read) ? text : "";
+}
+
 template <class T>
 T get(const std::atomic<T>& field) {
     return field.load(std::memory_order_acquire);
@@ -238,42 +252,24 @@ void Control::set_commit_rule(const CommitPolicy& policy, const LagBound& max_la
 
 void Control::set_problem(const std::string& sentence, Topic topic) {
     block_->problem_topic.store(topic);
-    SequenceWriter writer(block_->problem_sequence);
-    set_text(block_->problem, sizeof(block_->problem), sentence);
-}
-
-std::string Control::problem() const {
-    std::string sentence;
-    const bool whole = read_consistently(block_->problem_sequence, [&] {
-        sentence = text(block_->problem, sizeof(block_->problem));
-    });
-    return whole ? sentence : std::string();
+    write_text(block_->problem_sequence, block_->problem, sentence);
 }
 
 void Control::set_notice(const std::string& sentence, Topic topic) {
     block_->notice_topic.store(topic);
-    SequenceWriter writer(block_->notice_sequence);
-    set_text(block_->notice, sizeof(block_->notice), sentence);
-}
-
-std::string Control::notice() const {
-    std::string sentence;
-    const bool whole = read_consistently(
-        block_->notice_sequence, [&] { sentence = text(block_->notice, sizeof(block_->notice)); });
-    return whole ? sentence : std::string();
+    write_text(block_->notice_sequence, block_->notice, sentence);
 }
 
 void Control::set_failover(const std::string& json) {
-    SequenceWriter writer(block_->failover_sequence);
-    set_text(block_->failover, sizeof(block_->failover), json);
+    write_text(block_->failover_sequence, block_->failover, json);
 }
 
+std::string Control::problem() const {
+    return read_text(block_->problem_sequence, block_->problem);
+}
+std::string Control::notice() const { return read_text(block_->notice_sequence, block_->notice); }
 std::string Control::failover() const {
-    std::string json;
-    const bool whole = read_consistently(block_->failover_sequence, [&] {
-        json = text(block_->failover, sizeof(block_->failover));
-    });
-    return whole ? json : std::string();
+    return read_text(block_->failover_sequence, block_->failover);
 }
 
 void Control::set_archive(ArchiveKind kind, const std::optional<ArchiveReport>& report) {

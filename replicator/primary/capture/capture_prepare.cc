@@ -195,18 +195,15 @@ Result<bool> Capturer::State::end_prepared() {
 // False: WRITE is taken, or the wal-index does not settle.
 Result<bool> Capturer::State::refuse_granted() {
     EngineWrites told(control);
-    Status locked = handle.lock(kLockWrite, 1, true);
-    if (!locked.ok() && locked.error().code == Errc::busy) return false;
-    TANIST_TRY(std::move(locked));
+    SlotLock write(handle);
+    Result<bool> locked = write.take(kLockWrite, 1);
+    if (!locked || !*locked) return locked;
     const uint32_t word = control->prepare.word.load(std::memory_order_acquire);
     const std::optional<WalIndexHeader> header = read_wal_index_header(index);
-    Status cleared = header ? take_header_back(*header) : ok_status();
-    if (header && cleared.ok() && phase_of(word) == PreparePhase::granted) {
-        refuse_leftover(control->prepare, word);
-    }
-    handle.unlock(kLockWrite, 1, true);
-    TANIST_TRY(std::move(cleared));
-    return header.has_value();
+    if (!header) return false;
+    TANIST_TRY(take_header_back(*header));
+    if (phase_of(word) == PreparePhase::granted) refuse_leftover(control->prepare, word);
+    return true;
 }
 
 // Erases the header of a granted commit that never became visible, so that no recovery finds the
@@ -265,13 +262,10 @@ Status Capturer::State::resolve_abandoned(Instant now) {
     if (now < resolve_not_before) return ok_status();
     resolve_not_before = now + kResolveEvery;
     EngineWrites told(control);
-    Status locked = handle.lock(kLockWrite, 1, true);
-    if (!locked.ok()) {
-        return locked.error().code == Errc::busy ? ok_status() : std::move(locked);
-    }
-    Status resolved = resolve_under_write_lock();
-    handle.unlock(kLockWrite, 1, true);
-    return resolved;
+    SlotLock write(handle);
+    Result<bool> locked = write.take(kLockWrite, 1);
+    if (!locked) return std::move(locked).error();
+    return *locked ? resolve_under_write_lock() : ok_status();
 }
 
 Status Capturer::State::resolve_under_write_lock() {
