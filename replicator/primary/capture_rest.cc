@@ -327,16 +327,19 @@ bool CaptureLoop::is_wanted() {
            path_exists(db + "-wal");
 }
 
-// False: no file is at the path, or it cannot be opened.
+// False: no file is at the path, or it cannot be opened. A file that has left the path is unlocked:
+// under its new name, the lock would keep a WAL that nobody writes back.
 bool CaptureLoop::follow_path() {
     auto found = stat_path(options_.layout.db);
     if (!found && found.error().code == Errc::not_found) {
         control_->database_inode.store(kNoDatabase);
+        file_lock_.release();
     }
     if (!found) return false;
     if (found->inode != file_lock_.inode()) {
         auto lock = SharedLock::open(options_.layout.db);
         if (!lock) return false;
+        file_lock_.release();
         moved_lock_ = std::exchange(file_lock_, std::move(lock).value());
         overwrites_->follow(file_lock_);
     }

@@ -122,6 +122,17 @@ TEST_CASE("file: a checkpoint that the engine has slept through is no restore") 
     CHECK(cluster.replica_answers(kShowBoth, "kept,too"));
 }
 
+TEST_CASE("file: one that was moved away keeps no WAL under its new name") {
+    Cluster cluster;
+    cluster.shell("CREATE TABLE t(x)");
+    REQUIRE(is_one_file(cluster.primary()));
+    std::filesystem::rename(cluster.primary(), cluster.path("away.db"));
+    CHECK(eventually([&] {
+        stock(cluster.path("away.db"), "INSERT INTO t VALUES(1)");
+        return !path_exists(cluster.path("away.db-wal"));
+    }));
+}
+
 TEST_CASE("file: a backup keeps its WAL, also if that is copied first") {
     Cluster cluster;
     back_up_and_go_on(cluster);
