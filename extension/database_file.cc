@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "extension/host.h"
+#include "extension/wal_mode.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/patterns.h"
 #include "replicator/config/trust.h"
@@ -361,15 +362,19 @@ void DatabaseFile::wait_for_packer(bool release) {
         ask_packer(release).await(control, release ? kClosePatience : kRingAgain);
 }
 
-void DatabaseFile::has_closed() {
+void DatabaseFile::has_closed(const char* vfs_beneath) {
     if (in_group()) return wait_for_packer(true);
     // A child of fork() that closes an inherited connection shares the lock that marks its parent
     // as present.
     if (!active || !control || role() != Role::primary || own_process() != opened_by) return;
     if (!control.nobody_present()) return;
     const uint32_t mine = control->last_closes.fetch_add(1, std::memory_order_seq_cst) + 1;
-    if (!ensure_engine()) return;
-    await_last_close(control, mine, kClosePatience);
+    if (ensure_engine()) return await_last_close(control, mine, kClosePatience);
+    const Result<FileStat> left = stat_path(layout.db + "-wal");
+    if (!left || left->bytes == 0) return;
+    // Only a service can run a voter. If it is being restarted, it spares the replicas a sync.
+    if (elects) await_last_close(control, mine, kClosePatience);
+    remove_wal(*this, vfs_beneath);
 }
 
 // The control block names the file that the engine finds at the path. The file system is asked only

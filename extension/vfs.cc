@@ -78,7 +78,7 @@ int forget_database(sqlite3_file* file) noexcept {
 int file_close(sqlite3_file* file) noexcept {
     const int rc = real_of(file)->pMethods->xClose(real_of(file));
     guarded(rc, [&] {
-        database(file).has_closed();
+        database(file).has_closed(root_vfs()->zName);
         deliver_notes();
         return rc;
     });

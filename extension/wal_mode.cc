@@ -77,6 +77,19 @@ int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath)
     return SQLITE_BUSY;
 }
 
+// After a power cut, `waited` makes the engine search the log for the WAL's place. The WAL must
+// stay until that is done. Afterwards the synced file has every commit, and needs no such search.
+void remove_wal(DatabaseFile& file, const char* vfs_beneath) {
+    const ActingAsOwner owner(file.layout.db);
+    const bool is_compared = static_cast<Role>(file.control->role.load()) != Role::unknown;
+    if (!file.writable || (!is_compared && path_exists(file.layout.waited()))) return;
+    OwnConnection own(file.opened_as, vfs_beneath);
+    // The empty transaction takes a lock that keeps other connections out until the close.
+    own.mode("PRAGMA synchronous=FULL; PRAGMA locking_mode=EXCLUSIVE; BEGIN IMMEDIATE; COMMIT");
+    if (own.mode("PRAGMA wal_checkpoint") == "0" && remove_path(file.layout.waited()))
+        static_cast<void>(sync_directory(file.layout.directory));
+}
+
 int begin_without_wal(DatabaseFile& file, sqlite3_file* real) {
     if (!is_new_in_group(file, real)) return file.without_wal;
     int rc = file.gate.may_write(file, real);

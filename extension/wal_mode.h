@@ -17,6 +17,11 @@ struct DatabaseFile;
 // switched.
 int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath);
 
+// Does what SQLite does at a last close, for a database without an engine. A WAL that stayed would
+// be missing in a copy of the file, and would damage a restored one. The next engine logs a gap.
+// Does nothing if another connection exists. Requires: the connection of `file` is closed.
+void remove_wal(DatabaseFile& file, const char* vfs_beneath);
+
 // In a group, programs create databases all the time. The first transaction of an empty file runs
 // without a WAL, as VACUUM INTO, the backup API and PRAGMA page_size need. It passes the gate and
 // waits for replicas like any other.

@@ -167,16 +167,27 @@ TEST_CASE("extension: a commit rings a sleeping engine") {
     CHECK((*control)->wake_word.load() == 1);
 }
 
-TEST_CASE("extension: without an engine the WAL is neither restarted nor deleted") {
+TEST_CASE("extension: without an engine the WAL stays until the last close") {
     TempDir dir;
     {
         Connection app(dir.path("app.db"), kReplicas);
         REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
         app.run("PRAGMA wal_checkpoint(TRUNCATE)");
+        Connection(dir.path("app.db"), kReplicas).run("SELECT * FROM t");
+        CHECK(stat_path(dir.path("app.db-wal"))->bytes > 4096);
     }
-    auto wal = stat_path(dir.path("app.db-wal"));
-    REQUIRE(wal.ok());
-    CHECK(wal->bytes > 4096);
+    CHECK_FALSE(path_exists(dir.path("app.db-wal")));
+    CHECK(stat_path(dir.path("app.db"))->bytes == 8192);
+}
+
+TEST_CASE("extension: a last close keeps the WAL that the first engine of a boot must compare") {
+    TempDir dir;
+    {
+        Connection app(dir.path("app.db"), kReplicas);
+        REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
+        REQUIRE(replace_file(Layout(dir.path("app.db")).waited(), {}).ok());
+    }
+    CHECK(path_exists(dir.path("app.db-wal")));
 }
 
 // As an engine does whose log has been full for long (primary/capture/capture_maintain.cc).
