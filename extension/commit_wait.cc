@@ -137,14 +137,14 @@ int CommitWait::may_wait(DatabaseFile& file) {
     if (possible && file.settings.commit.on_timeout == OnTimeout::fail)
         possible = file.check_rule(file.settings.commit.rule);
     if (possible.ok() && !file.control) {
-        possible = Error{Errc::invalid, "the control block of " + file.layout.db +
-                                            " is not there, so no commit can wait"};
+        possible = invalid("the control block of " + file.layout.db +
+                           " is not there, so no commit can wait");
     }
     if (possible.ok() && file.settings.commit.mode == CommitMode::before_visible &&
         file.wal == nullptr) {
-        possible = Error{Errc::invalid, "the WAL of " + file.layout.db +
-                                            " was opened without the VFS tanist, so no commit can "
-                                            "be held back"};
+        possible = invalid("the WAL of " + file.layout.db +
+                           " was opened without the VFS tanist, so no commit can "
+                           "be held back");
     }
     if (possible.ok() && !marked_ && !file.in_group() && !path_exists(file.layout.waited())) {
         possible = make_waited(file.layout, file.control);

@@ -35,8 +35,7 @@ Status open_wal(sqlite3* db, const DatabaseFile& file) {
     const int rc = sqlite3_exec(db, "PRAGMA main.schema_version", nullptr, nullptr, nullptr);
     Status opened = ok_status();
     if (rc != SQLITE_OK && (rc & 0xff) != SQLITE_BUSY) {
-        opened =
-            Error{Errc::invalid, file.opened_as + " cannot be replicated: " + sqlite3_errmsg(db)};
+        opened = invalid(file.opened_as + " cannot be replicated: " + sqlite3_errmsg(db));
     }
     // sqlite3_open() returns the code of the last statement, so the last one must succeed.
     sqlite3_exec(db, "", nullptr, nullptr, nullptr);
@@ -66,11 +65,10 @@ Status add_given_replicas(const DatabaseFile& file) {
         return ok_status();
     };
     // Most connections add nothing, and take no lock.
-    Result<MemberList> held = read_member_list(file.layout);
-    if (!held) return held.error();
-    MemberList wanted = *held;
+    MemberList held = TANIST_TRY(read_member_list(file.layout));
+    MemberList wanted = held;
     TANIST_TRY(add(wanted, {}));
-    return wanted == *held ? ok_status() : change_member_list(file.layout, add);
+    return wanted == held ? ok_status() : change_member_list(file.layout, add);
 }
 
 // The environment applies to every file that the program opens, even the output of VACUUM INTO. So
@@ -80,10 +78,9 @@ Status restore_if_missing(DatabaseFile& file) {
     if (!file.settings.archive.restore_if_missing || !file.role_allows_write()) return ok_status();
     const Result<FileStat> found = stat_path(file.layout.db);
     if (found && found->bytes > 0) return ok_status();
-    const Result<bool> fits =
-        run_restore(file.layout, file.settings, file.own_archive, file.only_if_main);
-    if (!fits) return fits.error();
-    file.not_restored = !*fits;
+    const bool fits =
+        TANIST_TRY(run_restore(file.layout, file.settings, file.own_archive, file.only_if_main));
+    file.not_restored = !fits;
     return ok_status();
 }
 
@@ -264,10 +261,9 @@ Status DatabaseFile::check_rule(const AckRule& rule) {
         return ok_status();
     }
     const ActingAsOwner owner(layout.db);
-    auto members = read_other_members(layout);
-    if (!members.ok()) return std::move(members).error();
-    const std::string why = why_impossible(rule, static_cast<uint32_t>(members->size()));
-    if (!why.empty()) return Error{Errc::invalid, why};
+    auto members = TANIST_TRY(read_other_members(layout));
+    const std::string why = why_impossible(rule, static_cast<uint32_t>(members.size()));
+    if (!why.empty()) return invalid(why);
     return ok_status();
 }
 

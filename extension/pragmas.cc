@@ -104,9 +104,9 @@ Result<std::string> position_text(DatabaseFile& file) {
 Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted) {
     const auto position = parse_position(wanted);
     if (!position) {
-        return Error{Errc::invalid, "\"" + wanted +
-                                        "\" is no position: write EPOCH:LSN, as "
-                                        "`tanist_position` says it on the primary"};
+        return invalid("\"" + wanted +
+                       "\" is no position: write EPOCH:LSN, as "
+                       "`tanist_position` says it on the primary");
     }
     const Instant deadline = boot_now() + file.settings.commit.timeout;
     while (true) {

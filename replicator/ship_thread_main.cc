@@ -91,25 +91,23 @@ Status start(const SqliteApi& api, const std::string& path) {
     if (hosted().contains(path)) return ok_status();
     Layout layout(path);
     TANIST_TRY(read_set_up_node(layout));  // a new primary would know no replica and no rule
-    auto settings = read_settings_with_rule(layout);
-    if (!settings) return std::move(settings).error();
-    const Settings of_files = *settings;
-    TANIST_TRY(apply_environment(*settings));
+    auto settings = TANIST_TRY(read_settings_with_rule(layout));
+    const Settings of_files = settings;
+    TANIST_TRY(apply_environment(settings));
     // The commit settings in the environment apply only to this application's connections.
-    settings->commit = of_files.commit;
-    settings->max_lag = of_files.max_lag;
+    settings.commit = of_files.commit;
+    settings.max_lag = of_files.max_lag;
     // The extension has stored the archive's settings, in which the URI overrides the environment.
     for (const char* name : kArchiveSettings)
-        TANIST_TRY(apply_setting(*settings, name, setting_text(of_files, name)));
-    set_note_level(settings->log_level);  // applies to all engines in this process
-    settings->listen.clear();             // an application never listens
+        TANIST_TRY(apply_setting(settings, name, setting_text(of_files, name)));
+    set_note_level(settings.log_level);  // applies to all engines in this process
+    settings.listen.clear();             // an application never listens
     limit_heap_growth(kHeapGrowthBytesMax);
     SignalsBlocked quiet;
-    auto engine = Engine::start(
-        api, {.db_path = path, .settings = std::move(*settings), .leave_when_idle = true});
-    if (!engine) return std::move(engine).error();
+    auto engine = TANIST_TRY(Engine::start(
+        api, {.db_path = path, .settings = std::move(settings), .leave_when_idle = true}));
     auto item = std::make_unique<Hosted>();
-    item->engine = std::move(engine).value();
+    item->engine = std::move(engine);
     Hosted* mine = item.get();
     hosted()[path] = std::move(item);
     std::thread([&api, path, mine] { run_until_finished(api, path, mine); }).detach();

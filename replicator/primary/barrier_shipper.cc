@@ -18,20 +18,16 @@ Status BarrierShipper::append_barrier(Epoch epoch) {
     TANIST_TRY(log_->begin(0));
     if (auto finished = log_->finish(record); !finished) return std::move(finished).error();
     TANIST_TRY(log_->publish());
-    auto synced = log_->sync();
-    if (!synced) return std::move(synced).error();
-    state_.end = *synced;
-    state_.durable = synced->position.lsn;
+    auto synced = TANIST_TRY(log_->sync());
+    state_.end = synced;
+    state_.durable = synced.position.lsn;
     return ok_status();
 }
 
 Status BarrierShipper::start(const SqliteApi& api, const Layout& layout, const Settings& settings,
                              const NodeFile& node) {
-    auto options = log_options(layout, settings);
-    if (!options) return std::move(options).error();
-    auto opened = Log::open(layout.log(), node.group, *options);
-    if (!opened) return std::move(opened).error();
-    log_ = std::move(opened).value();
+    auto options = TANIST_TRY(log_options(layout, settings));
+    log_ = TANIST_TRY(Log::open(layout.log(), node.group, options));
     TANIST_TRY(append_barrier(node.epoch));
     state_.applied = Lsn(control_->applied_lsn.load());
     // Replicas show no more than this node does, and a delta sync copies the database at this

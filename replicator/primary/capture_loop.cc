@@ -53,18 +53,16 @@ constexpr Nanos kMarkPatience = 200ms;
 // A restored file may have the wrong read-only mark. A change of role publishes the role before it
 // takes the WRITE lock for the mark, so the role is read again under that lock.
 Status fit_mark_to_role(const SqliteApi& api, const Layout& layout, const Control& control) {
-    const Result<bool> marked = is_marked_read_only(api, layout.db);
-    if (!marked) return marked.error();
+    const bool marked = TANIST_TRY(is_marked_read_only(api, layout.db));
     const auto misfits = [&] {
-        const Role wrong = *marked ? Role::primary : Role::fenced;
+        const Role wrong = marked ? Role::primary : Role::fenced;
         if (static_cast<Role>(control->role.load()) != wrong) return false;
         const Result<NodeFile> node = read_node_file(layout.node());
         return node && node->role == wrong && !node->mark_pending && node->superseded_by.value == 0;
     };
     if (!misfits()) return ok_status();
-    Result<WriteHold> hold = WriteHold::take(api, layout.db, kMarkPatience);
-    if (!hold) return std::move(hold).error();
-    if (misfits()) TANIST_TRY(hold->set_writable(*marked));
+    WriteHold hold = TANIST_TRY(WriteHold::take(api, layout.db, kMarkPatience));
+    if (misfits()) TANIST_TRY(hold.set_writable(marked));
     return ok_status();
 }
 

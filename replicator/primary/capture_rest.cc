@@ -61,16 +61,10 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     find_stale_wal_at_rest();
     const Error replaced{Errc::busy, db + " was replaced just now"};
     if (existed && !wal_is_of_file()) return replaced;
-    auto handle = SqliteHandle::open(api_, db, open);
-    if (!handle) return std::move(handle).error();
-    handle_ = std::move(handle).value();
+    handle_ = TANIST_TRY(SqliteHandle::open(api_, db, open));
     report_switch();
-    auto checkpoints = SqliteHandle::open(api_, db, {});
-    if (!checkpoints) return std::move(checkpoints).error();
-    checkpoints_ = std::move(checkpoints).value();
-    auto wal = File::open_unchecked(db + "-wal", File::Mode::read);
-    if (!wal) return std::move(wal).error();
-    wal_ = std::move(wal).value();
+    checkpoints_ = TANIST_TRY(SqliteHandle::open(api_, db, {}));
+    wal_ = TANIST_TRY(File::open_unchecked(db + "-wal", File::Mode::read));
     // The connections may have either file. The lock keeps their close from writing the WAL back.
     if (!follow_path() || (existed && inode != file_lock_.inode())) {
         static_cast<void>(file_lock_.take());
@@ -83,14 +77,13 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
                            .file_stood = std::exchange(stood_in_use_, false),
                            .barrier = options_.barrier,
                            .overwrites = overwrites_};
-    auto capturer = Capturer::start(*handle_, *checkpoints_, log_, control_, capture);
-    if (!capturer) return std::move(capturer).error();
+    auto capturer = TANIST_TRY(Capturer::start(*handle_, *checkpoints_, log_, control_, capture));
     file_lock_.release();
     stood_at_ns_ = 0;
     alone_since_ = {};
     watch_.arm_for_any_access(db);
     moved_lock_ = {};
-    capturer_ = std::move(capturer).value();
+    capturer_ = std::move(capturer);
     options_.database_is_at_log_end = options_.barrier = false;
     at_rest_.store(false);
     publish_attached();

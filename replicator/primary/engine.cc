@@ -98,10 +98,9 @@ struct Engine::State {
 // node and leaves. A host has done this check already.
 Status Engine::State::enter() {
     if (options.host == nullptr && !node.boot.empty()) {
-        auto news = find_newer_epoch(layout, options.settings, node, &options.furthest);
-        if (!news) return std::move(news).error();
-        if (*news) {
-            fence(**news);
+        auto news = TANIST_TRY(find_newer_epoch(layout, options.settings, node, &options.furthest));
+        if (news) {
+            fence(*news);
             return ok_status();
         }
     }
@@ -120,9 +119,7 @@ Status Engine::State::enter() {
         options.holds_epoch = false;
         return ok_status();
     }
-    auto entered = enter_epoch(layout, std::move(node), options.elected, log_failed);
-    if (!entered) return std::move(entered).error();
-    node = std::move(entered).value();
+    node = TANIST_TRY(enter_epoch(layout, std::move(node), options.elected, log_failed));
     return ok_status();
 }
 
@@ -131,48 +128,36 @@ Status Engine::State::open() {
     if (options.host == nullptr && layout.is_group())
         return invalid("the engine of a group cannot run in a thread; start: tanistd --db " +
                        layout.root());
-    auto made = set_up_primary(layout);
-    if (!made) return std::move(made).error();
+    auto made = TANIST_TRY(set_up_primary(layout));
     if (options.host == nullptr && has_voters(layout)) {
         return Error{Errc::refused, layout.db +
                                         " is a member of a group that elects its primary, "
                                         "which takes a tanistd: tanistd --db " +
                                         layout.db + " --listen ENDPOINT"};
     }
-    if (options.host == nullptr && made->superseded_by.value != 0) {
+    if (options.host == nullptr && made.superseded_by.value != 0) {
         return Error{Errc::refused, layout.db + " was superseded by epoch " +
-                                        std::to_string(made->superseded_by.value) +
+                                        std::to_string(made.superseded_by.value) +
                                         ", and becomes a replica when its tanistd is started: "
                                         "tanistd --db " +
                                         layout.db + " --listen ENDPOINT"};
     }
-    if (options.host == nullptr) {
-        auto lock = ShipLock::take(layout.ship_lock());
-        if (!lock) return std::move(lock).error();
-        ship_lock = std::move(lock).value();
-    }
-    auto key = load_or_create_identity(layout.identity());
-    if (!key) return std::move(key).error();
-    identity = *key;
+    if (options.host == nullptr) ship_lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
+    identity = TANIST_TRY(load_or_create_identity(layout.identity()));
     if (options.host == nullptr) TANIST_TRY(convert_member_list(layout));
-    auto block = Control::open(layout.control(), true, false);
-    if (!block) return std::move(block).error();
-    control = std::move(block).value();
-    node = std::move(made).value();
+    control = TANIST_TRY(Control::open(layout.control(), true, false));
+    node = std::move(made);
     life.post(control->engine_life);
     control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
     control->engine_pid.store(static_cast<uint32_t>(process_id()));
     control->engine_beat_ns.store(boot_now().ns);
     control->engine_writes.store(0);
     control->hears_wake_pipe.store(0);
-    auto log_wanted = log_options(layout, options.settings);
-    if (!log_wanted) return std::move(log_wanted).error();
-    log_wanted->sync_later = true;
+    auto log_wanted = TANIST_TRY(log_options(layout, options.settings));
+    log_wanted.sync_later = true;
     log = std::move(options.log);
     if (!log || !log->pass_to_primary()) {
-        auto opened = Log::open(layout.log(), node.group, *log_wanted);
-        if (!opened) return std::move(opened).error();
-        log = std::move(opened).value();
+        log = TANIST_TRY(Log::open(layout.log(), node.group, log_wanted));
     }
     if (log->recovery().torn_bytes > 0)
         note(NoteLevel::warning, "the log's tail was torn and has been cut",
@@ -245,9 +230,8 @@ void Engine::State::open_archive_command() {
 Status Engine::State::open_archiver(const SqliteApi& api) {
     control.set_archive(ArchiveKind::store, {});
     if (!options.settings.archive.location || !options.holds_epoch) return ok_status();
-    auto made = archiver_of_primary(api, layout, options.settings, *log, control, *capture);
-    if (!made) return std::move(made).error();
-    archiver = std::move(made).value();
+    archiver =
+        TANIST_TRY(archiver_of_primary(api, layout, options.settings, *log, control, *capture));
     return ok_status();
 }
 
@@ -263,9 +247,8 @@ void Engine::State::publish_rule() {
 }
 
 Status Engine::State::start_packer(const SqliteApi& api) {
-    Result<Patterns> patterns = patterns_of_primary(api, layout);
-    if (!patterns) return patterns.error();
-    packer = std::make_unique<Packer>(api, layout, std::move(*patterns), control,
+    Patterns patterns = TANIST_TRY(patterns_of_primary(api, layout));
+    packer = std::make_unique<Packer>(api, layout, std::move(patterns), control,
                                       [this] { return capture->capture_now(); });
     return packer->start(node.role == Role::primary);
 }
@@ -275,14 +258,13 @@ Status Engine::State::run(const SqliteApi& api) {
     publish_rule();
     // A promoted database was read-only until now, and writers would wait for this search.
     if (!options.database_is_at_log_end) TANIST_TRY(refuse_foreign_writers(layout.db));
-    auto caught_up = catch_up_with_own_log(api);
-    if (!caught_up) return std::move(caught_up).error();
+    auto caught_up = TANIST_TRY(catch_up_with_own_log(api));
     if (!options.database_is_at_log_end) control->role.store(static_cast<uint32_t>(node.role));
     open_archive_command();
     capture = std::make_unique<CaptureLoop>(
         api,
         CaptureLoopOptions{layout, options.settings, node.epoch,
-                           options.database_is_at_log_end || *caught_up,
+                           options.database_is_at_log_end || caught_up,
                            options.elected && options.holds_epoch,
                            [this] {
                                if (options.host != nullptr) options.host->epoch_guard().notify();

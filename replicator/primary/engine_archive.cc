@@ -20,9 +20,9 @@ class PrimaryDatabase final : public LiveDatabase {
         : api_(api), db_(std::move(db)), log_(log), control_(control), capture_(capture) {}
 
     Result<LogPoint> at_least() override {
-        const auto record = log_.reader()->header_of(Lsn(control_->committed_lsn.load()));
-        if (!record) return record.error();
-        return LogPoint{record->position(), record->chain};
+        const auto record =
+            TANIST_TRY(log_.reader()->header_of(Lsn(control_->committed_lsn.load())));
+        return LogPoint{record.position(), record.chain};
     }
 
     Status read(const std::function<Status(PageReader&)>& work) override {
@@ -49,8 +49,7 @@ class PrimaryDatabase final : public LiveDatabase {
 Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, const Layout& layout,
                                                       const Settings& settings, Log& log,
                                                       Control& control, CaptureLoop& capture) {
-    const auto key = log_cipher(layout, settings);
-    if (!key) return key.error();
+    const auto key = TANIST_TRY(log_cipher(layout, settings));
     if (settings.encrypt_at_rest && settings.encrypt_at_rest_key.empty()) {
         note(NoteLevel::warning,
              "the archive is useless without its key; keep a copy on another machine",
@@ -62,7 +61,7 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
             .settings = settings.archive,
             .settings_hash = archive_settings_hash(settings),
             .group = log.group(),
-            .keys = settings.encrypt_at_rest ? ArchiveKeys{*key} : ArchiveKeys{},
+            .keys = settings.encrypt_at_rest ? ArchiveKeys{key} : ArchiveKeys{},
             .database = std::make_unique<PrimaryDatabase>(api, layout.db, log, control, capture),
             .primary = ArchivedLog{log, settings.log_segment_bytes,
                                    [&capture] { return capture.view().log_bytes.load(); },

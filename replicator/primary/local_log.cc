@@ -38,10 +38,9 @@ Result<WalEnd> read_wal_end(SqliteHandle& handle, const WalIndexHeader& now) {
                now.frame_checksum.b};
     if (end.frame != 0) return end;
     uint8_t bytes[kWalHeaderBytes];
-    Result<size_t> found = handle.read_wal(0, bytes);
-    if (!found) return std::move(found).error();
+    const size_t found = TANIST_TRY(handle.read_wal(0, bytes));
     end.salt1 = end.salt2 = 0;
-    if (*found < sizeof bytes) return end;
+    if (found < sizeof bytes) return end;
     const Result<WalHeader> header = decode_wal_header(bytes);
     end.header_is_torn = !header.ok();
     if (header.ok()) {
@@ -64,15 +63,13 @@ Result<bool> shows_commit(SqliteHandle& handle, LogReader& log, const RecordHead
     LogPages pages(log, {});
     TANIST_TRY(pages.add(record));
     pages.finish();
-    Result<PageReader> reader = PageReader::open(handle);
-    if (!reader) return std::move(reader).error();
-    if (reader->page_bytes() != record.page_bytes) return false;
+    PageReader reader = TANIST_TRY(PageReader::open(handle));
+    if (reader.page_bytes() != record.page_bytes) return false;
     Bytes logged(record.page_bytes);
     Bytes shown(record.page_bytes);
     for (uint32_t i = 0; i < pages.page_count(); ++i) {
-        Result<Pgno> pgno = pages.page(i, logged);
-        if (!pgno) return std::move(pgno).error();
-        TANIST_TRY(reader->read(pgno->value, shown));
+        const Pgno pgno = TANIST_TRY(pages.page(i, logged));
+        TANIST_TRY(reader.read(pgno.value, shown));
         if (shown != logged) return false;
     }
     return true;
@@ -92,48 +89,43 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
     uint32_t salt = 0;
     int wals = 0;
     for (Lsn lsn = stat.end.position.lsn; lsn > stat.base.position.lsn; lsn = Lsn(lsn.value - 1)) {
-        Result<RecordHeader> record = reader->header_of(lsn);
-        if (!record) return std::move(record).error();
-        const bool is_gap = record->kind == RecordKind::gap;
+        const RecordHeader record = TANIST_TRY(reader->header_of(lsn));
+        const bool is_gap = record.kind == RecordKind::gap;
         // An EPOCH after a replay says where in the WAL the replayed commits ended.
-        const bool is_epoch = record->kind == RecordKind::epoch && record->page_bytes != 0;
-        if (record->kind != RecordKind::commit && !is_gap && !is_epoch) continue;
-        const LogPoint here{record->position(), record->chain};
+        const bool is_epoch = record.kind == RecordKind::epoch && record.page_bytes != 0;
+        if (record.kind != RecordKind::commit && !is_gap && !is_epoch) continue;
+        const LogPoint here{record.position(), record.chain};
         if (!newest) {
-            newest = *record;
+            newest = record;
             // This GAP is the log's first and last record, so no replica ever confirmed a commit.
             if (is_gap && lsn == Lsn(1)) return OwnPlace{};
             // The WAL was empty then, so the database file alone had everything.
-            if (record->wal.frame == 0) return OwnPlace{};
+            if (record.wal.frame == 0) return OwnPlace{};
             // The same holds if the WAL was restarted since. Each restart adds one to the salt.
-            const uint32_t restarts = wal.salt1 - record->wal.salt1;
+            const uint32_t restarts = wal.salt1 - record.wal.salt1;
             if (restarts >= 1 && restarts <= kRestartsMax) return OwnPlace{};
             // Or the WAL has a random salt, and the note says that it follows this one.
-            if (wal.after && wal.after->salt1 == record->wal.salt1 &&
-                wal.after->salt2 == record->wal.salt2) {
+            if (wal.after && wal.after->salt1 == record.wal.salt1 &&
+                wal.after->salt2 == record.wal.salt2) {
                 return OwnPlace{};
             }
             // The same may hold if the next WAL has no header yet, and after a TRUNCATE checkpoint.
-            if (wal.salt1 == 0 && wal.salt2 == 0 && record->kind == RecordKind::commit) {
-                Result<bool> has = shows(*record);
-                if (!has) return std::move(has).error();
-                if (*has) return OwnPlace{};
+            if (wal.salt1 == 0 && wal.salt2 == 0 && record.kind == RecordKind::commit) {
+                if (TANIST_TRY(shows(record))) return OwnPlace{};
             }
         }
-        if (wals == 0 || salt != record->wal.salt2) wals += 1;
-        salt = record->wal.salt2;
+        if (wals == 0 || salt != record.wal.salt2) wals += 1;
+        salt = record.wal.salt2;
         if (wals > kWalsMax) break;
-        Result<bool> ends = ends_at(*record, wal, shows);
-        if (!ends) return std::move(ends).error();
-        if (*ends) {
+        if (TANIST_TRY(ends_at(record, wal, shows))) {
             if (here == stat.end) return OwnPlace{};
             // Without a WAL the place is unknown: the program that removed the WAL may have written
             // more than the log knows.
             const bool nowhere = wal.salt1 == 0 && wal.salt2 == 0;
             return OwnPlace{nowhere ? Kind::unknown : Kind::behind, here};
         }
-        const bool of_wal = same_wal(*record, wal);
-        if (of_wal && record->wal.frame < wal.frame) {
+        const bool of_wal = same_wal(record, wal);
+        if (of_wal && record.wal.frame < wal.frame) {
             return OwnPlace{met ? Kind::unknown : Kind::covered, {}};
         }
         if (wal.frame == 0 && met && !of_wal) return OwnPlace{Kind::behind, here};
@@ -145,44 +137,36 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
 
 Result<uint64_t> replay_local_log(const SqliteApi& api, const std::string& db_path, Log& log,
                                   const std::optional<WalBegun>& begun) {
-    auto handle = SqliteHandle::open(api, db_path, {});
-    if (!handle) return std::move(handle).error();
-    auto checkpoints = SqliteHandle::open(api, db_path, {});
-    if (!checkpoints) return std::move(checkpoints).error();
-    auto header = (*handle)->header();
-    if (!header) return std::move(header).error();
-    if (!*header) return uint64_t{0};
-    const WalIndexHeader& now = **header;
-    auto wal_end = end_of_wal(**handle, now, begun);
-    if (!wal_end) return std::move(wal_end).error();
+    auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
+    auto checkpoints = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
+    auto header = TANIST_TRY(handle->header());
+    if (!header) return uint64_t{0};
+    const WalIndexHeader& now = *header;
+    auto wal_end = TANIST_TRY(end_of_wal(*handle, now, begun));
     const std::unique_ptr<LogReader> reader = log.reader();
-    auto place = find_own_place(log, *wal_end, [&](const RecordHeader& record) {
-        return shows_commit(**handle, *reader, record);
+    auto place = find_own_place(log, wal_end, [&](const RecordHeader& record) {
+        return shows_commit(*handle, *reader, record);
     });
     if (!place) return std::move(place).error();
     if (place->kind == OwnPlace::Kind::covered) return uint64_t{0};
     if (place->kind == OwnPlace::Kind::unknown) {
-        return Error{Errc::corrupt,
-                     db_path + " cannot be found in its own log, which ends at " +
-                         to_string(log.end().position) +
-                         ": its WAL was written back or removed before an engine ran"};
+        return corrupt(db_path + " cannot be found in its own log, which ends at " +
+                       to_string(log.end().position) +
+                       ": its WAL was written back or removed before an engine ran");
     }
     const Lsn end = log.end().position.lsn;
     LogPages pages(*reader, {});
     uint64_t commits = 0;
     for (Lsn lsn = place->from.position.lsn.next(); lsn <= end; lsn = lsn.next()) {
-        auto record = reader->header_of(lsn);
-        if (!record) return std::move(record).error();
-        if (record->kind != RecordKind::commit) continue;
-        auto aborted = reader->is_aborted(*record);
-        if (!aborted) return std::move(aborted).error();
-        if (*aborted) continue;
-        TANIST_TRY(pages.add(*record));
+        auto record = TANIST_TRY(reader->header_of(lsn));
+        if (record.kind != RecordKind::commit) continue;
+        if (TANIST_TRY(reader->is_aborted(record))) continue;
+        TANIST_TRY(pages.add(record));
         ++commits;
     }
     if (commits == 0) return commits;
     pages.finish();
-    WalWriter writer(**handle, **checkpoints);
+    WalWriter writer(*handle, *checkpoints);
     writer.as_primary(now);
     TANIST_TRY(writer.commit(pages, true, kReplayLockPatience));
     note(NoteLevel::warning, "the database lacked commits of its own log and has them again",

@@ -36,9 +36,7 @@ Status ShipLoop::start() {
         endpoints_ = options_.host->endpoints();
         own_endpoint_ = options_.host->own_endpoint();
     } else {
-        auto link = Link::create();
-        if (!link) return std::move(link).error();
-        own_link_ = std::move(link).value();
+        own_link_ = TANIST_TRY(Link::create());
         link_ = own_link_.get();
         own_peer_auth_ = std::make_unique<PeerAuth>(options_.layout, options_.settings);
         peer_auth_ = own_peer_auth_.get();
@@ -362,9 +360,8 @@ Result<LogPoint> ShipLoop::settled_point(Peer& peer) {
     const LogStat stat = log_.stat();
     if (committed >= stat.end.position.lsn) return stat.end;
     if (committed == stat.base.position.lsn) return stat.base;
-    auto header = peer.reader->header_of(committed);
-    if (!header) return std::move(header).error();
-    return LogPoint{header->position(), header->chain};
+    auto header = TANIST_TRY(peer.reader->header_of(committed));
+    return LogPoint{header.position(), header.chain};
 }
 
 // Actions may raise events (a chunk was sent, a lookup was answered). These are stepped in order.

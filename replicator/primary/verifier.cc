@@ -202,14 +202,12 @@ Result<std::string> Verifier::compare_from(Lsn since) {
         if (copy.why_not.empty()) since = std::min(since, copy.shows);
     }
     PageAccess access(api_, layout_.db, capture_.file_use());
-    auto source = access.open();
-    if (!source) return std::move(source).error();
-    auto db_pages = (*source)->db_pages();
-    if (!db_pages) return std::move(db_pages).error();
-    Work work{std::move(copies), **source, log_.reader(), PageChanges(since, *db_pages), {}};
+    auto source = TANIST_TRY(access.open());
+    auto db_pages = TANIST_TRY(source->db_pages());
+    Work work{std::move(copies), *source, log_.reader(), PageChanges(since, db_pages), {}};
     const auto together = static_cast<uint32_t>(kBytesTogether / work.source.page_bytes());
     // The page after the last one shows whether a replica's database is longer.
-    for (uint32_t first = 1; first <= *db_pages + 1; first += together) {
+    for (uint32_t first = 1; first <= db_pages + 1; first += together) {
         TANIST_TRY(compare_range(work, first, together));
     }
     TANIST_TRY(take_visible(work));
@@ -229,9 +227,7 @@ Status Verifier::compare_range(Work& work, uint32_t first, uint32_t count) {
         if (copy.why_not.empty()) asked.push_back(&copy);
     }
     for (int looks = 0; looks < kLooksMax && !asked.empty(); ++looks) {
-        auto again = look(work, first, count, asked);
-        if (!again) return std::move(again).error();
-        asked = std::move(*again);
+        asked = TANIST_TRY(look(work, first, count, asked));
     }
     for (Copy* copy : asked) ++copy->restless;
     return ok_status();
@@ -241,9 +237,8 @@ Status Verifier::compare_range(Work& work, uint32_t first, uint32_t count) {
 Result<std::vector<Verifier::Copy*>> Verifier::look(Work& work, uint32_t first, uint32_t count,
                                                     const std::vector<Copy*>& asked) {
     const Lsn from = committed();
-    auto hashes = work.source.hashes(first, count);
-    if (!hashes) return std::move(hashes).error();
-    const std::vector<Compared> answers = ask({++asks_, first, count, std::move(*hashes)}, asked);
+    auto hashes = TANIST_TRY(work.source.hashes(first, count));
+    const std::vector<Compared> answers = ask({++asks_, first, count, std::move(hashes)}, asked);
     if (orders_.closed()) return kStopping;
     const bool differ = std::any_of(answers.begin(), answers.end(),
                                     [](const Compared& answer) { return !answer.pages.empty(); });

@@ -88,36 +88,24 @@ void make_block(ControlBlock& block, const Id128<struct BootTag>& boot) {
     block.magic.store(kControlMagic, std::memory_order_release);
 }
 
-Result<bool> long_enough(const File& file) {
-    auto stat = file.stat();
-    if (!stat.ok()) return std::move(stat).error();
-    return stat->bytes >= kControlBytes;
-}
-
 }  // namespace
 
 Result<Control> Control::open(const std::string& path, bool make, bool presence) {
-    auto file = File::open(path, make ? File::Mode::create : File::Mode::write);
-    if (!file.ok()) return std::move(file).error();
     Control control;
-    control.file_ = std::move(*file);
+    control.file_ = TANIST_TRY(File::open(path, make ? File::Mode::create : File::Mode::write));
     const auto boot = boot_id();
-    auto whole = long_enough(control.file_);
-    if (!whole.ok()) return std::move(whole).error();
-    if (!*whole) {
+    const FileStat found = TANIST_TRY(control.file_.stat());
+    if (found.bytes < kControlBytes) {
         if (!make) return Error{Errc::not_found, path + " has not been made yet"};
         // Reserve blocks before mapping: on a full disk a store into a hole would kill the
         // application.
         TANIST_TRY(control.file_.allocate(kControlBytes));
     }
-    auto block = map(control.file_);
-    if (!block.ok()) return std::move(block).error();
-    control.block_ = *block;
+    control.block_ = TANIST_TRY(map(control.file_));
 
     if (fitness(*control.block_, boot) != Fitness::fits) {
         if (!make) return Error{Errc::not_found, path + " is of another boot or version"};
-        auto lock = MakerLock::take(control.file_);
-        if (!lock.ok()) return std::move(lock).error();
+        const MakerLock lock = TANIST_TRY(MakerLock::take(control.file_));
         const Fitness now = fitness(*control.block_, boot);
         if (now == Fitness::other_version && !control.nobody_present()) {
             return Error{Errc::version,

@@ -1,6 +1,5 @@
 #include "replicator/shm/waited.h"
 
-#include "replicator/base/hash.h"
 #include "replicator/os/owner.h"
 
 namespace tanist {
@@ -10,11 +9,16 @@ constexpr uint32_t kWaitedMagic = 0x4257'4E54;  // "TNWB"
 constexpr uint32_t kWaitedVersion = 1;
 constexpr uint64_t kBytesMax = 512;
 
+void transfer(auto& io, Is<WalBegun> auto& begun) {
+    auto& after = begun.after;
+    io.fields(begun.salt1, begun.salt2, after.change, after.salt1, after.salt2, after.frame);
+    io.checksum();
+}
+
 Status write(const Layout& layout, File::Mode mode, const WalBegun& begun) {
     const ActingAsOwner owner(layout.db);
-    Result<File> file = File::open(layout.waited(), mode);
-    if (!file.ok()) return std::move(file).error();
-    return file->write_at_durably(0, encode_wal_begun(begun));
+    File file = TANIST_TRY(File::open(layout.waited(), mode));
+    return file.write_at_durably(0, encode_wal_begun(begun));
 }
 
 }  // namespace
@@ -22,15 +26,8 @@ Status write(const Layout& layout, File::Mode mode, const WalBegun& begun) {
 Bytes encode_wal_begun(const WalBegun& begun) {
     Bytes bytes;
     ByteWriter out(bytes);
-    out.u32(kWaitedMagic);
-    out.u32(kWaitedVersion);
-    out.u32(begun.salt1);
-    out.u32(begun.salt2);
-    out.u32(begun.after.change);
-    out.u32(begun.after.salt1);
-    out.u32(begun.after.salt2);
-    out.u32(begun.after.frame);
-    out.u64(hash64(bytes));
+    out.fields(kWaitedMagic, kWaitedVersion);
+    transfer(out, begun);
     return bytes;
 }
 
@@ -38,16 +35,8 @@ std::optional<WalBegun> decode_wal_begun(ByteView bytes) {
     ByteReader in(bytes);
     if (in.u32() != kWaitedMagic || in.u32() != kWaitedVersion) return std::nullopt;
     WalBegun begun;
-    begun.salt1 = in.u32();
-    begun.salt2 = in.u32();
-    begun.after.change = in.u32();
-    begun.after.salt1 = in.u32();
-    begun.after.salt2 = in.u32();
-    begun.after.frame = in.u32();
-    const size_t hashed = in.at();
-    const uint64_t hash = in.u64();
-    if (!in.ok() || in.left() != 0 || hash != hash64(bytes.first(hashed))) return std::nullopt;
-    return begun;
+    transfer(in, begun);
+    return in.ok() && in.left() == 0 ? std::optional(begun) : std::nullopt;
 }
 
 // A process that begins a WAL meanwhile changes the control block first and then looks for the

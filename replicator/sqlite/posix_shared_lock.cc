@@ -140,14 +140,13 @@ void SharedLock::release() {
 }
 
 Result<bool> SharedLock::while_alone(const std::string& path, const std::function<Status()>& work) {
-    auto file = File::open_unchecked(path, File::Mode::write);
-    if (!file) return std::move(file).error();
+    auto file = TANIST_TRY(File::open_unchecked(path, File::Mode::write));
     // A new connection locks PENDING first.
     struct flock pending = lock_of(F_WRLCK, kPending, 1);
-    if (::fcntl(file->fd(), F_OFD_SETLK, &pending) != 0) return false;
+    if (::fcntl(file.fd(), F_OFD_SETLK, &pending) != 0) return false;
     release();
     struct flock shared = lock_of(F_WRLCK, kSharedFirst, kSharedBytes);
-    if (::fcntl(file->fd(), F_OFD_SETLK, &shared) != 0) return false;
+    if (::fcntl(file.fd(), F_OFD_SETLK, &shared) != 0) return false;
     TANIST_TRY(work());
     return true;
 }

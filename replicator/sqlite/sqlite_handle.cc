@@ -155,8 +155,8 @@ Status SqliteHandle::enter_wal_mode(const Options& options) {
         if (mode.rc != SQLITE_OK) return refusal(mode.rc, path_, api_->errmsg(db_));
     }
     if (mode.text != "wal") {
-        return Error{Errc::invalid, path_ + " is in journal mode '" + mode.text +
-                                        "', not WAL; run: tanist init " + path_};
+        return invalid(path_ + " is in journal mode '" + mode.text +
+                       "', not WAL; run: tanist init " + path_);
     }
     // This connection must checkpoint only on request, and read through the same calls as
     // SqliteHandle.
@@ -181,31 +181,30 @@ Status SqliteHandle::find_files() {
     const std::string vfs = name == nullptr ? "" : name;
     api_->free(name);
     if (vfs != "unix") {
-        return Error{Errc::invalid, "the VFS of " + path_ + " is '" + vfs +
-                                        "'; only SQLite's own 'unix' VFS can be replicated"};
+        return invalid("the VFS of " + path_ + " is '" + vfs +
+                       "'; only SQLite's own 'unix' VFS can be replicated");
     }
     api_->file_control(db_, "main", SQLITE_FCNTL_FILE_POINTER, &db_file_);
     api_->file_control(db_, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal_file_);
     if (db_file_ == nullptr || db_file_->pMethods == nullptr || db_file_->pMethods->iVersion < 2 ||
         wal_file_ == nullptr || wal_file_->pMethods == nullptr) {
-        return Error{Errc::invalid, path_ +
-                                        " has no shared-memory WAL; it may lie on a file system"
-                                        " that cannot share memory"};
+        return invalid(path_ +
+                       " has no shared-memory WAL; it may lie on a file system"
+                       " that cannot share memory");
     }
-    Result<volatile void*> memory = region(0, false);
-    if (!memory) return std::move(memory).error();
-    if (*memory == nullptr) {
-        return Error{Errc::invalid, path_ +
-                                        " has no wal-index in shared memory; a connection in "
-                                        "locking_mode=EXCLUSIVE keeps it to itself"};
+    volatile void* memory = TANIST_TRY(region(0, false));
+    if (memory == nullptr) {
+        return invalid(path_ +
+                       " has no wal-index in shared memory; a connection in "
+                       "locking_mode=EXCLUSIVE keeps it to itself");
     }
     // A writer may be between the two header copies now. Then the next reader of the header detects
     // another version, because such a header never passes read_wal_index_header().
-    const std::optional<WalIndexHeader> now = read_wal_index_header(*memory);
+    const std::optional<WalIndexHeader> now = read_wal_index_header(memory);
     if (now && now->version != kWalIndexVersion) {
-        return Error{Errc::invalid, "the wal-index of " + path_ + " has version " +
-                                        std::to_string(now->version) + ", this program knows " +
-                                        std::to_string(kWalIndexVersion)};
+        return invalid("the wal-index of " + path_ + " has version " +
+                       std::to_string(now->version) + ", this program knows " +
+                       std::to_string(kWalIndexVersion));
     }
     return ok_status();
 }
@@ -270,17 +269,15 @@ Result<volatile void*> SqliteHandle::region(uint32_t index, bool extend) {
 }
 
 Result<std::optional<WalIndexHeader>> SqliteHandle::header() {
-    Result<volatile void*> memory = region(0, false);
-    if (!memory) return std::move(memory).error();
-    if (*memory == nullptr) return std::optional<WalIndexHeader>{};
-    return read_wal_index_header(*memory);
+    volatile void* memory = TANIST_TRY(region(0, false));
+    if (memory == nullptr) return std::optional<WalIndexHeader>{};
+    return read_wal_index_header(memory);
 }
 
 Result<WalCheckpointInfo> SqliteHandle::checkpoint_info() {
-    Result<volatile void*> memory = region(0, false);
-    if (!memory) return std::move(memory).error();
-    if (*memory == nullptr) return Error{Errc::io, path_ + ": the wal-index is gone"};
-    return read_checkpoint_info(*memory);
+    volatile void* memory = TANIST_TRY(region(0, false));
+    if (memory == nullptr) return Error{Errc::io, path_ + ": the wal-index is gone"};
+    return read_checkpoint_info(memory);
 }
 
 Result<size_t> SqliteHandle::read(sqlite3_file* file, uint64_t offset, MutableBytes out) {
@@ -291,9 +288,8 @@ Result<size_t> SqliteHandle::read(sqlite3_file* file, uint64_t offset, MutableBy
                                              static_cast<sqlite3_int64>(offset + done));
         if (rc == SQLITE_IOERR_SHORT_READ) {
             std::fill(out.begin() + static_cast<std::ptrdiff_t>(done + part), out.end(), uint8_t{});
-            Result<uint64_t> bytes = file_bytes(file);
-            if (!bytes) return std::move(bytes).error();
-            const uint64_t found = *bytes > offset ? *bytes - offset : 0;
+            const uint64_t bytes = TANIST_TRY(file_bytes(file));
+            const uint64_t found = bytes > offset ? bytes - offset : 0;
             return static_cast<size_t>(std::min<uint64_t>(found, out.size()));
         }
         if (rc != SQLITE_OK) return error_of(rc, path_ + ": read");

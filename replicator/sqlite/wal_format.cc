@@ -83,12 +83,12 @@ WalChecksum wal_checksum(ByteView bytes, WalChecksum seed, bool big_endian) {
 }
 
 Result<WalHeader> decode_wal_header(ByteView bytes) {
-    if (bytes.size() < kWalHeaderBytes) return Error{Errc::corrupt, "the WAL header is cut off"};
+    if (bytes.size() < kWalHeaderBytes) return corrupt("the WAL header is cut off");
     const uint8_t* at = bytes.data();
     const uint32_t magic = load_be32(at);
-    if ((magic & ~1u) != kWalMagic) return Error{Errc::corrupt, "not a WAL: wrong magic number"};
+    if ((magic & ~1u) != kWalMagic) return corrupt("not a WAL: wrong magic number");
     if (load_be32(at + 4) != kWalVersion) {
-        return Error{Errc::corrupt, "unknown WAL version " + std::to_string(load_be32(at + 4))};
+        return corrupt("unknown WAL version " + std::to_string(load_be32(at + 4)));
     }
     WalHeader header;
     header.big_endian_checksums = (magic & 1) != 0;
@@ -97,11 +97,11 @@ Result<WalHeader> decode_wal_header(ByteView bytes) {
     header.salt = {load_be32(at + 16), load_be32(at + 20)};
     header.checksum = {load_be32(at + 24), load_be32(at + 28)};
     if (!limits::is_page_size(header.page_bytes)) {
-        return Error{Errc::corrupt, "impossible page size " + std::to_string(header.page_bytes)};
+        return corrupt("impossible page size " + std::to_string(header.page_bytes));
     }
     const WalChecksum sum =
         wal_checksum(bytes.first(kChecksummedHeaderBytes), {}, header.big_endian_checksums);
-    if (sum != header.checksum) return Error{Errc::corrupt, "the WAL header's checksum is wrong"};
+    if (sum != header.checksum) return corrupt("the WAL header's checksum is wrong");
     return header;
 }
 

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "replicator/base/hash.h"
-
 namespace tanist {
 namespace {
 
@@ -123,10 +121,8 @@ std::optional<LogPoint> begin_archive_at(const std::optional<LogPoint>& kept,
 Bytes encode_archived(const LogPoint& position) {
     Bytes bytes;
     ByteWriter out(bytes);
-    out.u32(kArchiveMagic);
-    out.u32(kArchiveVersion);
-    out.fields(position);
-    out.u64(hash64(bytes));
+    out.fields(kArchiveMagic, kArchiveVersion, position);
+    out.checksum();
     return bytes;
 }
 
@@ -135,10 +131,8 @@ std::optional<LogPoint> decode_archived(ByteView bytes) {
     if (in.u32() != kArchiveMagic || in.u32() != kArchiveVersion) return std::nullopt;
     LogPoint position;
     in.fields(position);
-    const size_t hashed = in.at();
-    const uint64_t hash = in.u64();
-    if (!in.ok() || in.left() != 0 || hash != hash64(bytes.first(hashed))) return std::nullopt;
-    return position;
+    in.checksum();
+    return in.ok() && in.left() == 0 ? std::optional(position) : std::nullopt;
 }
 
 Result<std::string> archive_command_text(const std::string& command, const ArchiveFacts& facts) {

@@ -15,10 +15,9 @@ Result<CaptureDecision> Capturer::State::decide(const WalIndexHeader& now) {
         if (begun) decision = decide_capture(known, now, std::nullopt);
     }
     if (decision.action != CaptureDecision::Action::need_checksum) return decision;
-    Result<WalFrameHeader> frame = frames.read_header(known.wal.frame, now.page_bytes);
-    if (!frame) return std::move(frame).error();
-    if (unsummed) TANIST_TRY(sum_up_known(now, frame->checksum));
-    return decide_capture(known, now, frame->checksum);
+    WalFrameHeader frame = TANIST_TRY(frames.read_header(known.wal.frame, now.page_bytes));
+    if (unsummed) TANIST_TRY(sum_up_known(now, frame.checksum));
+    return decide_capture(known, now, frame.checksum);
 }
 
 Result<bool> Capturer::State::capture_up_to(const WalIndexHeader& now) {
@@ -190,11 +189,10 @@ Result<bool> Capturer::State::append_pages(RecordHeader record,
         log.abandon();
         return valid;
     }
-    Result<RecordHeader> sealed = log.finish(record);
-    if (!sealed) return std::move(sealed).error();
+    const RecordHeader sealed = TANIST_TRY(log.finish(record));
     unpublished = true;
-    unreported.bytes += sealed->record_bytes();
-    control->bytes_captured.fetch_add(sealed->record_bytes(), std::memory_order_relaxed);
+    unreported.bytes += sealed.record_bytes();
+    control->bytes_captured.fetch_add(sealed.record_bytes(), std::memory_order_relaxed);
     return true;
 }
 
@@ -251,24 +249,21 @@ Result<RecordHeader> Capturer::State::describe_database(const WalIndexHeader& no
     if (now.max_frame > 0) {
         record.page_bytes = now.page_bytes;
         record.db_pages = now.db_pages;
-        Result<WalFrameHeader> frame = frames.read_header(now.max_frame, now.page_bytes);
-        if (!frame) return std::move(frame).error();
-        record.wal.checksum_a = frame->checksum.a;
-        record.wal.checksum_b = frame->checksum.b;
+        WalFrameHeader frame = TANIST_TRY(frames.read_header(now.max_frame, now.page_bytes));
+        record.wal.checksum_a = frame.checksum.a;
+        record.wal.checksum_b = frame.checksum.b;
         return record;
     }
     // The wal-index of an empty WAL may have no page size. The database file has it at offset 16.
     std::array<uint8_t, 18> start{};
-    Result<size_t> found = handle.read_db(0, start);
-    if (!found) return std::move(found).error();
+    TANIST_TRY(handle.read_db(0, start));
     const uint16_t size = load_be16(start.data() + 16);
     record.page_bytes = size == 1 ? limits::kPageBytesMax : size;
     if (record.page_bytes < limits::kPageBytesMin) {
-        return Error{Errc::invalid, handle.path() + " has no page size in its header"};
+        return invalid(handle.path() + " has no page size in its header");
     }
-    Result<uint64_t> bytes = handle.db_bytes();
-    if (!bytes) return std::move(bytes).error();
-    record.db_pages = static_cast<uint32_t>(*bytes / record.page_bytes);
+    const uint64_t bytes = TANIST_TRY(handle.db_bytes());
+    record.db_pages = static_cast<uint32_t>(bytes / record.page_bytes);
     return record;
 }
 
@@ -285,23 +280,21 @@ Status Capturer::State::append_gap(const WalIndexHeader& now, const std::string&
         if (!taken && taken.error().code != Errc::busy) return taken;
         wal_is_let_go = false;
     }
-    Result<RecordHeader> record = describe_database(now);
-    if (!record) return std::move(record).error();
+    const RecordHeader record = TANIST_TRY(describe_database(now));
     TANIST_TRY(log.begin(0));
-    Result<RecordHeader> sealed = log.finish(*record);
-    if (!sealed) return std::move(sealed).error();
-    known = {record->wal, record->page_bytes, true};
+    const RecordHeader sealed = TANIST_TRY(log.finish(record));
+    known = {record.wal, record.page_bytes, true};
     unpublished = true;
     gap_due.clear();
     forget_change();
     unreported.rebased = true;
     unreported.reason = reason;
-    unreported.bytes += sealed->record_bytes();
+    unreported.bytes += sealed.record_bytes();
     control->gaps.fetch_add(1, std::memory_order_relaxed);
     note(NoteLevel::warning, "replicas must compare the database anew",
          {{"database", handle.path()},
           {"reason", reason},
-          {"position", to_string(sealed->position())},
+          {"position", to_string(sealed.position())},
           {"places", places}});
     return ok_status();
 }

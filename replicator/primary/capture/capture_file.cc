@@ -47,9 +47,7 @@ void Capturer::State::recall_written_pages(LogReader& reader, Lsn last) {
     for (Lsn lsn(last.value - records + 1); lsn <= last; lsn = lsn.next()) {
         const Result<RecordHeader> record = reader.header_of(lsn);
         if (!record) continue;
-        Bytes list(size_t{record->page_count} * 4);
-        if (!reader.read(lsn, kRecordHeaderBytes, list)) continue;
-        const Result<std::vector<Pgno>> written = decode_page_list(*record, list);
+        const Result<std::vector<Pgno>> written = reader.page_list(*record);
         if (!written) continue;
         for (const Pgno page : *written)
             options.overwrites->note_page(page.value, record->page_bytes);

@@ -45,10 +45,9 @@ Status Capturer::State::judge_wal() {
     if (!beyond->nothing()) {
         EngineWrites told(control);
         SlotLock write(handle);
-        Result<bool> locked = write.take(kLockWrite, 1);
-        if (!locked) return std::move(locked).error();
+        const bool locked = TANIST_TRY(write.take(kLockWrite, 1));
         // A writer that shares the wal-index is at work.
-        if (!*locked || read_wal_index_header(index) != header) return say_foreign();
+        if (!locked || read_wal_index_header(index) != header) return say_foreign();
         beyond = read_wal_beyond(handle, frames, *header);
         if (!beyond) return std::move(beyond).error();
     }
@@ -69,17 +68,15 @@ Status Capturer::State::judge_wal() {
 Result<bool> Capturer::State::wal_file_is_known() {
     if (known.wal.frame == 0) return true;
     std::array<uint8_t, kWalHeaderBytes> bytes{};
-    Result<size_t> found = handle.read_wal(0, bytes);
-    if (!found) return std::move(found).error();
+    TANIST_TRY(handle.read_wal(0, bytes));
     const Result<WalHeader> header = decode_wal_header(bytes);
     return header.ok() && header->salt == WalSalt{known.wal.salt1, known.wal.salt2};
 }
 
 // Requires: WRITE. False: the WAL has more; look_for_foreign_commits() then finds out who wrote it.
 Result<bool> Capturer::State::wal_ends_here(const WalIndexHeader& now) {
-    Result<WalBeyond> beyond = read_wal_beyond(handle, frames, now);
-    if (!beyond) return std::move(beyond).error();
-    return beyond->nothing();
+    WalBeyond beyond = TANIST_TRY(read_wal_beyond(handle, frames, now));
+    return beyond.nothing();
 }
 
 Status Capturer::State::refuse_unknown_frames() {

@@ -88,9 +88,7 @@ Status Capturer::State::mark_change_when_quiet(Instant now) {
     }
     mark_not_before = now + kMarkAgainAfter;
     PoliteWriteLock write(handle);
-    Result<bool> locked = write.take(pin.slot());
-    if (!locked) return std::move(locked).error();
-    if (!*locked) return ok_status();
+    if (!TANIST_TRY(write.take(pin.slot()))) return ok_status();
     std::optional<WalIndexHeader> header = read_wal_index_header(index);
     if (!header || raw_header() != seen) return ok_status();
     return mark_now(*header);
@@ -136,18 +134,14 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     if (known.wal.frame != 0) return nothing;
     // Without a WAL, nothing says where the database stands in a log that a power cut shortens.
     TANIST_TRY(log.sync());
-    Result<CleanStop> stop = record_stop();
-    if (!stop) return std::move(stop).error();
+    CleanStop stop = TANIST_TRY(record_stop());
     // All syncs come before this lock, so a program that opens the database now waits for no disk.
     EngineWrites told(control);
     PoliteWriteLock write(handle);
-    Result<bool> locked = write.take(pin.slot());
-    if (!locked) return std::move(locked).error();
-    if (!*locked) return nothing;
+    if (!TANIST_TRY(write.take(pin.slot()))) return nothing;
     TANIST_TRY(look_until_caught_up());
-    Result<CleanStop> present = describe_stop(known.wal);
-    if (!present) return std::move(present).error();
-    if (known.wal.frame != 0 || *present != *stop) return nothing;
+    CleanStop present = TANIST_TRY(describe_stop(known.wal));
+    if (known.wal.frame != 0 || present != stop) return nothing;
     // If the WAL is empty, readers take the database's size from the wal-index, or from the file if
     // the wal-index has none. The file may be replaced from now on, so the wal-index must have
     // none.
@@ -156,12 +150,10 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     header->db_pages = 0;
     write_wal_index_header(index, *header);
     seen = raw_header();
-    stood = *stop;
+    stood = stop;
     // Cut the WAL only after writing the note. Then one of them always tells the next engine where
     // the database stands. A commit that the wal-index does not know stays.
-    Result<bool> ends = wal_ends_here(*header);
-    if (!ends) return std::move(ends).error();
-    if (*ends) TANIST_TRY(handle.truncate_wal());
+    if (TANIST_TRY(wal_ends_here(*header))) TANIST_TRY(handle.truncate_wal());
     return stood;
 }
 

@@ -162,9 +162,7 @@ Status Capturer::State::sum_up_known(const WalIndexHeader& now, const WalChecksu
     its_end.max_frame = record.wal.frame;
     TANIST_TRY(scan(unsummed_first, its_end));
     if (commits.size() != 1 || commits.back().last_frame != record.wal.frame) return ok_status();
-    Result<bool> same = has_content(record, unsummed_first, record.wal.frame);
-    if (!same) return std::move(same).error();
-    if (!*same) return ok_status();
+    if (!TANIST_TRY(has_content(record, unsummed_first, record.wal.frame))) return ok_status();
     known.wal.checksum_a = found.a;
     known.wal.checksum_b = found.b;
     return ok_status();
@@ -228,11 +226,10 @@ Status Capturer::State::abort_prepared() {
     record.epoch = prepared->epoch;
     record.subject = prepared->lsn;
     TANIST_TRY(log.begin(0));
-    Result<RecordHeader> sealed = log.finish(record);
-    if (!sealed) return std::move(sealed).error();
+    const RecordHeader sealed = TANIST_TRY(log.finish(record));
     unpublished = true;
     prepared.reset();
-    unreported.bytes += sealed->record_bytes();
+    unreported.bytes += sealed.record_bytes();
     note(NoteLevel::warning, "a commit that was held back has been taken back",
          {{"database", handle.path()},
           {"position", to_string(Position{record.epoch, record.subject})}});
@@ -263,9 +260,8 @@ Status Capturer::State::resolve_abandoned(Instant now) {
     resolve_not_before = now + kResolveEvery;
     EngineWrites told(control);
     SlotLock write(handle);
-    Result<bool> locked = write.take(kLockWrite, 1);
-    if (!locked) return std::move(locked).error();
-    return *locked ? resolve_under_write_lock() : ok_status();
+    const bool locked = TANIST_TRY(write.take(kLockWrite, 1));
+    return locked ? resolve_under_write_lock() : ok_status();
 }
 
 Status Capturer::State::resolve_under_write_lock() {

@@ -162,9 +162,7 @@ Result<bool> Capturer::State::hold_checkpoint(Instant now, const WalCheckpointIn
 
 Status Capturer::State::restart_when_due(Instant now) {
     if (now < restart_not_before) return ok_status();
-    Result<bool> due = restart_is_due(now);
-    if (!due) return std::move(due).error();
-    if (!*due) return ok_status();
+    if (!TANIST_TRY(restart_is_due(now))) return ok_status();
     const bool beyond = wal_bytes() > options.wal_bytes_max;
     const bool kept_others_away = checkpoint_lock.held();
     Result<bool> restarted = restart(beyond ? kLockPatienceBeyondBound : kLockPatience);

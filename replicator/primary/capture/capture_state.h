@@ -69,7 +69,7 @@ struct Capturer::State {
     ControlNotes read_begun() const;
     Result<std::optional<RecordHeader>> visible_record(LogReader& reader, RecordHeader record,
                                                        Lsn not_visible);
-    Result<bool> resume_from_clean_stop(const WalIndexHeader& now);
+    Status resume_from_clean_stop(const WalIndexHeader& now);
     Status append_epoch_if_newer();
     Status append_epoch();
     Result<CaptureProgress> poll();

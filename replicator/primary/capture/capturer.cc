@@ -38,10 +38,9 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
                                                   Log& log, Control& control,
                                                   const CaptureOptions& options) {
     auto state = std::make_unique<State>(handle, checkpoints, log, control, options);
-    Result<volatile void*> region = handle.region(0, false);
-    if (!region) return std::move(region).error();
-    if (*region == nullptr) return Error{Errc::io, handle.path() + " has no wal-index"};
-    state->index = *region;
+    volatile void* region = TANIST_TRY(handle.region(0, false));
+    if (region == nullptr) return Error{Errc::io, handle.path() + " has no wal-index"};
+    state->index = region;
     // Readers hold slots only for moments. If all four are taken, maintain_wal() takes the pin
     // later.
     for (int tries = 0; tries < kPinTries && !state->pin.held(); ++tries) {
@@ -109,22 +108,20 @@ Status Capturer::State::resume() {
     }
     if (!now) return Error{Errc::busy, handle.path() + ": the wal-index does not settle"};
     if (now->version != kWalIndexVersion) {
-        return Error{Errc::invalid, handle.path() + ": the wal-index has version " +
-                                        std::to_string(now->version) + ", this program knows " +
-                                        std::to_string(kWalIndexVersion)};
+        return invalid(handle.path() + ": the wal-index has version " +
+                       std::to_string(now->version) + ", this program knows " +
+                       std::to_string(kWalIndexVersion));
     }
     TANIST_TRY(resume_from_records(*now));
     resume_from_change();
     file_checked_ns = file_clock_ns();
     see_file();
     if (options.database_is_at_log_end && log.end().position.lsn.value != 0) {
-        Result<RecordHeader> here = describe_database(*now);
-        if (!here) return std::move(here).error();
-        known = {here->wal, here->page_bytes, true};
+        const RecordHeader here = TANIST_TRY(describe_database(*now));
+        known = {here.wal, here.page_bytes, true};
         gap_due.clear();
     } else {
-        Result<bool> resumed = resume_from_clean_stop(*now);
-        if (!resumed) return std::move(resumed).error();
+        TANIST_TRY(resume_from_clean_stop(*now));
     }
     TANIST_TRY(append_epoch_if_newer());
     Status looked = look_until_caught_up();
@@ -156,13 +153,12 @@ Status Capturer::State::resume_from_records(const WalIndexHeader& now) {
             not_visible = last->lsn;
         }
     }
-    Result<std::optional<RecordHeader>> found = visible_record(*reader, *last, not_visible);
-    if (!found) return std::move(found).error();
-    if (!*found) {
+    std::optional<RecordHeader> found = TANIST_TRY(visible_record(*reader, *last, not_visible));
+    if (!found) {
         gap_due = "no record says where the log stood in the WAL";
         return ok_status();
     }
-    const RecordHeader& record = **found;
+    const RecordHeader& record = *found;
     known = {record.wal, record.page_bytes, false};
     TANIST_TRY(resume_from_control(*reader, record.lsn, now));
     recall_written_pages(*reader, record.lsn);
@@ -170,12 +166,11 @@ Status Capturer::State::resume_from_records(const WalIndexHeader& now) {
     if (record.wal.checksum_a != 0 || record.wal.checksum_b != 0) return ok_status();
     // Logged before SQLite computed its checksum: the content must prove the place instead.
     if (record.lsn <= log.stat().first) return ok_status();
-    Result<RecordHeader> before = reader->header_of(Lsn(record.lsn.value - 1));
-    if (!before) return std::move(before).error();
-    Result<std::optional<RecordHeader>> earlier = visible_record(*reader, *before, before->subject);
-    if (!earlier) return std::move(earlier).error();
-    if (!*earlier) return ok_status();
-    const WalPoint& wal = (*earlier)->wal;
+    const RecordHeader before = TANIST_TRY(reader->header_of(Lsn(record.lsn.value - 1)));
+    std::optional<RecordHeader> earlier =
+        TANIST_TRY(visible_record(*reader, before, before.subject));
+    if (!earlier) return ok_status();
+    const WalPoint& wal = earlier->wal;
     const bool same_wal = wal.salt1 == record.wal.salt1 && wal.salt2 == record.wal.salt2;
     unsummed = record;
     unsummed_first = same_wal ? wal.frame + 1 : 1;
@@ -188,10 +183,9 @@ Status Capturer::State::resume_from_control(LogReader& reader, Lsn known_lsn,
     const CapturedPoint said = control.captured();
     const Lsn lsn = said.position.lsn;
     if (lsn < known_lsn || lsn > log.end().position.lsn) return ok_status();
-    Result<RecordHeader> record = reader.header_of(lsn);
-    if (!record) return std::move(record).error();
+    const RecordHeader record = TANIST_TRY(reader.header_of(lsn));
     // A power cut removed the end of the log, and another record has this LSN now.
-    if (record->position() != said.position) return ok_status();
+    if (record.position() != said.position) return ok_status();
     ControlNotes notes = read_begun();
     notes.captured = {said.salt1, said.salt2, said.frame, said.change, 0, 0};
     known = resume_point(known, notes, now);
@@ -215,9 +209,7 @@ Result<std::optional<RecordHeader>> Capturer::State::visible_record(LogReader& r
     const Lsn first = log.stat().first;
     while (!names_wal_point(record) || record.lsn == not_visible) {
         if (record.lsn <= first) return std::optional<RecordHeader>{};
-        Result<RecordHeader> before = reader.header_of(Lsn(record.lsn.value - 1));
-        if (!before) return std::move(before).error();
-        record = *before;
+        record = TANIST_TRY(reader.header_of(Lsn(record.lsn.value - 1)));
         if (prepared && settled.lsn == prepared->lsn) settled = record.position();
         if (record.kind == RecordKind::abort) not_visible = record.subject;
     }
@@ -226,18 +218,16 @@ Result<std::optional<RecordHeader>> Capturer::State::visible_record(LogReader& r
 
 Result<CleanStop> Capturer::State::describe_stop(const WalPoint& wal) {
     std::array<uint8_t, kDbHeaderBytes> start{};
-    Result<size_t> found = handle.read_db(0, start);
-    if (!found) return std::move(found).error();
-    Result<FileStat> stat = stat_path(handle.path());
-    if (!stat) return std::move(stat).error();
+    TANIST_TRY(handle.read_db(0, start));
+    const FileStat stat = TANIST_TRY(stat_path(handle.path()));
     CleanStop stop;
     stop.log_end = log.end();
     stop.wal = wal;
     stop.page_bytes = known.page_bytes;
-    stop.db_bytes = stat->bytes;
-    stop.db_inode = stat->inode;
-    stop.db_modified_ns = stat->modified_ns;
-    stop.db_changed_ns = stat->changed_ns;
+    stop.db_bytes = stat.bytes;
+    stop.db_inode = stat.inode;
+    stop.db_modified_ns = stat.modified_ns;
+    stop.db_changed_ns = stat.changed_ns;
     stop.db_header_hash = hash64(start);
     return stop;
 }
@@ -256,16 +246,16 @@ bool Capturer::State::wal_is_first() {
     return header && header->checkpoint_sequence == 0;
 }
 
-// True: a clean stop's note belongs to this end of the log, and `known` is the point to go on from.
-Result<bool> Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
-    if (!gap_due.empty() || options.clean_stop_path.empty()) return false;
+// If a clean stop's note belongs to this end of the log, `known` becomes the point to go on from.
+Status Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
+    if (!gap_due.empty() || options.clean_stop_path.empty()) return ok_status();
     Result<Bytes> bytes = read_file(options.clean_stop_path, kCleanStopBytesMax);
-    if (!bytes) return false;
+    if (!bytes) return ok_status();
     const std::optional<CleanStop> stop = decode_clean_stop(*bytes);
-    if (!stop || stop->log_end != log.end()) return false;
+    if (!stop || stop->log_end != log.end()) return ok_status();
     Result<CaptureDecision> decision = decide(now);
     // The engine died before it could empty the WAL, so the log has these commits.
-    if (decision.ok() && decision->proved) return true;
+    if (decision.ok() && decision->proved) return ok_status();
     // The last engine marked a new wal-index after the stop. The note's iChange is of the earlier
     // one, and would count commits that never happened.
     const bool marked_since = known.wal.frame == 0 && is_marked(known.wal.change) &&
@@ -273,12 +263,11 @@ Result<bool> Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) 
     known = {stop->wal, stop->page_bytes, false};
     decision = decide(now);
     const bool leads_on = decision.ok() && decision->action != CaptureDecision::Action::gap;
-    if (leads_on && !marked_since) return true;
-    Result<CleanStop> present = describe_stop(stop->wal);
-    if (!present) return std::move(present).error();
-    const bool same = *present == *stop;
+    if (leads_on && !marked_since) return ok_status();
+    CleanStop present = TANIST_TRY(describe_stop(stop->wal));
+    const bool same = present == *stop;
     if (!same && !(options.file_stood && now.max_frame > 0 && wal_is_first())) {
-        return true;  // a gap; the next look logs it
+        return ok_status();  // a gap; the next look logs it
     }
     if (now.max_frame == 0 && !options.file_stood) stood = *stop;
     // All commits after the stop are in the present WAL, from its first frame on. No WAL was
@@ -291,7 +280,7 @@ Result<bool> Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) 
         known.wal.change = now.change - static_cast<uint32_t>(commits.size());
         rule_out_checkpoint(*stop);
     }
-    return true;
+    return ok_status();
 }
 
 Status Capturer::State::append_epoch_if_newer() {
@@ -301,9 +290,7 @@ Status Capturer::State::append_epoch_if_newer() {
     if (!newer && !options.barrier) return ok_status();
     const Instant give_up = boot_now() + kGrantedWriterPatience;
     for (;;) {
-        Result<bool> ended = end_prepared();
-        if (!ended) return std::move(ended).error();
-        if (*ended) return append_epoch();
+        if (TANIST_TRY(end_prepared())) return append_epoch();
         if (boot_now() >= give_up) break;
         pause_for(kGrantedWriterLook);
     }
@@ -321,8 +308,7 @@ Status Capturer::State::append_epoch() {
         record.wal = known.wal;
         record.page_bytes = known.page_bytes;
     }
-    Result<RecordHeader> sealed = log.finish(record);
-    if (!sealed) return std::move(sealed).error();
+    TANIST_TRY(log.finish(record));
     unpublished = true;
     return ok_status();
 }

@@ -26,10 +26,9 @@ Status FrameReader::load(uint32_t first, uint32_t count, uint32_t page_bytes) {
     count_ = 0;
     page_bytes_ = page_bytes;
     const size_t bytes = size_t{count} * (kWalFrameHeaderBytes + page_bytes);
-    Result<size_t> found =
-        handle_.read_wal(wal_frame_offset(first, page_bytes), MutableBytes(buffer_).first(bytes));
-    if (!found) return std::move(found).error();
-    if (*found < bytes) return too_short();
+    const size_t found = TANIST_TRY(
+        handle_.read_wal(wal_frame_offset(first, page_bytes), MutableBytes(buffer_).first(bytes)));
+    if (found < bytes) return too_short();
     count_ = count;
     return ok_status();
 }
@@ -45,9 +44,8 @@ ByteView FrameReader::image(uint32_t frame) const {
 
 Result<WalFrameHeader> FrameReader::read_header(uint32_t frame, uint32_t page_bytes) {
     std::array<uint8_t, kWalFrameHeaderBytes> bytes{};
-    Result<size_t> found = handle_.read_wal(wal_frame_offset(frame, page_bytes), bytes);
-    if (!found) return std::move(found).error();
-    if (*found < bytes.size()) return too_short();
+    const size_t found = TANIST_TRY(handle_.read_wal(wal_frame_offset(frame, page_bytes), bytes));
+    if (found < bytes.size()) return too_short();
     return decode_wal_frame_header(bytes);
 }
 

@@ -12,8 +12,7 @@ Result<WalBeyond> read_wal_beyond(SqliteHandle& handle, FrameReader& frames,
                                   const WalIndexHeader& now) {
     WalBeyond beyond;
     std::array<uint8_t, kWalHeaderBytes> bytes{};
-    Result<size_t> found = handle.read_wal(0, bytes);
-    if (!found) return std::move(found).error();
+    TANIST_TRY(handle.read_wal(0, bytes));
     const Result<WalHeader> header = decode_wal_header(bytes);
     if (!header || header->salt != now.salt) {
         // After a restart the file keeps the old header until the next commit.

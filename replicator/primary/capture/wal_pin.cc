@@ -14,15 +14,14 @@ Status WalPin::take() {
 }
 
 Status WalPin::take_slot(int mark) {
-    Result<volatile void*> region = handle_.region(0, false);
-    if (!region) return std::move(region).error();
+    volatile void* region = TANIST_TRY(handle_.region(0, false));
     TANIST_TRY(handle_.lock(lock_read(mark), 1, true));
-    store_read_mark(*region, mark, kReadMarkNotUsed);
+    store_read_mark(region, mark, kReadMarkNotUsed);
     handle_.unlock(lock_read(mark), 1, true);
     TANIST_TRY(handle_.lock(lock_read(mark), 1, false));
     // Between the two locks a reader may have made the slot its own.
     handle_.barrier();
-    if (read_checkpoint_info(*region).read_mark[mark] != kReadMarkNotUsed) {
+    if (read_checkpoint_info(region).read_mark[mark] != kReadMarkNotUsed) {
         handle_.unlock(lock_read(mark), 1, false);
         return Error{Errc::busy, "a reader took the slot"};
     }

@@ -12,11 +12,8 @@ Status PageAccess::open_source() {
     file_ = use_.replaced.load();
     use_.readers.fetch_add(1);
     const auto open = [&]() -> Status {
-        auto handle = SqliteHandle::open(api_, db_path_, {});
-        if (!handle) return std::move(handle).error();
-        auto source = SyncPageSource::open(std::move(handle).value());
-        if (!source) return std::move(source).error();
-        source_ = std::move(source).value();
+        auto handle = TANIST_TRY(SqliteHandle::open(api_, db_path_, {}));
+        source_ = TANIST_TRY(SyncPageSource::open(std::move(handle)));
         return ok_status();
     };
     Status opened = open();

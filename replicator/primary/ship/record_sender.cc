@@ -14,19 +14,17 @@ Result<bool> take_run(LogReader& log, const replica_progress_action::SendRecords
     if (sent.next_offset != 0 || left < kDataPrefixBytes + kRunBytesMax) return false;
     body.reserve(kDataPrefixBytes + kRunBytesMax);
     body.resize(kDataPrefixBytes);
-    auto run = log.read_run(sent.next, action.last, kRunBytesMax, body);
-    if (!run.ok()) return std::move(run).error();
-    if (run->bytes == 0) return false;
-    sent.next = run->through.next();
+    auto run = TANIST_TRY(log.read_run(sent.next, action.last, kRunBytesMax, body));
+    if (run.bytes == 0) return false;
+    sent.next = run.through.next();
     return true;
 }
 
 // Takes a chunk of one record. False: a whole chunk does not fit the budget.
 Result<bool> take_chunk(LogReader& log, const replica_progress_action::SendRecords& action,
                         replica_progress_event::Sent& sent, Bytes& body) {
-    auto header = log.header_of(sent.next);
-    if (!header.ok()) return std::move(header).error();
-    const uint64_t left = header->record_bytes() - sent.next_offset;
+    auto header = TANIST_TRY(log.header_of(sent.next));
+    const uint64_t left = header.record_bytes() - sent.next_offset;
     const uint64_t count = std::min<uint64_t>(left, limits::kBodyBytesMax);
     // No smaller chunks: credit returns long before it is used up, and the first chunk must hold
     // the whole header.
