@@ -46,6 +46,9 @@ constexpr Nanos kMaintainEvery = 100ms;
 constexpr Nanos kSyncEvery = 1s;
 constexpr Nanos kSyncEveryInStorm = 5s;
 constexpr Nanos kQuietFor = 200ms;
+// While commits wait for replicas. A primary that was set back is known by the synced records that
+// it lacks (config/primary_synced.h).
+constexpr Nanos kSyncEveryWhileWaited = 20ms;
 // If the last sync took less, the ship thread syncs by itself instead of waking another thread.
 constexpr Nanos kQuickSync = 3ms;
 constexpr Nanos kMarkPatience = 200ms;
@@ -461,6 +464,7 @@ Nanos CaptureLoop::until_next_look() {
 void CaptureLoop::maintain() {
     Instant now = boot_now();
     control_->engine_beat_ns.store(now.ns, std::memory_order_relaxed);
+    sync_waited_commits(now);
     if (now - maintained_ < kMaintainEvery) return;
     maintained_ = now;
     if (log_.was_removed() || control_.was_removed()) view_.lost_sync.store(true);
@@ -489,6 +493,15 @@ void CaptureLoop::notify_archive() {
     if (options_.archive == nullptr) return;
     const uint64_t durable = control_->durable_lsn.load();
     if (std::exchange(archivable_, durable) != durable) options_.archive->look_again();
+}
+
+// With leases the voters compare the logs, so nobody needs this sync.
+void CaptureLoop::sync_waited_commits(Instant now) {
+    const Instant notified{notified_ns_.load(std::memory_order_relaxed)};
+    if (notified.ns == 0 || control_->lease_deadline_ns.load() != 0) return;
+    const bool unsynced = synced_ < notified + kNotifiesFor &&
+                          control_->durable_lsn.load() < log_.end().position.lsn.value;
+    if (unsynced && now - synced_ >= kSyncEveryWhileWaited) begin_sync();
 }
 
 void CaptureLoop::sync_now_and_then(Instant now) {

@@ -143,6 +143,7 @@ class CaptureLoop {
     bool look_again(Nanos& longest);
     Nanos until_next_look();
     void maintain();
+    void sync_waited_commits(Instant now);
     void sync_now_and_then(Instant now);
     Lsn needed() const;
     void notify_archive();

@@ -92,10 +92,12 @@ class ShipLoop {
     void ship_what_is_waited_for();
     void ship_what_was_gathered();
     bool receipts_are_wanted() const;
+    bool commits_wait() const;
     void reload_members();
     void complete(MemberList& list) const;
     void ship_to(std::vector<Member> members);
     bool was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const;
+    void notice_lost_records(const Peer& peer, const Welcome& welcome);
     void reached_by(Peer& peer, const NodeKey& node);
     void send_told();
     void send_apart(Peer& peer, Body message);

@@ -25,7 +25,7 @@ void ReplicaLoop::start(ReceiverStart start) {
     link_ = &shared_.host->link();
     peer_auth_ = &shared_.host->peer_auth();
     receiver_ = std::make_unique<Receiver>(std::move(start));
-    synced_ = synced_kept_ = read_primary_synced(shared_.layout);
+    synced_ = read_primary_synced(shared_.layout);
     publish_view();  // a killed daemon may have left an older position
     thread_ = std::thread([this] { run(); });
 }
@@ -47,9 +47,8 @@ void ReplicaLoop::run() {
                     std::clamp(left, Nanos(0), kNetWait));
         looked = boot_now();
         hear_others();
-        if (stopping_.load()) return keep_synced();
+        if (stopping_.load()) return;
         receive_all();
-        if (looked - synced_kept_at_ >= kNetWait) keep_synced();
         shared_.host->send_answers();
         shared_.host->join_handler().tick(*link_);
         if (tail_check_.waiting()) check_tail();
@@ -58,10 +57,10 @@ void ReplicaLoop::run() {
     }
 }
 
-void ReplicaLoop::keep_synced() {
-    if (synced_ == synced_kept_ || shared_.host->epoch_guard().votes()) return;
-    synced_kept_at_ = boot_now();
-    if (keep_primary_synced(shared_.layout, synced_)) synced_kept_ = synced_;
+// After a failed write the file has an older position, which only detects fewer restores.
+void ReplicaLoop::keep_synced(Position synced) {
+    if (std::exchange(synced_, synced) == synced || shared_.host->epoch_guard().votes()) return;
+    static_cast<void>(keep_primary_synced(shared_.layout, synced));
 }
 
 void ReplicaLoop::receive_all() {
@@ -102,8 +101,7 @@ void ReplicaLoop::receive_all() {
         const bool ends = envelope->type == MessageType::refuse;
         if ((ends || envelope->type == MessageType::heartbeat) && envelope->offset != 0 &&
             receiver_->view().link == incoming->from)
-            synced_ = {envelope->epoch, Lsn(envelope->offset)};
-        if (ends) keep_synced();
+            keep_synced({envelope->epoch, Lsn(envelope->offset)});
         frame_ = incoming->body;
         perform_all(receiver_event::Received{incoming->from, *envelope, std::move(body).value(),
                                              shared_.host->epoch_guard().votes()});

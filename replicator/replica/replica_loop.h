@@ -51,7 +51,7 @@ class ReplicaLoop {
     bool admitted(const Incoming& incoming, const Envelope& envelope, const Body& body);
     void publish_view();
     void note_primary();
-    void keep_synced();
+    void keep_synced(Position synced);
     void check_tail();
     void go_on_with_sync();
 
@@ -67,8 +67,8 @@ class ReplicaLoop {
     LagHistory history_;                    // of the primary's log
     std::string told_state_;
     std::string told_refusal_;
-    Position synced_, synced_kept_;  // see primary_synced.h
-    Instant promised_look_, synced_kept_at_;
+    Position synced_;  // see primary_synced.h
+    Instant promised_look_;
     std::thread thread_;
     std::atomic<bool> stopping_{false};
 };

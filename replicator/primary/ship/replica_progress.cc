@@ -15,6 +15,8 @@ constexpr uint64_t kBudgetMin = limits::kBodyBytesMax + kDataPrefixBytes;
 // If only the sync socket is lost before the replica answers, nothing else notices it.
 constexpr Nanos kSyncUnansweredAfter = std::chrono::seconds(10);
 
+constexpr Nanos kTellSyncedEvery = std::chrono::milliseconds(20);
+
 // splitmix64.
 uint64_t next_random(uint64_t& state) {
     uint64_t z = (state += 0x9e3779b97f4a7c15u);
@@ -55,7 +57,7 @@ struct ReplicaProgress::State {
     uint64_t next_offset = 0;  // the first byte of it to send
     bool sending = false;      // SendRecords is out, its Sent has not arrived
     bool log_grew = true;      // worth another SendRecords
-    Lsn end_seen, committed_told;
+    Lsn end_seen, committed_told, synced_told;
     LogPoint welcome_end;  // while checking
     Lsn sync_base, sync_end;
     uint64_t syncs = 0;  // begun in this session; also the number of the newest
@@ -97,6 +99,7 @@ struct ReplicaProgress::State {
     void start_sync(std::string why);
     void start_streaming(Lsn first);
     void beat();
+    Instant beat_at() const;
     bool has_news() const;
     void pump();
     void on_time();
@@ -202,7 +205,14 @@ void ReplicaProgress::State::beat() {
     heartbeat.log_bytes = log.bytes;
     last_beat = now;
     committed_told = log.committed;
+    synced_told = log.synced;
     send(heartbeat, false);
+}
+
+Instant ReplicaProgress::State::beat_at() const {
+    if (log.tells_synced && synced_told < log.end.position.lsn) return last_beat + kTellSyncedEvery;
+    const bool idle = now - last_commit >= limits::kIdleAfter;
+    return last_beat + (idle ? Nanos(limits::kHeartbeatIdleEvery) : Nanos(limits::kHeartbeatEvery));
 }
 
 bool ReplicaProgress::State::has_news() const {
@@ -246,11 +256,7 @@ void ReplicaProgress::State::on_time() {
         fail("it does not answer on the sync connection", false);
         return;
     }
-    if (up()) {
-        Nanos every = now - last_commit >= limits::kIdleAfter ? Nanos(limits::kHeartbeatIdleEvery)
-                                                              : Nanos(limits::kHeartbeatEvery);
-        if (now - last_beat >= every) beat();
-    }
+    if (up() && now >= beat_at()) beat();
 }
 
 void ReplicaProgress::State::welcome(const Welcome& welcome) {
@@ -482,9 +488,7 @@ Instant ReplicaProgress::deadline() const {
     if (s.renew) return s.now;
     Instant silent = s.silent_at();
     if (!s.up()) return silent;
-    bool idle = s.now - s.last_commit >= limits::kIdleAfter;
-    Nanos every = idle ? Nanos(limits::kHeartbeatIdleEvery) : Nanos(limits::kHeartbeatEvery);
-    const Instant beat_at = std::min(silent, s.last_beat + every);
+    const Instant beat_at = std::min(silent, s.beat_at());
     return s.has_news() ? std::min(beat_at, s.log.news_waits_until) : beat_at;
 }
 

@@ -33,6 +33,8 @@ struct LogView {
     uint64_t bytes = 0;  // running total of record bytes appended, for lag
     // Until this time, a new `committed` is sent only together with a record.
     Instant news_waits_until{0};
+    Lsn synced = {};            // each heartbeat tells it: see config/primary_synced.h
+    bool tells_synced = false;  // commits wait for replicas, so these must hear of each sync soon
 };
 
 namespace replica_progress_event {

@@ -63,20 +63,9 @@ struct Voters : Electorate {
     }
 };
 
-// The primary dies with one asynchronous commit more than its snapshot has.
-struct Snapshot : Trio {
-    Snapshot() {
-        a.daemon.kill();
+struct Snapshots : Trio {
+    void take_snapshot() const {
         REQUIRE(shell(dir, "sh -c 'mkdir then; cp -a a.db* then'").code == 0);
-        a.start(dir);
-        REQUIRE(a.writes());
-        REQUIRE(equal_soon(a, {&b, &c}));
-        REQUIRE(eventually([&] {
-            const auto end = json("status a.db")["position"];
-            return json("status b.db")["primary_synced"] == end &&
-                   json("status c.db")["primary_synced"] == end;
-        }));
-        a.daemon.kill();
     }
     // The directory stays the same one.
     void resume_snapshot() {
@@ -87,6 +76,23 @@ struct Snapshot : Trio {
         std::filesystem::remove(dir.path("then/a.db-tanist/control"));
         REQUIRE(shell(dir, "sed -i '/^boot/y/0123456789/1234567890/' then/*/node").code == 0);
         resume_snapshot();
+    }
+};
+
+// The primary dies with one asynchronous commit more than its snapshot has.
+struct Snapshot : Snapshots {
+    Snapshot() {
+        a.daemon.kill();
+        take_snapshot();
+        a.start(dir);
+        REQUIRE(a.writes());
+        REQUIRE(equal_soon(a, {&b, &c}));
+        REQUIRE(eventually([&] {
+            const auto end = json("status a.db")["position"];
+            return json("status b.db")["primary_synced"] == end &&
+                   json("status c.db")["primary_synced"] == end;
+        }));
+        a.daemon.kill();
     }
 };
 
@@ -222,6 +228,27 @@ TEST_CASE_FIXTURE(Snapshot, "way on: a machine that was set back to a snapshot a
     CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "1"; }));
 }
 
+TEST_CASE_FIXTURE(Snapshots, "way on: a snapshot that lacks a burst of confirmed commits asks") {
+    OpenOptions options;
+    options.extension = kExtension;
+    options.parameters = "vfs=tanist&ack=durable:2";
+    {
+        Application application(a.db, options);
+        // The first commit of a connection syncs the log anyway.
+        REQUIRE(application.run("INSERT INTO t VALUES(1)") == "ok");
+        a.pause();
+        take_snapshot();
+        a.go_on();
+        for (int i = 1; i < 300; ++i) REQUIRE(application.run("INSERT INTO t VALUES(1)") == "ok");
+        a.daemon.kill();
+        application.kill();
+    }
+    boot_snapshot();
+    REQUIRE_FALSE(a.writes());
+    must(advice(*this, a.db, "promote") + " --yes");
+    CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "300"; }));
+}
+
 TEST_CASE_FIXTURE(Snapshot, "way on: a snapshot asks when a replica comes back after its start") {
     b.daemon.kill();
     c.daemon.kill();
@@ -264,6 +291,7 @@ TEST_CASE_FIXTURE(Snapshot, "way on: a primary that lacks only what it had not s
     boot_snapshot();
     CHECK(equal_soon(a, {&b, &c}));
     CHECK(json("diverged list b.db")["diverged"].size() == 1);
+    CHECK(run("status a.db").says("if this machine was restored"));
     CHECK(a.writes());
 }
 

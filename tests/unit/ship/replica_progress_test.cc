@@ -312,3 +312,13 @@ TEST_CASE_FIXTURE(ReplicaProgressFixture,
     REQUIRE(action<act::Send>() != nullptr);
     CHECK(std::get<Heartbeat>(action<act::Send>()->message.body).committed == Lsn(11));
 }
+
+TEST_CASE_FIXTURE(ReplicaProgressFixture, "follower: while commits wait, it hears of a sync soon") {
+    log.tells_synced = true;
+    stream();
+    log.synced = Lsn(10);
+    REQUIRE(progress.deadline() == now + std::chrono::milliseconds(20));
+    wait(std::chrono::milliseconds(20));
+    CHECK(action<act::Send>() != nullptr);
+    CHECK(progress.deadline() == now + limits::kHeartbeatEvery);
+}
