@@ -75,8 +75,8 @@ const MemberList& Elections::list() {
     return list_;
 }
 
-void Elections::adopt(const node_order::NewVoters& news) {
-    const failover::Config config = *config_of(news.list);
+void Elections::adopt(const MemberList& told) {
+    const failover::Config config = *config_of(told);
     list();
     if (role_.file().role == Role::witness && role_.file().cluster.is_zero()) {
         if (list_.has_keys() && list_.cluster != config.cluster) return;
@@ -90,7 +90,7 @@ void Elections::adopt(const node_order::NewVoters& news) {
     // itself, it follows without a token.
     if (manual() && !config.votes(self_)) return;
     // Only the primary changes keys and rights. From another node's list, take only the voters.
-    MemberList next = news.list;
+    MemberList next = told;
     const NodeKey leader = site_.host.epoch_guard().leader();
     const Member* primary = list_.node_of(leader.is_zero() ? list_.author : leader);
     const bool of_primary = primary != nullptr && primary->holds(next.signer) &&
@@ -99,10 +99,11 @@ void Elections::adopt(const node_order::NewVoters& news) {
         const Result<Identity> identity = Identity::load(site_.layout.identity());
         if (!identity) return;
         next = list_;
-        next.voters = news.list.voters;
+        next.voters = told.voters;
         sign_copy(next, *identity);
     }
-    if (auto adopted = adopt(config, news.from, &next); !adopted) {
+    // The sender may only pass the list on. Its author is the one that stands for election.
+    if (auto adopted = adopt(config, told.author, &next); !adopted) {
         note(NoteLevel::error, "list of voters not adopted", {{"reason", adopted.error().message}});
     }
 }
@@ -187,7 +188,7 @@ VotersHave Elections::take_voters(const Voters& voters) {
                                            : "";
     if (!why.empty()) keys.report_refused("list of voters", why);
     if (why.empty() && config->id > failover::ConfigId{have.epoch, have.version})
-        orders_.put(node_order::NewVoters{std::move(*list), voters.from});
+        orders_.put(std::move(*list));
     return have;
 }
 

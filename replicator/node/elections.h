@@ -50,7 +50,7 @@ class Elections {
     FailoverHost* host() const { return host_.get(); }  // null: this node does not vote just now
     // Why a node that has voted has no list of voters; "": it has one, or never voted.
     const std::string& missing() const { return missing_; }
-    void adopt(const node_order::NewVoters& news);
+    void adopt(const MemberList& told);
     // Makes a list of epoch `forced` with this node and the `answering` members only.
     Status force_voters(Epoch forced, const std::vector<Member>& answering);
     // Notes on this node that a member has another address. No quorum is needed: a voter counts by

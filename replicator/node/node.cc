@@ -71,7 +71,7 @@ struct Node::Parts final : RoleHost {
     }
     void handle(node_order::Leave& order) { handover.carry_out(order); }
     void handle(failover::event::Received& vote) { elections.take(vote); }
-    void handle(node_order::NewVoters& news) { elections.adopt(news); }
+    void handle(MemberList& told) { elections.adopt(told); }
     void handle(failover::Action& order) { handover.carry_out(order); }
     void handle(MemberSaid& said) { elections.take(said); }
     void handle(Superseded& news) { change.supersede(news); }

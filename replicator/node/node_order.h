@@ -22,15 +22,10 @@ struct Command {
 struct Leave {
     std::function<void(bool again)> done;  // called once; `again`: a replica can take over soon
 };
-// A list with newer voters, from a member that may lead.
-struct NewVoters {
-    MemberList list;
-    NodeKey from;
-};
 }  // namespace node_order
 // Received: with manual failover, the failover host may have to start for a message.
-using NodeOrder =
-    std::variant<node_order::Command, node_order::Leave, failover::event::Received,
-                 node_order::NewVoters, failover::Action, MemberSaid, Superseded, Divergence>;
+// MemberList: it has newer voters, and comes from a member that may lead.
+using NodeOrder = std::variant<node_order::Command, node_order::Leave, failover::event::Received,
+                               MemberList, failover::Action, MemberSaid, Superseded, Divergence>;
 
 }  // namespace tanist

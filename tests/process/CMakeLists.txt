@@ -30,6 +30,7 @@ target_link_libraries(process_replaced_file_test PRIVATE tanist_sqlite)
 foreach(name claim_test token_test voter_keys_test replay_test)
   target_link_libraries(process_${name} PRIVATE tanist_adapters)
 endforeach()
+target_link_libraries(process_voter_keys_test PRIVATE tanist_election)
 # One for each promise of docs/architecture.md; `./tests/run` without arguments runs these alone.
 foreach(name cli diverged_export engine extension failover http replaced_file replica replica_file
              restore set_up_replicates sync_commit trust)

@@ -5,6 +5,9 @@
 #include <set>
 
 #include "failover/adapters/hard_state_store.h"
+#include "replicator/config/node_file.h"
+#include "replicator/election/promise_file.h"
+#include "replicator/election/voter_list.h"
 #include "tests/support/keyed_voters.h"
 
 using namespace tanist;
@@ -166,4 +169,24 @@ TEST_CASE_FIXTURE(KeyedVoters, "voter keys: a vote in another's name is refused,
     stranger.say(Vote{identity_of("b").key(), {1, 2, 3}});
     CHECK(stranger.gets_nothing());
     CHECK(is_primary("a"));
+}
+
+TEST_CASE_FIXTURE(KeyedNodes,
+                  "voter keys: the founder is promised the first turn, whoever tells it") {
+    const auto identity = [&](const char* name) {
+        return *Identity::load(Layout(db(name)).identity());
+    };
+    for (const char* name : {"b", "c"}) add(name, "");
+    start("a");
+    const Layout c(db("c"));
+    REQUIRE(eventually([&] { return read_member_list(c)->others({}).size() == 3; }));
+    for (const char* name : {"a", "b"}) daemons[name].kill();
+    MemberList list = *read_member_list(Layout(db("a")));
+    list.voters = failover::encode(*found_voters(list, read_node_file(c.node())->group, {}));
+    sign_list(list, identity("a"));
+    Visitor b(identity("b"), {identity("c").key(), endpoints["c"], {}});
+    b.say(Voters{identity("b").key(), encode_member_list(list)});
+    REQUIRE(b.hear());
+    REQUIRE(eventually([&] { return has_voters(c); }));
+    CHECK(PromiseFile::open(c.promise())->read()->leader == identity("a").key());
 }
