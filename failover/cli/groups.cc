@@ -1,10 +1,8 @@
 #include "failover/cli/groups.h"
 
 #include <csignal>
-#include <cstdio>
 #include <filesystem>
 
-#include "replicator/base/text/printable.h"
 #include "replicator/base/text/utc_time.h"
 #include "replicator/group/directory.h"
 #include "replicator/group/whole_group.h"
@@ -38,24 +36,7 @@ Status extract_copy(const GroupCopy& copy, const std::string& directory) {
 
 }  // namespace
 
-std::string name_its_group(std::string& target) {
-    if (target.empty() || target.find("://") != std::string::npos) return "";
-    if (acting_user() == 0 && !owner_of(target)) return "";  // become_owner_of() says why
-    const ActingAsOwner owner(target);
-    const std::optional<GroupFile> found = find_group(Layout(target));
-    if (found) target = found->group.root();
-    return found ? found->name : "";
-}
-
-void print_whole_group(const std::string& directory) {
-    std::fprintf(stderr, "This concerns all databases of %s.\n", printable(directory).c_str());
-}
-
-Status refuse_other_than_group(const std::string& place) {
-    return refuse_file_of_group(Layout(place));
-}
-
-Status set_up_group(const Layout& layout, const InitOptions& options) {
+Status set_up_group(const Layout& layout, const Options& options) {
     const std::vector<std::string>& patterns = options.patterns;
     const Result<Patterns> wanted = Patterns::of(patterns);
     if (!wanted) return wanted.error();
@@ -79,10 +60,10 @@ void print_patterns(const Layout& layout) {
     print_line("  files      " + text);
 }
 
-Result<Json> verify_files(const Layout& layout, const VerifyOptions& options) {
+Result<Json> verify_files(const Layout& layout, const Options& options) {
     Result<FilesCompared> files = compare_files(linked_sqlite(), layout, options.only);
     if (!files) return files.error();
-    for (const std::string& name : options.deep ? files->names : std::vector<std::string>()) {
+    for (const std::string& name : options.check ? files->names : std::vector<std::string>()) {
         const Result<std::string> damage = find_damage(linked_sqlite(), layout.path_of(name));
         const std::string found = damage ? *damage : damage.error().message;
         if (!found.empty()) files->differing.try_emplace(name, "integrity_check: " + found);
@@ -96,11 +77,11 @@ Result<Json> verify_files(const Layout& layout, const VerifyOptions& options) {
     return json;
 }
 
-int list_saved_databases(const DivergedOptions& options) {
-    const Layout layout(options.db);
+Exit list_saved_databases(const Options& options) {
+    const Layout layout(options.target);
     auto files = list_directory(layout.diverged_files());
     if (!files && files.error().code == Errc::not_found) files = std::vector<std::string>();
-    if (!files) return print_error(files.error(), options.json);
+    if (!files) return files.error();
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"DATABASE", "SAVED", "AS"}};
     for (const std::string& file : *files) {
@@ -113,12 +94,9 @@ int list_saved_databases(const DivergedOptions& options) {
         list.push_back({{"name", name}, {"saved_unix_ns", saved_ns}, {"path", path}});
         rows.push_back({name, to_string(utc_time_of(saved_ns)), path});
     }
-    if (options.json) {
-        print_json({{"database", layout.named()}, {"diverged", list}});
-    } else {
-        print_line(list.empty() ? "No database of this node was saved." : table(rows));
-    }
-    return kExitDone;
+    return print_done({{"database", layout.named()}, {"diverged", list}},
+                      list.empty() ? "No database of this node was saved." : table(rows),
+                      options.json);
 }
 
 Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&)>& write_pack) {
@@ -137,38 +115,33 @@ Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&
     return done;
 }
 
-int run_move(const MoveOptions& options) {
-    if (const auto owner = owner_of(options.to); started_by() == 0 && !owner)
-        return print_error(owner.error(), options.json);
-    const Layout old(options.db);
+Exit run_move(const Options& options) {
+    if (const auto owner = owner_of(options.to); started_by() == 0 && !owner) return owner.error();
+    const Layout old(options.target);
     Layout next(options.to);
     if (next.is_group()) next = Layout(next.root() + old.db.substr(old.db.rfind('/')));
     const std::optional<GroupFile> from = find_group(old);
     const std::optional<GroupFile> to = find_group(next);
     if (!from || !to) {
-        return print_error(invalid((from ? next.db : old.db) +
-                                   " matches the patterns of no group; see: tanist init --help"),
-                           options.json);
+        return invalid((from ? next.db : old.db) +
+                       " matches the patterns of no group; see: tanist init --help");
     }
     static std::atomic<bool> cancelled{false};
     for (const int number : {SIGINT, SIGTERM, SIGHUP})
         std::signal(number, [](int) { cancelled = true; });
     const Result<Moved> moved = move_database(linked_sqlite(), *from, *to, cancelled);
-    if (!moved) return print_error(moved.error(), options.json);
+    if (!moved) return moved.error();
     const double seconds = std::chrono::duration<double>(moved->pause).count();
-    if (options.json) {
-        print_json({{"database", next.db},
-                    {"from", old.db},
-                    {"pause_seconds", seconds},
-                    {"ack_before", moved->ack_before},
-                    {"ack", moved->ack}});
-    } else {
-        print_line(old.db + " is " + next.db + " now; writes paused for " + say_seconds(seconds));
-        if (moved->ack != moved->ack_before)
-            print_line("  Its commits follow ack=" + moved->ack + " now, not " + moved->ack_before +
-                       ".");
-    }
-    return kExitDone;
+    std::string said =
+        old.db + " is " + next.db + " now; writes paused for " + say_seconds(seconds);
+    if (moved->ack != moved->ack_before)
+        said += "\n  Its commits follow ack=" + moved->ack + " now, not " + moved->ack_before + ".";
+    return print_done({{"database", next.db},
+                       {"from", old.db},
+                       {"pause_seconds", seconds},
+                       {"ack_before", moved->ack_before},
+                       {"ack", moved->ack}},
+                      said, options.json);
 }
 
 }  // namespace tanist

@@ -9,17 +9,11 @@
 
 namespace tanist {
 
-// If `target` is a database of a group, replaces it by the group's directory and returns its name.
-std::string name_its_group(std::string& target);
-void print_whole_group(const std::string& directory);
-// refused: `place` is one database of a group.
-Status refuse_other_than_group(const std::string& place);
-
-Status set_up_group(const Layout& layout, const InitOptions& options);
+Status set_up_group(const Layout& layout, const Options& options);
 void print_patterns(const Layout& layout);
 // Compares this machine's files with its pack. Without --json, also prints the result.
-Result<Json> verify_files(const Layout& layout, const VerifyOptions& options);
-int list_saved_databases(const DivergedOptions& options);
+Result<Json> verify_files(const Layout& layout, const Options& options);
+Exit list_saved_databases(const Options& options);
 
 struct GroupCopy {
     std::string out;   // a new directory; with `only`, a new file

@@ -1,14 +1,10 @@
 #include "failover/cli/node_command.h"
 
-#include <algorithm>
 #include <functional>
 
 #include "replicator/base/text/json_text.h"
-#include "replicator/config/node_file.h"
-#include "replicator/config/settings.h"
 #include "replicator/config/state/audit.h"
-#include "replicator/os/file.h"
-#include "replicator/os/layout.h"
+#include "replicator/members/setup.h"
 #include "replicator/peer/call.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/wire/admin_endpoint.h"
@@ -23,13 +19,6 @@ constexpr Nanos kTicketPatience = 5s;
 // How often to check that the daemon that got the command still lives.
 constexpr Nanos kLookEvery = 250ms;
 
-bool is_endpoint(const std::string& target) { return target.find("://") != std::string::npos; }
-
-Error nobody_serves(const std::string& target) {
-    return {Errc::unreachable,
-            "no tanistd takes commands for " + target + "; start one: tanistd --db " + target};
-}
-
 // True if the daemon that got the command is gone, so that no answer can come.
 using IsGone = std::function<bool()>;
 
@@ -39,11 +28,11 @@ IsGone is_gone_from(const std::string& endpoint) {
     return [served, endpoint] { return served && refuses_connections(endpoint); };
 }
 
-Result<std::string> exchange(Call& call, const CommandAsk& ask, const IsGone& is_gone) {
-    call.ask(Command{operator_command_json(ask.command)});
+Result<std::string> exchange(Call& call, const Options& ask, Nanos patience,
+                             const IsGone& is_gone) {
+    call.ask(Command{operator_command_json(ask)});
     bool gone = false;  // wait once more: a last answer may be in flight
-    for (const Instant deadline = boot_now() + ask.patience; boot_now() < deadline;
-         gone = is_gone()) {
+    for (const Instant deadline = boot_now() + patience; boot_now() < deadline; gone = is_gone()) {
         const Result<CommandResult> result = call.answer<CommandResult>(kLookEvery, "");
         if (result) return result->json;
         if (result.error().code != Errc::unreachable) return result.error();
@@ -70,48 +59,48 @@ Result<Json> read_answer(const std::string& text) {
                  answer.value("error", "tanistd gave no reason")};
 }
 
-// Finds where the daemon of a database listens. Starts one if the command allows that.
-Result<AdminEndpoint> find_daemon(const CommandAsk& ask, const Layout& layout) {
-    Result<NodeFile> node = read_node_file(layout.node());
-    if (!node) {
-        if (node.error().code != Errc::not_found) return std::move(node).error();
-        return Error{
-            Errc::not_found,
-            layout.named() + " is not set up for replication; run: tanist init " + ask.target};
-    }
+// Finds where the daemon of a database listens. Starts one for the commands that need no more.
+Result<AdminEndpoint> find_daemon(const Options& ask, const Layout& layout) {
+    const Result<NodeFile> node = read_set_up_node(layout);
+    if (!node) return node.error();
     if (!engine_lives(layout.ship_lock())) {
-        if (!ask.starting || node->role == Role::replica) return nobody_serves(ask.target);
+        const bool starts = ask.kind == Kind::fence || ask.kind == Kind::unfence ||
+                            ask.kind == Kind::verify || ask.kind == Kind::resync;
+        if (!starts || node->role == Role::replica) {
+            return Error{Errc::unreachable, "no tanistd takes commands for " + ask.target +
+                                                "; start one: tanistd --db " + ask.target};
+        }
         TANIST_TRY(start_engine(layout.db));
     }
     return AdminEndpoint::in(layout.directory);
 }
 
-// Asks through the admin socket.
-Result<std::string> ask_here(CommandAsk ask) {
-    std::string endpoint = ask.target;
-    Result<AdminEndpoint> found = Error{};
-    IsGone is_gone;
-    if (!is_endpoint(ask.target)) {
-        const Layout layout(ask.target);
-        found = find_daemon(ask, layout);
-        if (!found) return std::move(found).error();
-        endpoint = found->text();
-        is_gone = [lock = layout.ship_lock()] { return !engine_lives(lock); };
-    } else if (!ask.target.starts_with("ipc://")) {
+Result<std::string> ask_admin_socket(const std::string& endpoint, Options ask, Nanos patience,
+                                     const IsGone& is_gone) {
+    Result<Call> call = Call::open(endpoint);
+    if (!call) return call.error();
+    ask.who = local_user();
+    return exchange(*call, ask, patience, is_gone);
+}
+
+Result<std::string> ask_here(const Options& ask, Nanos patience) {
+    if (ask.target.starts_with("ipc://"))
+        return ask_admin_socket(ask.target, ask, patience, is_gone_from(ask.target));
+    if (!ask.is_here()) {
         return Error{Errc::refused,
                      "over the network commands need a key: give the node's tanist://KEY@HOST:PORT "
                      "and --as with an operator's key; or, on its machine, its database"};
     }
-    Result<Call> call = Call::open(endpoint);
-    if (!call) return call.error();
-    ask.command.who = local_user();
-    if (!is_gone) is_gone = is_gone_from(endpoint);
-    return exchange(*call, ask, is_gone);
+    const Layout layout(ask.target);
+    const Result<AdminEndpoint> found = find_daemon(ask, layout);
+    if (!found) return found.error();
+    return ask_admin_socket(found->text(), ask, patience,
+                            [&] { return !engine_lives(layout.ship_lock()); });
 }
 
 // Asks over CURVE. The first answer is a ticket, which proves that the node is there and accepts
 // our key. If there is no ticket, nothing has happened.
-Result<std::string> ask_there(CommandAsk ask) {
+Result<std::string> ask_there(Options ask, Nanos patience) {
     Result<NodeAddress> address = parse_node_address(ask.target);
     if (!address) return std::move(address).error();
     if (ask.as.empty()) {
@@ -130,8 +119,8 @@ Result<std::string> ask_there(CommandAsk ask) {
                              "; does its tanistd run there, and is " + to_string(self->key()) +
                              " an operator's key on its list (tanist members list)?");
     if (!given) return given.error();
-    ask.command.ticket = text(parse_outside_json<Json>(given->json), "ticket");
-    return exchange(*call, ask, is_gone);
+    ask.ticket = text(parse_outside_json<Json>(given->json), "ticket");
+    return exchange(*call, ask, patience, is_gone);
 }
 
 }  // namespace
@@ -155,8 +144,10 @@ Result<StatusText> ask_status(const NodeAddress& node, const Identity* self, Nan
                             "status_open is true: --as DATABASE asks as a member");
 }
 
-Result<Json> command_node(const CommandAsk& ask, Json* whole) {
-    Result<std::string> answer = is_node_address(ask.target) ? ask_there(ask) : ask_here(ask);
+Result<Json> command_node(Options ask, Kind kind, Nanos patience, Json* whole) {
+    ask.kind = kind;
+    Result<std::string> answer =
+        is_node_address(ask.target) ? ask_there(ask, patience) : ask_here(ask, patience);
     if (!answer) return std::move(answer).error();
     if (whole != nullptr) *whole = parse_outside_json<Json>(*answer);
     return read_answer(*answer);

@@ -3,41 +3,33 @@
 // they go over CURVE and need an operator's key.
 #pragma once
 
-#include <string>
-
+#include "failover/cli/commands.h"
 #include "failover/cli/output.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/node_address.h"
-#include "replicator/members/operator_command.h"
 #include "replicator/os/clock.h"
 #include "replicator/wire/message.h"
 
 namespace tanist {
 
-// `target`: a database, whose daemon is asked; the endpoint (ipc://) of an admin socket; or the
-// tanist:// address of a node, with `as` for the key (identity_of). `starting`: if no daemon serves
-// the database, one is started in the background.
-struct CommandAsk {
-    std::string target;
-    OperatorCommand command;
-    std::string as = {};
-    bool starting = false;
-    Nanos patience{};
-};
+using Kind = OperatorCommand::Kind;
+
+// The target is a database, whose daemon is asked; the endpoint (ipc://) of an admin socket; or the
+// tanist:// address of a node, with `as` for the key (identity_of). If no daemon serves the
+// database, some commands start one in the background.
+//
 // Returns the answer if the daemon carried the command out. `whole`, if given, gets the answer in
 // either case. Errors: refused, unreachable, or what the daemon reported. unknown_outcome: the
 // daemon got the command and did not answer in time.
-Result<Json> command_node(const CommandAsk& ask, Json* whole = nullptr);
+Result<Json> command_node(Options ask, Kind kind, Nanos patience, Json* whole = nullptr);
 
 // Loads the identity from an operator's directory, or from a database's node.
 Result<Identity> identity_of(const std::string& as);
 
 // command_members.cc
 
-// The whole name of the member of `target`'s cluster that `typed` stands for
-// (members/short_name.h).
-Result<std::string> member_name(const std::string& target, const std::string& as,
-                                const std::string& typed);
+// Replaces a short form in `name` by the whole name of the target's member (members/short_name.h).
+Status expand_member_name(const Options& options, std::string& name);
 
 // posix_engine.cc
 

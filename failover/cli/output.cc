@@ -54,7 +54,7 @@ void print_json(const Json& json) {
     std::fflush(stdout);
 }
 
-int print_error(const Error& error, bool json, ExitCode code) {
+ExitCode print_error(const Error& error, bool json, ExitCode code) {
     if (json) {
         print_json({{"error", {{"code", to_string(error.code)}, {"message", error.message}}}});
     } else {
@@ -63,13 +63,9 @@ int print_error(const Error& error, bool json, ExitCode code) {
     return code;
 }
 
-int print_done(const Json& result, const std::string& sentence, bool json) {
+ExitCode print_done(const Json& result, const std::string& sentence, bool json) {
     json ? print_json(result) : print_line(sentence);
     return kExitDone;
-}
-
-int print_error(const Error& error, bool json) {
-    return print_error(error, json, exit_code_of(error));
 }
 
 std::string table(const std::vector<std::vector<std::string>>& rows) {
@@ -127,9 +123,8 @@ std::string line_of_input() {
 bool operator_agrees() {
     std::printf("Do it? [y/N] ");
     std::fflush(stdout);
-    std::array<char, 16> answer{};
-    if (std::fgets(answer.data(), answer.size(), stdin) == nullptr) return false;
-    return answer[0] == 'y' || answer[0] == 'Y';
+    const std::string answer = line_of_input();
+    return answer.starts_with('y') || answer.starts_with('Y');
 }
 
 }  // namespace tanist

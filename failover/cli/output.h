@@ -20,10 +20,10 @@ std::string text(const Json& json, const char* key);
 std::string coloured(const std::string& text);
 void print_line(const std::string& text);
 void print_json(const Json& json);
-int print_done(const Json& result, const std::string& sentence, bool json);  // returns kExitDone
+// Prints `result` for programs, or `sentence` for people. Returns kExitDone.
+ExitCode print_done(const Json& result, const std::string& sentence, bool json);
 // To stderr for people, as {"error": ...} to stdout for programs.
-int print_error(const Error& error, bool json);
-int print_error(const Error& error, bool json, ExitCode code);
+ExitCode print_error(const Error& error, bool json, ExitCode code);
 
 // Columns as wide as their widest cell; the first row is the heading.
 std::string table(const std::vector<std::vector<std::string>>& rows);

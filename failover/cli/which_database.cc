@@ -1,13 +1,13 @@
 #include "failover/cli/which_database.h"
 
+#include <cstdio>
 #include <filesystem>
 #include <set>
 
-#include "replicator/config/node_file.h"
+#include "replicator/base/text/printable.h"
+#include "replicator/config/patterns.h"
 #include "replicator/config/trust.h"
 #include "replicator/members/setup.h"
-#include "replicator/os/file.h"
-#include "replicator/os/layout.h"
 #include "replicator/os/owner.h"
 #include "replicator/process/unfinished_file.h"
 
@@ -55,6 +55,15 @@ std::set<std::string> databases_served(Role role) {
     return found;
 }
 
+// If `target` is a database of a group, replaces it by the group's directory and returns its name.
+std::string name_its_group(std::string& target) {
+    if (acting_user() == 0 && !owner_of(target)) return "";  // become_owner_of() says why
+    const ActingAsOwner owner(target);
+    const std::optional<GroupFile> found = find_group(Layout(target));
+    if (found) target = found->group.root();
+    return found ? found->name : "";
+}
+
 }  // namespace
 
 Result<std::string> only_database(Role role) {
@@ -76,11 +85,18 @@ Status enter_place(const std::string& place) {
     return check_directory(place, Layout(place).directory);
 }
 
-Status enter_node(const std::string& place) {
-    TANIST_TRY(enter_place(place));
-    const Layout layout(place);
+Status enter_target(Options& options, TargetRules rules) {
+    if (options.target.empty() || !options.is_here()) return ok_status();
+    if (rules.file == FileOfGroup::selected) options.only = name_its_group(options.target);
+    if (rules.file == FileOfGroup::means_all && !name_its_group(options.target).empty())
+        std::fprintf(stderr, "This concerns all databases of %s.\n",
+                     printable(options.target).c_str());
+    if (rules.enter == Enter::nothing) return ok_status();
+    TANIST_TRY(enter_place(options.target));
+    const Layout layout(options.target);
     const Result<NodeFile> node = read_node_file(layout.node());
-    return node ? refuse_copy(layout, *node) : ok_status();
+    if (node && rules.enter == Enter::node) TANIST_TRY(refuse_copy(layout, *node));
+    return rules.file == FileOfGroup::taken ? ok_status() : refuse_file_of_group(layout);
 }
 
 Result<uint32_t> owner_of_copy(const std::string& out, std::optional<uint32_t> data_owner) {

@@ -1,15 +1,12 @@
-// Finds the database of a command that names none, so that a printed command can be pasted as it
-// is.
+// Finds the database of a command, and enters its place.
 #pragma once
 
-#include <string>
-
-#include <optional>
-#include "replicator/base/result.h"
+#include "failover/cli/commands.h"
 #include "replicator/base/role.h"
 
 namespace tanist {
 
+// For a command that names no database, so that a printed command can be pasted as it is.
 // The only database of this role in the current directory. If there is none, the only one that a
 // program on this machine serves. Role::unknown: any role. invalid: none, or several; the message
 // names them.
@@ -18,8 +15,18 @@ Result<std::string> only_database(Role role);
 // Call this before a command looks at a database or a directory: root becomes its owner, and the
 // directory beside a database must not be another user's.
 Status enter_place(const std::string& place);
-// The same for a command that uses or changes the directory. refused: also if it is a copy.
-Status enter_node(const std::string& place);
+
+// `node`: the command uses or changes the directory, so that must be no copy.
+enum class Enter { nothing, place, node };
+// What happens if the target is one database of a group.
+enum class FileOfGroup { refused, selected, means_all, taken };
+struct TargetRules {
+    Enter enter = Enter::node;
+    FileOfGroup file = FileOfGroup::refused;
+};
+// Does nothing for a target on another machine. May set `target` and `only` to a group and its
+// file.
+Status enter_target(Options& options, TargetRules rules);
 
 // Root writes a copy as the owner of its directory. Returns that user. refused: the copy would give
 // the data of `data_owner` to a third user. Nothing: the data has no owner here. Requires: root.

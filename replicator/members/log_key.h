@@ -22,5 +22,8 @@ Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout, const 
 // The same for code that only reads the log: creates no key.
 Result<std::shared_ptr<const LogCipher>> find_log_cipher(const Layout& layout,
                                                          const Settings& settings);
+// The same for a log directory in some <db>-tanist/, or anywhere. A `key_file` goes first.
+Result<std::shared_ptr<const LogCipher>> log_cipher_of(const std::string& directory,
+                                                       const std::string& key_file = "");
 
 }  // namespace tanist

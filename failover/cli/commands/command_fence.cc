@@ -1,6 +1,9 @@
-// The commands that have only a target: fence and pause, and their opposites.
-#include "failover/cli/commands.h"
+// The commands that stop something: fence, pause and hold, and their opposites.
 #include "failover/cli/node_command.h"
+#include "replicator/config/node_file.h"
+#include "replicator/config/state/audit.h"
+#include "replicator/config/state/hold.h"
+#include "replicator/shm/control_block.h"
 
 namespace tanist {
 namespace {
@@ -8,16 +11,11 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Nanos kFencePatience = 30s;
+constexpr Nanos kHoldPatience = 20s;
 
-int run(const TargetOptions& options, OperatorCommand::Kind kind, const std::string& done,
-        const std::string& already) {
-    Result<Json> result = command_node(
-        {.target = options.target,
-         .command = {.kind = kind},
-         .as = options.as,
-         .starting = kind == OperatorCommand::Kind::fence || kind == OperatorCommand::Kind::unfence,
-         .patience = kFencePatience});
-    if (!result) return print_error(result.error(), options.json);
+Exit run(const Options& options, Kind kind, const std::string& done, const std::string& already) {
+    Result<Json> result = command_node(options, kind, kFencePatience);
+    if (!result) return result.error();
     if (const std::string stock = result->value("stock_processes", ""); !stock.empty()) {
         print_done(*result,
                    options.target +
@@ -29,31 +27,58 @@ int run(const TargetOptions& options, OperatorCommand::Kind kind, const std::str
                       options.json);
 }
 
+// If no daemon runs, the next one finds the order in a file.
+Exit hold_without_daemon(const Options& options, const Layout& layout) {
+    const Status kept = keep_held(layout, !options.release);
+    audit_outcome(layout, options.release ? "hold --release" : "hold", layout.db, kept);
+    TANIST_TRY(kept);
+    return print_done({{"done", true}},
+                      options.target + " is served by no tanistd; the next one " +
+                          (options.release ? "applies its log" : "applies nothing"),
+                      options.json);
+}
+
 }  // namespace
 
-int run_fence(const TargetOptions& options) {
-    return run(options, OperatorCommand::Kind::fence,
+Exit run_fence(const Options& options) {
+    return run(options, Kind::fence,
                " is fenced: it can be read, and every write is refused.\n"
                "  Restore it with: tanist unfence DATABASE\n"
                "  Connections without the extension that saw the fence must be opened anew then.",
                " is fenced already");
 }
 
-int run_unfence(const TargetOptions& options) {
-    return run(options, OperatorCommand::Kind::unfence,
+Exit run_unfence(const Options& options) {
+    return run(options, Kind::unfence,
                " takes writes again.\n"
                "  Connections without the extension that were refused a write must be opened anew.",
                " is not fenced");
 }
 
-int run_pause(const TargetOptions& options) {
+Exit run_pause(const Options& options) {
     const std::string done = ": no node is elected without an operator until `tanist resume`";
-    return run(options, OperatorCommand::Kind::pause, done, ": already so" + done);
+    return run(options, Kind::pause, done, ": already so" + done);
 }
 
-int run_resume(const TargetOptions& options) {
+Exit run_resume(const Options& options) {
     const std::string done = ": failover is automatic";
-    return run(options, OperatorCommand::Kind::resume, done, ": already so" + done);
+    return run(options, Kind::resume, done, ": already so" + done);
+}
+
+Exit run_hold(const Options& options) {
+    if (const Layout layout(options.target); options.is_here()) {
+        const Result<NodeFile> node = read_node_file(layout.node());
+        if (node && node->role == Role::replica && !engine_lives(layout.ship_lock()))
+            return hold_without_daemon(options, layout);
+    }
+    const Result<Json> result = command_node(options, Kind::hold, kHoldPatience);
+    if (!result) return result.error();
+    const std::string held =
+        " stays at record " + std::to_string(result->value("applied", uint64_t{0})) +
+        "; its log goes on, and applying begins again with: tanist hold --release " +
+        options.target;
+    return print_done(*result, options.target + (options.release ? " applies its log again" : held),
+                      options.json);
 }
 
 }  // namespace tanist

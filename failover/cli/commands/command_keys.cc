@@ -1,6 +1,3 @@
-#include <algorithm>
-
-#include "failover/cli/commands.h"
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
 #include "replicator/config/state/alarm.h"
@@ -8,15 +5,13 @@
 #include "replicator/members/key_rotation.h"
 #include "replicator/members/node_address.h"
 #include "replicator/members/setup.h"
-#include "replicator/os/file.h"
-#include "replicator/os/owner.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {
 namespace {
 
-Result<std::string> database_of(const KeysOptions& options) {
-    if (!options.db.empty()) return options.db;
+Result<std::string> database_of(const Options& options) {
+    if (!options.target.empty()) return options.target;
     Result<std::string> only = only_database(Role::unknown);
     if (only) TANIST_TRY(enter_place(*only));
     return only;
@@ -138,35 +133,28 @@ Result<std::string> rotate(const Layout& layout) {
 
 }  // namespace
 
-int run_keys_show(const KeysOptions& options) {
+Exit run_keys_show(const Options& options) {
     Result<std::string> db = database_of(options);
     if (!db) return print_error(db.error(), options.json, kExitUsage);
     const Layout layout(*db);
     if (options.clear_alarm) {
         Status cleared = clear_alarm(layout);
         audit_outcome(layout, "keys show --clear-alarm", layout.db, cleared);
-        if (!cleared) return print_error(cleared.error(), options.json);
+        if (!cleared) return cleared.error();
     }
     Result<Identity> identity = Identity::load(layout.identity());
-    if (!identity) {
-        if (identity.error().code != Errc::not_found) {
-            return print_error(identity.error(), options.json);
-        }
-        return print_error(
-            {Errc::not_found, layout.named() + " has no identity yet; `tanist init` makes one, "
-                                               "and so does tanistd"},
-            options.json);
+    if (!identity && identity.error().code == Errc::not_found) {
+        return Error{
+            Errc::not_found,
+            layout.named() + " has no identity yet; `tanist init` makes one, and so does tanistd"};
     }
+    if (!identity) return identity.error();
     Result<MemberList> list = read_member_list(layout);
-    if (!list) return print_error(list.error(), options.json);
-    Json next;
-    if (path_exists(layout.next_identity())) {
-        Result<Identity> fresh = Identity::load(layout.next_identity());
-        if (fresh) next = to_string(fresh->key());
-    }
+    if (!list) return list.error();
+    const Result<Identity> next = Identity::load(layout.next_identity());
     const Json keys{{"database", layout.named()},
                     {"key", to_string(identity->key())},
-                    {"next_key", next},
+                    {"next_key", next ? Json(to_string(next->key())) : Json()},
                     {"addresses", addresses_of(layout, identity->key())},
                     {"alarm", read_alarm(layout)},
                     {"list", list_json(*list)}};
@@ -175,36 +163,33 @@ int run_keys_show(const KeysOptions& options) {
 }
 
 // An operator's key: an identity like a node's, in a directory that nobody else can enter.
-int run_keys_make(const KeysOptions& options) {
-    const std::string path = options.directory + "/identity";
+Exit run_keys_make(const Options& options) {
+    const std::string path = options.target + "/identity";
     if (path_exists(path)) {
-        return print_error({Errc::refused, path + " is there already"}, options.json);
+        return Error{Errc::refused, path + " is there already"};
     }
-    Status made = make_directory(options.directory);
-    Result<FileStat> stat = stat_path(options.directory);
-    if (made && stat && (stat->mode & 077) != 0) {
-        made =
-            Error{Errc::refused, options.directory + " can be entered by others; run: chmod 700 " +
-                                     options.directory};
+    TANIST_TRY(make_directory(options.target));
+    if (const Result<FileStat> stat = stat_path(options.target); stat && (stat->mode & 077) != 0) {
+        return Error{Errc::refused, options.target + " can be entered by others; run: chmod 700 " +
+                                        options.target};
     }
-    Result<Identity> fresh = made ? Identity::create() : Result<Identity>(made.error());
-    if (fresh) made = fresh->save(path);
-    if (!fresh || !made) return print_error(made ? fresh.error() : made.error(), options.json);
+    const Result<Identity> fresh = Identity::create();
+    if (!fresh) return fresh.error();
+    TANIST_TRY(fresh->save(path));
     const std::string key = to_string(fresh->key());
-    return print_done({{"directory", options.directory}, {"key", key}},
+    return print_done({{"directory", options.target}, {"key", key}},
                       key + "\n  Make it an operator's, on the primary: tanist members add " + key +
                           " --operator --name NAME",
                       options.json);
 }
 
-int run_keys_rotate(const KeysOptions& options) {
+Exit run_keys_rotate(const Options& options) {
     Result<std::string> db = database_of(options);
     if (!db) return print_error(db.error(), options.json, kExitUsage);
     const Layout layout(*db);
     Result<std::string> done = rotate(layout);
-    audit_outcome(layout, "keys rotate", layout.db,
-                  done ? ok_status() : Status(Error(done.error())));
-    if (!done) return print_error(done.error(), options.json);
+    audit_outcome(layout, "keys rotate", layout.db, done ? ok_status() : done.error());
+    if (!done) return done.error();
     return print_done({{"database", layout.named()}, {"result", *done}}, *done, options.json);
 }
 

@@ -1,12 +1,11 @@
 #include <array>
+#include <cinttypes>
 #include <cstdio>
 
 #include "failover/cli/commands.h"
-#include "failover/cli/log_cipher_of.h"
 #include "failover/cli/output.h"
 #include "replicator/log/log.h"
-#include "replicator/os/file.h"
-#include "replicator/os/layout.h"
+#include "replicator/members/log_key.h"
 
 namespace tanist {
 namespace {
@@ -38,8 +37,14 @@ Json record_json(const std::string& segment, uint64_t offset, const RecordHeader
             {"chain", to_string(header.chain)}};
 }
 
-Json walk_json(const std::string& directory, const LogWalk& walk) {
-    return {{"directory", directory},
+// A database may be named instead of its log directory.
+std::string log_directory(const std::string& named) {
+    const std::string inside = Layout(named).log();
+    return path_exists(inside) ? inside : named;
+}
+
+Json walk_json(const Options& options, const LogWalk& walk) {
+    return {{"directory", log_directory(options.target)},
             {"group", to_string(walk.group)},
             {"segments", walk.segments},
             {"records", walk.records},
@@ -49,96 +54,77 @@ Json walk_json(const std::string& directory, const LogWalk& walk) {
             {"tail", walk.tail}};
 }
 
-// A database may be named instead of its log directory.
-std::string log_directory(const std::string& named) {
-    const std::string inside = Layout(named).log();
-    return path_exists(inside) ? inside : named;
+std::string say_walk(const Options& options, const LogWalk& walk) {
+    return log_directory(options.target) + "\n  group      " + to_string(walk.group) +
+           "\n  records    " + std::to_string(walk.records) + " in " +
+           std::to_string(walk.segments) + (walk.segments == 1 ? " segment" : " segments") +
+           "\n  from       " + to_string(walk.base.position) + " (not included)" +
+           "\n  to         " + to_string(walk.end.position) + ", chain " +
+           to_string(walk.end.chain) + "\n  tail       " + walk.tail + "\n";
 }
 
-void print_walk(const std::string& directory, const LogWalk& walk) {
-    print_line(directory);
-    print_line("  group      " + to_string(walk.group));
-    print_line("  records    " + std::to_string(walk.records) + " in " +
-               std::to_string(walk.segments) + (walk.segments == 1 ? " segment" : " segments"));
-    print_line("  from       " + to_string(walk.base.position) + " (not included)");
-    print_line("  to         " + to_string(walk.end.position) + ", chain " +
-               to_string(walk.end.chain));
-    print_line("  tail       " + walk.tail);
-}
-
-Result<LogWalk> walk(const LogCommandOptions& options, bool check_payloads,
+Result<LogWalk> walk(const Options& options, bool check_payloads,
                      const std::function<bool(const std::string& segment, uint64_t offset,
                                               const RecordHeader&)>& visit) {
-    const std::string directory = log_directory(options.directory);
+    const std::string directory = log_directory(options.target);
     auto cipher = log_cipher_of(directory, options.key_file);
     if (!cipher) return std::move(cipher).error();
     return walk_log(directory, *cipher, check_payloads, visit);
 }
 
+std::string say_record(const std::string& segment, uint64_t offset, const RecordHeader& header) {
+    std::array<char, 256> line;
+    std::snprintf(line.data(), line.size(),
+                  "%-11s %-7s %-6u %-9u %-9" PRIu64 " %-17.16s %s+%" PRIu64,
+                  to_string(header.position()).c_str(), name_of(header.kind), header.page_count,
+                  header.db_pages, header.record_bytes(), to_string(header.chain).c_str(),
+                  segment.c_str(), offset);
+    return line.data();
+}
+
 }  // namespace
 
-int run_log_dump(const LogCommandOptions& options) {
+Exit run_log_dump(const Options& options) {
     if (!options.json) {
         print_line(
             "POSITION    KIND    PAGES  DB PAGES  BYTES     CHAIN             SEGMENT+OFFSET");
     }
-    Result<LogWalk> found =
-        walk(options, false,
-             [&](const std::string& segment, uint64_t offset, const RecordHeader& header) {
-                 if (options.json) {
-                     print_json(record_json(segment, offset, header));
-                     return true;
-                 }
-                 std::array<char, 256> line;
-                 std::snprintf(
-                     line.data(), line.size(), "%-11s %-7s %-6u %-9u %-9llu %-17.16s %s+%llu",
-                     to_string(header.position()).c_str(), name_of(header.kind), header.page_count,
-                     header.db_pages, static_cast<unsigned long long>(header.record_bytes()),
-                     to_string(header.chain).c_str(), segment.c_str(),
-                     static_cast<unsigned long long>(offset));
-                 print_line(line.data());
-                 return true;
-             });
-    if (!found) return print_error(found.error(), options.json);
+    const auto print = [&](const auto&... record) {
+        options.json ? print_json(record_json(record...)) : print_line(say_record(record...));
+        return true;
+    };
+    const Result<LogWalk> found = walk(options, false, print);
+    if (!found) return found.error();
     if (!options.json) print_line("tail: " + found->tail);
     return kExitDone;
 }
 
-int run_log_verify(const LogCommandOptions& options) {
-    const std::string directory = log_directory(options.directory);
-    Result<LogWalk> found =
-        walk(options, true, [](const std::string&, uint64_t, const RecordHeader&) { return true; });
-    if (!found) return print_error(found.error(), options.json);
-    if (options.json) {
-        print_json(walk_json(directory, *found));
-    } else {
-        print_walk(directory, *found);
-        print_line("Every record's header, payload and chain is good.");
-    }
-    return kExitDone;
+Exit run_log_verify(const Options& options) {
+    const Result<LogWalk> found = walk(options, true, [](const auto&...) { return true; });
+    if (!found) return found.error();
+    return print_done(
+        walk_json(options, *found),
+        say_walk(options, *found) + "Every record's header, payload and chain is good.",
+        options.json);
 }
 
-int run_log_stat(const LogCommandOptions& options) {
-    const std::string directory = log_directory(options.directory);
+Exit run_log_stat(const Options& options) {
     uint64_t bytes = 0;
     uint64_t pages = 0;
-    Result<LogWalk> found =
+    const Result<LogWalk> found =
         walk(options, false, [&](const std::string&, uint64_t, const RecordHeader& header) {
             bytes += header.record_bytes();
             pages += header.page_count;
             return true;
         });
-    if (!found) return print_error(found.error(), options.json);
-    if (options.json) {
-        Json json = walk_json(directory, *found);
-        json["bytes"] = bytes;
-        json["pages"] = pages;
-        print_json(json);
-        return kExitDone;
-    }
-    print_walk(directory, *found);
-    print_line("  size       " + say_bytes(bytes) + ", " + std::to_string(pages) + " pages");
-    return kExitDone;
+    if (!found) return found.error();
+    Json json = walk_json(options, *found);
+    json["bytes"] = bytes;
+    json["pages"] = pages;
+    return print_done(json,
+                      say_walk(options, *found) + "  size       " + say_bytes(bytes) + ", " +
+                          std::to_string(pages) + " pages",
+                      options.json);
 }
 
 }  // namespace tanist

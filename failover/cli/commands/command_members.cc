@@ -1,11 +1,7 @@
-#include "failover/cli/commands.h"
 #include "failover/cli/node_command.h"
-#include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
 #include "replicator/config/state/audit.h"
-#include "replicator/members/node_address.h"
 #include "replicator/members/short_name.h"
-#include "replicator/os/owner.h"
 #include "replicator/peer/membership.h"
 #include "replicator/status/status.h"
 
@@ -13,56 +9,33 @@ namespace tanist {
 namespace {
 
 using namespace std::chrono_literals;
-using Kind = OperatorCommand::Kind;
 
 constexpr Nanos kMembersPatience = 30s;
 
-OperatorCommand command_of(const MembersOptions& options, Kind kind) {
-    return {.kind = kind,
-            .who = local_user(),
-            .node = options.node,
-            .name = options.name,
-            .no_lead = !options.may_lead,
-            .witness = options.witness,
-            .is_operator = options.is_operator};
-}
-
 // On the primary's machine the files are changed. The daemon notices that, and need not run.
-Result<Json> change_here(const MembersOptions& options, const OperatorCommand& command) {
+Result<Json> carry_out(Options options, Kind kind) {
+    if (is_node_address(options.target)) {
+        Result<Json> answer = command_node(options, kind, kMembersPatience);
+        if (answer) answer->erase("done");
+        return answer;
+    }
     const Layout layout(options.target);
-    TANIST_TRY(change_membership(layout, command));
+    options.kind = kind;
+    options.who = local_user();
+    TANIST_TRY(change_membership(layout, options));
     const Result<std::string> json = membership_json(layout);
     if (!json) return json.error();
     return Json::parse(*json);
 }
 
-Result<Json> carry_out(const MembersOptions& options, Kind kind) {
-    OperatorCommand command = command_of(options, kind);
-    if (!is_node_address(options.target)) return change_here(options, command);
-    command.who.clear();
-    Result<Json> answer = command_node({.target = options.target,
-                                        .command = std::move(command),
-                                        .as = options.as,
-                                        .starting = false,
-                                        .patience = kMembersPatience});
-    if (answer) answer->erase("done");
-    return answer;
-}
-
-int run(const MembersOptions& options, Kind kind, const char* done) {
+Exit run(Options options, Kind kind, const char* done) {
+    if (kind != Kind::members_add) TANIST_TRY(expand_member_name(options, options.node));
     const Result<Json> membership = carry_out(options, kind);
-    if (!membership) return print_error(membership.error(), options.json);
-    return print_done(*membership, target_of(command_of(options, kind)) + done, options.json);
+    if (!membership) return membership.error();
+    return print_done(*membership, target_of(options) + done, options.json);
 }
 
-int run_on_member(MembersOptions options, Kind kind, const char* done) {
-    const Result<std::string> name = member_name(options.target, options.as, options.node);
-    if (!name) return print_error(name.error(), options.json);
-    options.node = *name;
-    return run(options, kind, done);
-}
-
-void print_membership(const MembersOptions& options, const Json& membership) {
+void print_membership(const Options& options, const Json& membership) {
     const Json members = membership.value("members", Json::array());
     const Json operators = membership.value("operators", Json::array());
     std::vector<std::vector<std::string>> rows = {{"NAME", "ENDPOINT", "STATE", "PRIORITY", "KEY"}};
@@ -86,44 +59,41 @@ void print_membership(const MembersOptions& options, const Json& membership) {
 
 }  // namespace
 
-Result<std::string> member_name(const std::string& target, const std::string& as,
-                                const std::string& typed) {
-    if (typed.empty()) return typed;
-    MembersOptions options;
-    options.target = target;
-    options.as = as;
+Status expand_member_name(const Options& options, std::string& name) {
+    if (name.empty()) return ok_status();
     const Result<Json> membership = carry_out(options, Kind::members_list);
     // A full name needs no list. If the target is wrong, the command itself reports that.
-    if (!membership) return typed;
+    if (!membership) return ok_status();
     std::vector<std::string> names;
     for (const char* kind : {"members", "operators"}) {
         for (const Json& one : membership->value(kind, Json())) names.push_back(text(one, "name"));
     }
-    return expand_short_name(names, typed);
+    const Result<std::string> whole = expand_short_name(names, name);
+    if (whole) name = *whole;
+    return whole ? ok_status() : whole.error();
 }
 
-int run_members_list(const MembersOptions& options) {
+Exit run_members_list(const Options& options) {
     const Result<Json> membership = carry_out(options, Kind::members_list);
-    if (!membership) return print_error(membership.error(), options.json);
+    if (!membership) return membership.error();
     options.json ? print_json(*membership) : print_membership(options, *membership);
     return kExitDone;
 }
 
-int run_members_add(const MembersOptions& given) {
-    MembersOptions options = given;
+Exit run_members_add(const Options& given) {
+    Options options = given;
+    options.no_lead = !options.may_lead;
     if (options.node == "-") options.node = line_of_input();
     if (options.node.empty()) {
-        if (options.target.find("://") == std::string::npos) {
-            const Error which{Errc::invalid,
-                              "which daemon? give the address that it printed: "
-                              "tanist members add " +
-                                  options.target + " ADDRESS"};
-            return print_error(which, options.json, kExitUsage);
+        if (options.is_here()) {
+            return print_error(
+                invalid("which daemon? give the address that it printed: tanist members add " +
+                        options.target + " ADDRESS"),
+                options.json, kExitUsage);
         }
         Result<std::string> only = only_database(Role::primary);
         if (!only) return print_error(only.error(), options.json, kExitUsage);
-        if (Status entered = enter_place(*only); !entered)
-            return print_error(entered.error(), options.json);
+        TANIST_TRY(enter_place(*only));
         options.node = std::exchange(options.target, *only);
         if (!options.json) print_line("The primary is " + options.target + ".");
     }
@@ -137,34 +107,29 @@ int run_members_add(const MembersOptions& given) {
                    : " is a member now; `tanist status` shows how it comes up to date");
 }
 
-int run_members_move(const MembersOptions& options) {
-    const Result<Json> answer = command_node(
-        {.target = options.target,
-         .command = {.kind = Kind::members_move, .node = options.node, .name = options.name},
-         .as = options.as,
-         .starting = false,
-         .patience = kMembersPatience});
-    if (!answer) return print_error(answer.error(), options.json);
+Exit run_members_move(const Options& options) {
+    const Result<Json> answer = command_node(options, Kind::members_move, kMembersPatience);
+    if (!answer) return answer.error();
     return print_done(*answer,
                       "This node reaches " + options.name + " at " + options.node +
                           " now. With automatic failover, run this on every node.",
                       options.json);
 }
 
-int run_members_forget_voters(const MembersOptions& options) {
+Exit run_members_forget_voters(const Options& options) {
     const Layout layout(options.target);
     const Status done = forget_voters(layout);
     audit_outcome(layout, "members forget-voters", layout.db, done);
-    if (!done) return print_error(done.error(), options.json);
+    if (!done) return done.error();
     return run_members_list(options);
 }
 
-int run_members_allow_lead(const MembersOptions& options) {
-    return run_on_member(options, Kind::members_allow_lead, " may be the primary now");
+Exit run_members_allow_lead(const Options& options) {
+    return run(options, Kind::members_allow_lead, " may be the primary now");
 }
 
-int run_members_remove(const MembersOptions& options) {
-    return run_on_member(options, Kind::members_remove, " is no member any more");
+Exit run_members_remove(const Options& options) {
+    return run(options, Kind::members_remove, " is no member any more");
 }
 
 }  // namespace tanist

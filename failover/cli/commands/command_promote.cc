@@ -1,12 +1,45 @@
-#include "failover/cli/commands.h"
-#include "failover/cli/planned_command.h"
+// The commands that need the operator's consent: promote and recover. Each shows its plan, asks,
+// then carries it out. With --json nobody is asked, and the daemon's answer is printed as it comes.
+#include "failover/cli/node_command.h"
 
 namespace tanist {
 namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Nanos kPromotionPatience = 60s;
+struct PlannedCommand {
+    Kind kind;
+    Nanos patience;
+    void (*print_plan)(const std::string& target, const Json& plan);
+    void (*print_result)(const std::string& target, const Json& result);
+    std::string not_done;  // begins the error if the operator does not agree
+};
+
+// Prints the members' answers, the loss, and the reasons against the plan.
+void print_survey(const Json& plan) {
+    std::vector<std::vector<std::string>> rows = {{"  MEMBER", "ENDPOINT", "ROLE", "LOG END"}};
+    for (const Json& member : plan.value("members", Json::array())) {
+        const bool reached = member.value("reached", false);
+        const char* doubt = member.value("lost_ballot", false) ? ", its ballot is lost"
+                            : member.value("suspect", false)   ? ", suspect"
+                                                               : "";
+        rows.push_back({"  " + text(member, "name"), text(member, "endpoint"),
+                        reached ? text(member, "role") + doubt : "cannot be asked",
+                        reached ? text(member, "end") : "unknown"});
+    }
+    if (rows.size() > 1) print_line(table(rows));
+    const uint64_t lost = plan.value("lost_commits_at_least", uint64_t{0});
+    print_line("  the old primary was last heard at LSN " +
+               std::to_string(plan.value("primary_end_last_heard", uint64_t{0})) +
+               (lost == 0 ? ", which is here"
+                          : ": at least " + std::to_string(lost) + " commits would be lost"));
+    for (const Json& reason : plan.value("unsafe", Json::array())) {
+        print_line("  NOT SAFE: " + reason.get<std::string>());
+    }
+    if (const std::string impossible = text(plan, "impossible"); !impossible.empty()) {
+        print_line("  IMPOSSIBLE: " + impossible);
+    }
+}
 
 void print_plan(const std::string& target, const Json& plan) {
     print_line("Plan: " + text(plan, "node") + " becomes the primary at " + text(plan, "end"));
@@ -25,26 +58,70 @@ void print_promoted(const std::string& target, const Json& result) {
     print_line(target + " is the primary, at " + text(result, "position"));
 }
 
+void print_recovery_plan(const std::string&, const Json& plan) {
+    const bool lost = plan.value("lost_ballot", false);
+    print_line("Plan: " + text(plan, "node") +
+               (lost ? " votes again, in an epoch above any that it may have promised"
+                     : " votes and is elected as if its log lacked nothing"));
+    print_line("  its log ends at " + text(plan, "end") +
+               "; later commits that it acknowledged are missing here");
+    if (!plan.value("log_counts", false)) {
+        print_line("  its log does not count: more of the history is at " + text(plan, "more_at"));
+    }
+    print_survey(plan);
+}
+
+void print_recovered(const std::string& target, const Json& result) {
+    print_line(target + (result.value("already", false)
+                             ? " counts already: it is not suspect, and knows its ballot"
+                             : " counts again"));
+}
+
+Exit run_planned(const Options& options, const PlannedCommand& command) {
+    if (options.dry_run || (!options.yes && !options.json)) {
+        Options dry = options;
+        dry.dry_run = true;
+        const Result<Json> planned = command_node(dry, command.kind, command.patience);
+        if (!planned) return planned.error();
+        options.json ? print_json(*planned)
+                     : command.print_plan(options.target, planned->value("plan", Json::object()));
+        if (options.dry_run) return kExitDone;
+        if (!planned->value("already", false) && !operator_agrees())
+            return Error{Errc::refused,
+                         command.not_done + ": nobody said yes (--yes does not ask)"};
+    }
+    Json whole;
+    const Result<Json> result = command_node(options, command.kind, command.patience, &whole);
+    if (options.json && whole.is_object()) {
+        print_json(whole);
+        return result ? kExitDone : exit_code_of(result.error());
+    }
+    if (options.yes && whole.contains("plan")) command.print_plan(options.target, whole["plan"]);
+    if (!result) return result.error();
+    command.print_result(options.target, *result);
+    return kExitDone;
+}
+
 }  // namespace
 
-int run_promote(const PromoteOptions& options) {
+Exit run_promote(const Options& options) {
     if (options.force != options.accept_loss) {
-        return print_error({Errc::invalid,
-                            "--force and --accept-loss belong together: a forced "
-                            "promotion may lose commits"},
+        return print_error(
+            invalid(
+                "--force and --accept-loss belong together: a forced promotion may lose commits"),
+            options.json, kExitUsage);
+    }
+    return run_planned(options, {Kind::promote, 60s, print_plan, print_promoted, "not promoted"});
+}
+
+Exit run_recover(const Options& options) {
+    if (!options.accept_loss && !options.dry_run) {
+        return print_error(invalid("commits that the node acknowledged may be lost: --dry-run "
+                                   "shows the plan, --accept-suspect accepts the loss"),
                            options.json, kExitUsage);
     }
-    const OperatorCommand command{.kind = OperatorCommand::Kind::promote,
-                                  .asserted = options.assert_fenced,
-                                  .dry_run = options.dry_run,
-                                  .force = options.force,
-                                  .accept_loss = options.accept_loss};
-    return run_planned({.ask = {options.target, command, options.as, false, kPromotionPatience},
-                        .print_plan = std::bind_front(print_plan, options.target),
-                        .print_result = std::bind_front(print_promoted, options.target),
-                        .not_done = "not promoted",
-                        .yes = options.yes,
-                        .json = options.json});
+    return run_planned(
+        options, {Kind::recover, 30s, print_recovery_plan, print_recovered, "nothing was done"});
 }
 
 }  // namespace tanist

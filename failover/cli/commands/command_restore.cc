@@ -15,7 +15,7 @@
 namespace tanist {
 namespace {
 
-Result<RestoreTarget> target_of(const RestoreOptions& options) {
+Result<RestoreTarget> goal_of(const Options& options) {
     if (options.to_position) {
         if (const auto position = parse_position(*options.to_position))
             return RestoreTarget(*position);
@@ -43,8 +43,8 @@ Status check_owners(const Location& source, const std::string& out) {
     return ok_status();
 }
 
-Result<OpenArchive> open_source(const RestoreOptions& options) {
-    Result<Location> source = parse_location(options.source);
+Result<OpenArchive> open_source(const Options& options) {
+    Result<Location> source = parse_location(options.target);
     if (!source) return std::move(source).error();
     if (acting_user() == 0) TANIST_TRY(check_owners(*source, options.out));
     if (source->bucket.empty()) {
@@ -61,7 +61,7 @@ Result<OpenArchive> open_source(const RestoreOptions& options) {
     if (!archive || !archive->histories.empty()) return archive;
     return Error{
         Errc::not_found,
-        options.source + " holds no archive; name the place that the setting `archive` has"};
+        options.target + " holds no archive; name the place that the setting `archive` has"};
 }
 
 Json moment_json(const ArchivedFile& file) {
@@ -105,11 +105,11 @@ void print_history(const Json& history) {
     }
 }
 
-int list_archive(const OpenArchive& archive, bool json) {
+Exit list_archive(const OpenArchive& archive, bool json) {
     Json histories = Json::array();
     for (const HistorySpan& span : archive.histories) {
         const Result<Catalog> listed = span.history.list(HistoryFolder::Extent::all);
-        if (!listed) return print_error(listed.error(), json);
+        if (!listed) return listed.error();
         const Catalog catalog = listed->complete();
         Json bases = Json::array();
         for (const ArchivedFile& base : catalog.bases) bases.push_back(moment_json(base));
@@ -137,7 +137,7 @@ Status check_integrity(const std::string& copy) {
                      *damage};
 }
 
-Result<RestorePlan> carry_out(const RestoreOptions& options, const HistorySpan& span,
+Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
                               const RestoreTarget& target) {
     const HistoryFolder& history = span.history;
     const auto copy = [&](const std::string& out) {
@@ -157,8 +157,7 @@ Result<RestorePlan> carry_out(const RestoreOptions& options, const HistorySpan& 
     return plan;
 }
 
-void print_restored(const RestoreOptions& options, const HistorySpan& span,
-                    const RestorePlan& plan) {
+void print_restored(const Options& options, const HistorySpan& span, const RestorePlan& plan) {
     if (options.json) {
         return print_json({{"out", options.dry_run ? Json() : Json(options.out)},
                            {"database", span.origin.database},
@@ -180,8 +179,8 @@ void print_restored(const RestoreOptions& options, const HistorySpan& span,
 
 }  // namespace
 
-int run_restore(const RestoreOptions& options) {
-    const Result<RestoreTarget> target = target_of(options);
+Exit run_restore(const Options& options) {
+    const Result<RestoreTarget> target = goal_of(options);
     if (!target) return print_error(target.error(), options.json, kExitUsage);
     if (options.out.empty() && !options.list && !options.dry_run) {
         return print_error(invalid("name the file to write, or say --list"), options.json,
@@ -189,18 +188,16 @@ int run_restore(const RestoreOptions& options) {
     }
     set_note_level(NoteLevel::warning);
     const Result<OpenArchive> archive = open_source(options);
-    if (!archive) return print_error(archive.error(), options.json);
+    if (!archive) return archive.error();
     if (options.list) return list_archive(*archive, options.json);
     const Result<const HistorySpan*> span = history_for(archive->histories, *target);
-    if (!span) return print_error(span.error(), options.json);
+    if (!span) return span.error();
     const Result<RestorePlan> plan = carry_out(options, **span, *target);
-    const std::string list = "tanist restore --list '" + options.source + "'";
+    const std::string list = "tanist restore --list '" + options.target + "'";
     if (!plan && plan.error().code == Errc::not_found) {
-        return print_error(
-            {Errc::refused, plan.error().message + "; choose a moment from: " + list},
-            options.json);
+        return Error{Errc::refused, plan.error().message + "; choose a moment from: " + list};
     }
-    if (!plan) return print_error(plan.error(), options.json);
+    if (!plan) return plan.error();
     print_restored(options, **span, *plan);
     if (options.to_time && plan->target == (*span)->end && !options.json)
         print_line("That is the last commit in this history.");

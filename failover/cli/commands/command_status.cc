@@ -1,18 +1,12 @@
-#include <chrono>
 #include <cstdio>
 #include <thread>
 
-#include "failover/cli/commands.h"
 #include "failover/cli/node_command.h"
-#include "failover/cli/output.h"
 #include "failover/cli/status_screen.h"
 #include "failover/cli/way_on.h"
 #include "replicator/base/text/json_text.h"
-#include "replicator/config/node_file.h"
 #include "replicator/group/whole_group.h"
-#include "replicator/members/identity.h"
-#include "replicator/members/node_address.h"
-#include "replicator/os/file.h"
+#include "replicator/members/setup.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -37,6 +31,11 @@ T get(const Json& json, const char* key, T otherwise) {
 uint64_t number(const Json& json, const char* key) { return get<uint64_t>(json, key, 0); }
 Json child(const Json& json, const char* key) {
     return json.is_object() && json.contains(key) ? json[key] : Json();
+}
+
+// No line if there is no value.
+std::string row(const char* label, const std::string& value) {
+    return value.empty() ? "" : label + value + "\n";
 }
 
 std::string say_lag(const Json& lag) {
@@ -239,19 +238,13 @@ std::string render(const Json& status) {
                std::to_string(number(log, "durable")) + ", " + say_bytes(number(log, "bytes")) +
                "\n";
     }
-    if (std::string problem = text(status, "problem"); !problem.empty()) {
-        out += "  problem    " + problem + "\n";
-    }
+    out += row("  problem    ", text(status, "problem"));
     if (const Json way = child(status, "way_on"); way.is_object()) {
         out += "  way on     " + text(way, "why") + ":\n             on " + text(way, "on") + ": " +
                text(way, "command") + "\n";
     }
-    if (std::string alarm = text(status, "alarm"); !alarm.empty()) {
-        out += "  alarm      " + alarm + "\n";
-    }
-    if (std::string notice = text(status, "notice"); !notice.empty()) {
-        out += "  notice     " + notice + "\n";
-    }
+    out +=
+        row("  alarm      ", text(status, "alarm")) + row("  notice     ", text(status, "notice"));
     if (const Json said = child(status, "application"); said.is_object()) {
         out += "  said       " + text(said, "said") + " (" + text(said, "time") + ")\n";
     }
@@ -293,41 +286,32 @@ std::string render_line(const Json& status) {
 
 Result<Json> parse_status(const std::string& from, const std::string& answer) {
     Json json = parse_outside_json<Json>(answer);
-    if (json.is_discarded() || !json.is_object()) {
+    if (!json.is_object()) {
         return Error{Errc::corrupt, from + " sent an invalid status"};
     }
     return json;
 }
 
-// Asks with the identity of `as`, or with a new key that no node knows.
-Result<Json> ask_node(const std::string& target, const std::string& as) {
-    Result<NodeAddress> address = parse_node_address(target);
-    if (!address) return std::move(address).error();
-    Result<Identity> self = as.empty() ? Identity::create() : identity_of(as);
-    if (!self) return std::move(self).error();
-    auto answer = ask_status(*address, &*self, kStatusPatience);
-    if (!answer) return std::move(answer).error();
-    return parse_status(address->endpoint, answer->json);
+// With an address, asks with the identity of `as`, or with a new key that no node knows.
+Result<StatusText> ask_target(const Options& options) {
+    if (!is_node_address(options.target))
+        return ask_status({{}, options.target, {}}, nullptr, kStatusPatience);
+    const Result<NodeAddress> address = parse_node_address(options.target);
+    if (!address) return address.error();
+    const Result<Identity> self = options.as.empty() ? Identity::create() : identity_of(options.as);
+    return self ? ask_status(*address, &*self, kStatusPatience) : self.error();
 }
 
-Result<Json> status_of(const StatusOptions& options) {
-    const std::string& target = options.target;
-    if (is_node_address(target)) return ask_node(target, options.as);
-    if (target.find("://") != std::string::npos) {
-        auto answer = ask_status({{}, target, {}}, nullptr, kStatusPatience);
-        if (!answer) return std::move(answer).error();
-        return parse_status(target, answer->json);
+Result<Json> status_of(const Options& options) {
+    if (!options.is_here()) {
+        const Result<StatusText> answer = ask_target(options);
+        return answer ? parse_status("the node", answer->json) : answer.error();
     }
-    const Layout layout(target);
-    Result<NodeFile> node = read_node_file(layout.node());
-    if (!node) {
-        if (node.error().code != Errc::not_found) return std::move(node).error();
-        if (!path_exists(layout.db)) {
-            return Error{Errc::not_found, layout.named() + " does not exist"};
-        }
-        return Error{Errc::not_found,
-                     layout.named() + " is not set up for replication; run: tanist init " + target};
-    }
+    const Layout layout(options.target);
+    const Result<NodeFile> node = read_set_up_node(layout);
+    if (!node && node.error().code == Errc::not_found && !path_exists(layout.db))
+        return Error{Errc::not_found, layout.named() + " does not exist"};
+    if (!node) return node.error();
     std::string said = status_json(layout);
     if (const std::string& name = options.only; !name.empty())
         said =
@@ -338,20 +322,13 @@ Result<Json> status_of(const StatusOptions& options) {
     return status;
 }
 
-int print_status(const StatusOptions& options) {
-    Result<Json> status = status_of(options);
-    if (!status) return print_error(status.error(), options.json);
-    if (options.json) {
-        print_json(*status);
-    } else if (options.watch) {
-        print_line(render_line(*status));
-    } else {
-        print_line(render(*status));
-    }
-    return kExitDone;
+void print_status_line(const Options& options) {
+    const Result<Json> status = status_of(options);
+    if (status) print_done(*status, render_line(*status), options.json);
+    if (!status) print_error(status.error(), options.json, kExitFailed);
 }
 
-void redraw_status(const StatusOptions& options, StatusHistory& history) {
+void redraw_status(const Options& options, StatusHistory& history) {
     const Result<Json> status = status_of(options);
     history.add(status ? status->dump() : "", boot_now());
     draw_status_screen(
@@ -361,18 +338,17 @@ void redraw_status(const StatusOptions& options, StatusHistory& history) {
 
 }  // namespace
 
-int run_status(const StatusOptions& options) {
-    if (!options.watch) return print_status(options);
-    const bool redraw = terminal() && !options.json;
-    for (StatusHistory history;;) {
-        if (redraw) {
-            redraw_status(options, history);
-        } else {
-            print_status(options);
-        }
-        if (std::ferror(stdout) != 0) return kExitFailed;
+Exit run_status(const Options& options) {
+    if (!options.watch) {
+        const Result<Json> status = status_of(options);
+        if (!status) return status.error();
+        return print_done(*status, options.json ? "" : render(*status), options.json);
+    }
+    for (StatusHistory history; std::ferror(stdout) == 0;) {
+        terminal() && !options.json ? redraw_status(options, history) : print_status_line(options);
         std::this_thread::sleep_for(kWatchEvery);
     }
+    return kExitFailed;
 }
 
 }  // namespace tanist

@@ -1,4 +1,3 @@
-#include "failover/cli/commands.h"
 #include "failover/cli/node_command.h"
 #include "replicator/os/event.h"
 
@@ -11,19 +10,13 @@ constexpr Nanos kSwitchoverPatience = 60s;
 constexpr Nanos kWaitSlack = 20ms;
 
 // Waits if that helps: a member that started a moment ago does not vote at once.
-Result<Json> switch_over(const SwitchoverOptions& options) {
-    const Result<std::string> to = member_name(options.target, options.as, options.to);
-    if (!to) return to.error();
-    CommandAsk ask{.target = options.target,
-                   .command = {.kind = OperatorCommand::Kind::switchover,
-                               .to = *to,
-                               .dry_run = options.dry_run},
-                   .as = options.as};
+Result<Json> switch_over(Options options) {
+    TANIST_TRY(expand_member_name(options, options.to));
     const Instant give_up = boot_now() + kSwitchoverPatience;
     for (bool told = options.json;; told = true) {
-        ask.patience = give_up - boot_now();
         Json answer;
-        Result<Json> result = command_node(ask, &answer);
+        Result<Json> result =
+            command_node(options, Kind::switchover, give_up - boot_now(), &answer);
         // With `wait_seconds` nothing was changed; a switchover is possible after that time.
         const double wait = answer.is_object() ? answer.value("wait_seconds", 0.0) : 0.0;
         const Nanos delay = Nanos(static_cast<int64_t>(wait * 1e9)) + kWaitSlack;
@@ -35,9 +28,9 @@ Result<Json> switch_over(const SwitchoverOptions& options) {
 
 }  // namespace
 
-int run_switchover(const SwitchoverOptions& options) {
+Exit run_switchover(const Options& options) {
     Result<Json> result = switch_over(options);
-    if (!result) return print_error(result.error(), options.json);
+    if (!result) return result.error();
     const std::string to = result->value("to", "");
     const std::string planned =
         "It can begin: " + options.target + " at " + result->value("position", "") + ", " + to +

@@ -1,13 +1,9 @@
 // `tanist token` examines a certificate offline. failover/core/token decides whether it is valid.
 // The voters come from a node's hard state, which has the config that this node votes under.
-#include <memory>
-#include <optional>
-
 #include "failover/cli/commands.h"
 #include "failover/cli/output.h"
 #include "failover/core/values/hard_state.h"
 #include "replicator/os/file.h"
-#include "replicator/os/layout.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/peer_auth.h"
 
@@ -20,8 +16,8 @@ using failover::Token;
 
 // The file `name` beside the database `named`, or `named` itself if it is such a file.
 std::string file_of(const std::string& named, const char* name) {
-    const std::string beside = Layout(named).directory + "/" + name;
-    return path_exists(beside) || path_exists(Layout(named).directory) ? beside : named;
+    const std::string directory = Layout(named).directory;
+    return path_exists(directory) ? directory + "/" + name : named;
 }
 
 Result<Token> read_token(const std::string& named) {
@@ -88,9 +84,7 @@ void print_token(const Token& token) {
     print_line("  cluster  " + to_string(terms.cluster) + ", group " + to_string(terms.group));
     print_line("  history  continues at " + to_string(terms.base.position));
     if (token.release) print_line("  released by " + to_string(token.release->leader));
-    if (token.order) {
-        print_line("  ordered by " + to_string(token.order->by));
-    }
+    if (token.order) print_line("  ordered by " + to_string(token.order->by));
     std::vector<std::vector<std::string>> rows = {{"  GRANTED BY", "DATA"}};
     for (const Grant& grant : token.grants) {
         rows.push_back({"  " + to_string(grant.voter), grant.is_data ? "yes" : "no"});
@@ -100,20 +94,20 @@ void print_token(const Token& token) {
 
 }  // namespace
 
-int run_token_show(const TokenOptions& options) {
-    Result<Token> token = read_token(options.token);
-    if (!token) return print_error(token.error(), options.json);
+Exit run_token_show(const Options& options) {
+    Result<Token> token = read_token(options.target);
+    if (!token) return token.error();
     options.json ? print_json(token_json(*token)) : print_token(*token);
     return kExitDone;
 }
 
-int run_token_verify(const TokenOptions& options) {
-    Result<Token> token = read_token(options.token);
-    if (!token) return print_error(token.error(), options.json);
-    Result<Config> config = read_config(options.members.empty() ? options.token : options.members);
-    if (!config) return print_error(config.error(), options.json);
+Exit run_token_verify(const Options& options) {
+    Result<Token> token = read_token(options.target);
+    if (!token) return token.error();
+    Result<Config> config = read_config(options.node.empty() ? options.target : options.node);
+    if (!config) return config.error();
     const Result<Identity> signer = Identity::create();  // it signs nothing
-    if (!signer) return print_error(signer.error(), options.json);
+    if (!signer) return signer.error();
     Status valid = failover::verify(*token, *config, IdentitySigner(*signer));
     if (!valid) return print_error(valid.error(), options.json, kExitRefused);
     Json json = token_json(*token);

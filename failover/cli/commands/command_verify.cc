@@ -1,9 +1,8 @@
 #include <algorithm>
 
-#include "failover/cli/commands.h"
 #include "failover/cli/groups.h"
 #include "failover/cli/node_command.h"
-#include "replicator/os/layout.h"
+#include "replicator/config/node_file.h"
 #include "replicator/sqlite/integrity.h"
 
 namespace tanist {
@@ -13,8 +12,6 @@ using namespace std::chrono_literals;
 
 constexpr Nanos kVerifyPatience = 24h;
 constexpr size_t kPagesNamed = 10;
-
-bool is_here(const std::string& target) { return target.find("://") == std::string::npos; }
 
 // The tables that the pages belong to now, in the primary's database. It reads the whole database.
 // Empty: this SQLite cannot tell, or the pages are free.
@@ -72,7 +69,7 @@ std::string say_replica(const Json& replica) {
     return said;
 }
 
-int code_of(const Json& report, const std::string& damage) {
+ExitCode code_of(const Json& report, const std::string& damage) {
     if (report.value("differing_pages", uint64_t{0}) > 0) return kExitDiffers;
     if (!damage.empty()) return kExitFailed;
     const Json& replicas = report["replicas"];
@@ -82,17 +79,17 @@ int code_of(const Json& report, const std::string& damage) {
     return all ? kExitDone : kExitUnreachable;
 }
 
-int run(const VerifyOptions& options, const OperatorCommand& command) {
-    if (options.deep && !is_here(options.target)) {
+Exit run(const Options& options, Kind kind) {
+    if (options.check && !options.is_here()) {
         return print_error(
             {Errc::invalid, "--deep reads the database itself: run this on its machine"},
             options.json, kExitUsage);
     }
     const Layout layout(options.target);
     Json files;
-    if (is_here(options.target) && layout.is_group()) {
+    if (options.is_here() && layout.is_group()) {
         const Result<Json> compared = verify_files(layout, options);
-        if (!compared) return print_error(compared.error(), options.json);
+        if (!compared) return compared.error();
         files = *compared;
         const Result<NodeFile> node = read_node_file(layout.node());
         if (node && node->role == Role::replica && options.node.empty()) {
@@ -100,25 +97,21 @@ int run(const VerifyOptions& options, const OperatorCommand& command) {
             return files["differing"].empty() ? kExitDone : kExitDiffers;
         }
     }
-    Result<Json> report = command_node({.target = options.target,
-                                        .command = command,
-                                        .as = options.as,
-                                        .starting = true,
-                                        .patience = kVerifyPatience});
-    if (!report) return print_error(report.error(), options.json);
-    const std::string db = is_here(options.target) ? Layout(options.target).db : "";
+    Result<Json> report = command_node(options, kind, kVerifyPatience);
+    if (!report) return report.error();
+    const std::string db = options.is_here() ? Layout(options.target).db : "";
     for (Json& replica : (*report)["replicas"]) {
         if (!db.empty()) replica["tables"] = tables_of(db, replica["pages"]);
     }
     std::string damage;
-    if (options.deep) {
+    if (options.check) {
         Result<std::string> found = find_damage(linked_sqlite(), db);
-        if (!found) return print_error(found.error(), options.json);
+        if (!found) return found.error();
         damage = std::move(*found);
         (*report)["integrity_check"] = damage.empty() ? "ok" : damage;
     }
     if (!files.is_null()) (*report)["files"] = files;
-    const int code = files["differing"].empty() ? code_of(*report, damage) : kExitDiffers;
+    const ExitCode code = files["differing"].empty() ? code_of(*report, damage) : kExitDiffers;
     if (options.json) {
         print_json(*report);
         return code;
@@ -130,20 +123,18 @@ int run(const VerifyOptions& options, const OperatorCommand& command) {
         rows.push_back({"  " + text(replica, "endpoint"), say_replica(replica)});
     }
     print_line(table(rows));
-    if (options.deep) print_line("  integrity_check: " + (damage.empty() ? "ok" : damage));
+    if (options.check) print_line("  integrity_check: " + (damage.empty() ? "ok" : damage));
     return code;
 }
 
 }  // namespace
 
-int run_verify(const VerifyOptions& options) {
-    return run(options, {.kind = OperatorCommand::Kind::verify});
-}
+Exit run_verify(const Options& options) { return run(options, Kind::verify); }
 
-int run_resync(const VerifyOptions& options) {
-    const Result<std::string> node = member_name(options.target, options.as, options.node);
-    if (!node) return print_error(node.error(), options.json);
-    return run(options, {.kind = OperatorCommand::Kind::resync, .node = *node});
+Exit run_resync(const Options& given) {
+    Options options = given;
+    TANIST_TRY(expand_member_name(options, options.node));
+    return run(options, Kind::resync);
 }
 
 }  // namespace tanist

@@ -1,11 +1,9 @@
 #include <algorithm>
 
-#include "failover/cli/commands.h"
 #include "failover/cli/diverged/diverged_read.h"
 #include "failover/cli/groups.h"
-#include "failover/cli/log_cipher_of.h"
-#include "failover/cli/output.h"
 #include "replicator/log/log.h"
+#include "replicator/members/log_key.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
 
@@ -28,28 +26,28 @@ std::string say_age(int64_t unix_ns) {
     return say_seconds(static_cast<double>(unix_now_ns() - unix_ns) / 1e9) + " ago";
 }
 
-Result<DivergedFacts> find(const DivergedOptions& options) {
-    if (Layout(options.db).is_group())
+Result<DivergedFacts> find(const Options& options) {
+    if (Layout(options.target).is_group())
         return invalid(
             "a group saves whole databases, which SQLite and sqldiff read; see: tanist diverged "
             "list " +
-            options.db);
-    Result<std::vector<DivergedFacts>> all = read_diverged(Layout(options.db));
+            options.target);
+    Result<std::vector<DivergedFacts>> all = read_diverged(Layout(options.target));
     if (!all) return std::move(all).error();
     auto found = std::find_if(all->begin(), all->end(), [&](const DivergedFacts& facts) {
         return facts.name == options.name;
     });
     if (found != all->end()) return *found;
     return Error{Errc::not_found, "nothing is saved under the name " + options.name +
-                                      "; see: tanist diverged list " + options.db};
+                                      "; see: tanist diverged list " + options.target};
 }
 
 }  // namespace
 
-int run_diverged_list(const DivergedOptions& options) {
-    if (Layout(options.db).is_group()) return list_saved_databases(options);
-    Result<std::vector<DivergedFacts>> all = read_diverged(Layout(options.db));
-    if (!all) return print_error(all.error(), options.json);
+Exit run_diverged_list(const Options& options) {
+    if (Layout(options.target).is_group()) return list_saved_databases(options);
+    Result<std::vector<DivergedFacts>> all = read_diverged(Layout(options.target));
+    if (!all) return all.error();
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {
         {"NAME", "COMMITS", "SIZE", "AFTER", "SAVED", "DISCARDED BY"}};
@@ -58,24 +56,20 @@ int run_diverged_list(const DivergedOptions& options) {
         rows.push_back({facts.name, std::to_string(facts.commits), say_bytes(facts.bytes),
                         facts.common, say_age(facts.saved_unix_ns), facts.primary});
     }
-    if (options.json) {
-        print_json({{"database", Layout(options.db).db}, {"diverged", list}});
-    } else if (all->empty()) {
-        print_line("No commits of this node were discarded by a failover.");
-    } else {
-        print_line(table(rows));
-    }
-    return kExitDone;
+    return print_done(
+        {{"database", Layout(options.target).db}, {"diverged", list}},
+        all->empty() ? "No commits of this node were discarded by a failover." : table(rows),
+        options.json);
 }
 
-int run_diverged_show(const DivergedOptions& options) {
+Exit run_diverged_show(const Options& options) {
     Result<DivergedFacts> facts = find(options);
-    if (!facts) return print_error(facts.error(), options.json);
+    if (!facts) return facts.error();
     Json commits = Json::array();
     std::vector<std::vector<std::string>> rows = {{"POSITION", "PAGES", "WRITTEN"}};
-    const std::string directory = Layout(options.db).diverged() + "/" + facts->name + "/log";
+    const std::string directory = Layout(options.target).diverged() + "/" + facts->name + "/log";
     auto cipher = log_cipher_of(directory);
-    if (!cipher) return print_error(cipher.error(), options.json);
+    if (!cipher) return cipher.error();
     Result<LogWalk> walk = walk_log(
         directory, *cipher, false, [&](const std::string&, uint64_t, const RecordHeader& record) {
             if (record.kind == RecordKind::abort && !commits.empty()) {
@@ -90,43 +84,30 @@ int run_diverged_show(const DivergedOptions& options) {
                             say_age(record.commit_time_ns)});
             return true;
         });
-    if (!walk) return print_error(walk.error(), options.json);
-    if (options.json) {
-        Json json = facts_json(*facts);
-        json["list"] = commits;
-        print_json(json);
-        return kExitDone;
-    }
-    print_line(table(rows));
-    if (!facts->common_proved) {
-        print_line(
-            "The two logs had no record in common, so the whole database was saved. The primary "
-            "may "
-            "have some or all of its commits.");
-    }
-    return kExitDone;
+    if (!walk) return walk.error();
+    Json json = facts_json(*facts);
+    json["list"] = commits;
+    const char* doubt =
+        "\nThe two logs had no record in common, so the whole database was saved. The primary may "
+        "have some or all of its commits.";
+    return print_done(json, table(rows) + (facts->common_proved ? "" : doubt), options.json);
 }
 
-int run_diverged_export(const DivergedOptions& options) {
+Exit run_diverged_export(const Options& options) {
     Result<DivergedFacts> facts = find(options);
-    if (!facts) return print_error(facts.error(), options.json);
-    if (path_exists(options.out)) {
-        return print_error({Errc::invalid, options.out + " exists already; name another file"},
-                           options.json);
-    }
-    Status written = export_diverged(Layout(options.db), *facts, options.out);
-    if (!written) return print_error(written.error(), options.json);
-    if (options.json) {
-        Json json = facts_json(*facts);
-        json["out"] = options.out;
-        print_json(json);
-    } else {
-        print_line(options.out +
-                   ": tables tanist_commit (what was discarded), tanist_row (each value that "
-                   "differs, as it was here and as it is now) and tanist_page (the same, page by "
-                   "page; in_rows = 0: only there)");
-    }
-    return kExitDone;
+    if (!facts) return facts.error();
+    if (path_exists(options.out))
+        return invalid(options.out + " exists already; name another file");
+    TANIST_TRY(export_diverged(Layout(options.target), *facts, options.out));
+    Json json = facts_json(*facts);
+    json["out"] = options.out;
+    return print_done(
+        json,
+        options.out +
+            ": tables tanist_commit (what was discarded), tanist_row (each value that "
+            "differs, as it was here and as it is now) and tanist_page (the same, page by "
+            "page; in_rows = 0: only there)",
+        options.json);
 }
 
 }  // namespace tanist

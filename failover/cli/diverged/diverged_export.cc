@@ -3,9 +3,9 @@
 
 #include "failover/cli/diverged/diverged_read.h"
 #include "failover/cli/diverged/diverged_rows.h"
-#include "failover/cli/log_cipher_of.h"
 #include "replicator/base/bytes.h"
 #include "replicator/log/log.h"
+#include "replicator/members/log_key.h"
 #include "replicator/os/file.h"
 #include "replicator/sqlite/sqlite_handle.h"
 #include "replicator/sync/page_reader.h"

@@ -39,17 +39,15 @@ void print_findings(const Findings& findings) {
 
 }  // namespace
 
-int run_doctor(const DoctorOptions& options) {
-    const Layout layout(options.db);
+Exit run_doctor(const Options& options) {
+    const Layout layout(options.target);
     if (!path_exists(layout.db)) {
-        return print_error({Errc::not_found, layout.named() + " does not exist"}, options.json);
+        return Error{Errc::not_found, layout.named() + " does not exist"};
     }
     // Before this process opens the database itself, and while root can see every process.
     Findings processes;
     find_processes(layout, processes);
-    if (Status entered = enter_place(options.db); !entered) {
-        return print_error(entered.error(), options.json);
-    }
+    TANIST_TRY(enter_place(options.target));
     Findings findings;
     find_sqlite_version(findings);
     find_place(layout, findings);

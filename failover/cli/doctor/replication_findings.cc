@@ -1,7 +1,6 @@
 #include <algorithm>
 
 #include "failover/cli/doctor/findings.h"
-#include "failover/cli/log_cipher_of.h"
 #include "failover/cli/node_command.h"
 #include "failover/cli/output.h"
 #include "replicator/archive/plan.h"
