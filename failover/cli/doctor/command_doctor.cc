@@ -22,12 +22,6 @@ const char* name_of(FindingLevel level) {
     return "?";
 }
 
-size_t count(const Findings& findings, FindingLevel level) {
-    return static_cast<size_t>(
-        std::count_if(findings.begin(), findings.end(),
-                      [&](const Finding& finding) { return finding.level == level; }));
-}
-
 void print_findings(const Findings& findings) {
     for (const Finding& finding : findings) {
         std::string level = name_of(finding.level);
@@ -62,10 +56,9 @@ Exit run_doctor(const Options& options) {
                    findings.end());
     find_replication(layout, findings);
     for (const GroupProblem& problem : read_group_problems(layout))
-        findings.push_back(
-            {"group", FindingLevel::fail, problem.sentence, "the daemon tries again each second"});
-    const size_t failures = count(findings, FindingLevel::fail);
-    const size_t warnings = count(findings, FindingLevel::warn);
+        findings.fails("group", problem.sentence, "the daemon tries again each second");
+    const size_t failures = std::ranges::count(findings, FindingLevel::fail, &Finding::level);
+    const size_t warnings = std::ranges::count(findings, FindingLevel::warn, &Finding::level);
     if (options.json) {
         Json list = Json::array();
         for (const Finding& finding : findings) {

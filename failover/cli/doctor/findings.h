@@ -17,7 +17,18 @@ struct Finding {
     std::string sentence;
     std::string remedy;  // "" for ok
 };
-using Findings = std::vector<Finding>;
+
+struct Findings : std::vector<Finding> {
+    void passes(std::string check, std::string sentence) {
+        push_back({std::move(check), FindingLevel::ok, std::move(sentence), ""});
+    }
+    void warns(std::string check, std::string sentence, std::string remedy) {
+        push_back({std::move(check), FindingLevel::warn, std::move(sentence), std::move(remedy)});
+    }
+    void fails(std::string check, std::string sentence, std::string remedy) {
+        push_back({std::move(check), FindingLevel::fail, std::move(sentence), std::move(remedy)});
+    }
+};
 
 // sqlite_findings.cc
 void find_sqlite_version(Findings& findings);
@@ -29,9 +40,5 @@ void find_place(const Layout& layout, Findings& findings);
 void find_processes(const Layout& layout, Findings& findings);
 // replication_findings.cc: node, engine, replicas, log.
 void find_replication(const Layout& layout, Findings& findings);
-
-// A sentence about the known WAL bug if this version has it, else "". Pure.
-std::string wal_reset_bug(int version);
-std::string checksum_bug(int version);
 
 }  // namespace tanist

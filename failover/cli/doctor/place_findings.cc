@@ -20,17 +20,11 @@ void find_directory(const Layout& layout, Findings& findings) {
     // Creates a file to find out, because permissions, read-only mounts and quotas all count.
     const std::string probe = directory + "/.tanist-doctor";
     Result<File> made = File::open(probe, File::Mode::create_new);
-    if (made) {
-        Status removed = remove_path(probe);
-        if (removed) {
-            findings.push_back({"directory", FindingLevel::ok, directory + " is writable", ""});
-            return;
-        }
-    }
-    findings.push_back({"directory", FindingLevel::fail,
-                        directory + " is not writable: " +
-                            (made ? "a file cannot be removed" : made.error().message),
-                        "let the user of the application and of tanistd write there"});
+    if (made && remove_path(probe)) return findings.passes("directory", directory + " is writable");
+    findings.fails("directory",
+                   directory + " is not writable: " +
+                       (made ? "a file cannot be removed" : made.error().message),
+                   "let the user of the application and of tanistd write there");
 }
 
 void find_untrusted_files(const Layout& layout, Findings& findings) {
@@ -45,35 +39,30 @@ void find_untrusted_files(const Layout& layout, Findings& findings) {
             continue;
         const Result<File> file = File::open(at->path(), File::Mode::read);
         if (file || file.error().code == Errc::not_found) continue;
-        findings.push_back({"directory", FindingLevel::fail, file.error().message,
-                            "chown -R --reference=" + layout.db + " " + layout.directory +
-                                " && chmod -R go-w " + layout.directory});
+        findings.fails("directory", file.error().message,
+                       "chown -R --reference=" + layout.db + " " + layout.directory +
+                           " && chmod -R go-w " + layout.directory);
         return;
     }
 }
 
 void find_space(const Layout& layout, Findings& findings) {
     Result<uint64_t> free = free_bytes(directory_of(layout.db));
-    if (!free) {
-        findings.push_back({"disk space", FindingLevel::warn, free.error().message, "look there"});
-        return;
-    }
+    if (!free) return findings.warns("disk space", free.error().message, "look there");
     Result<Settings> settings = read_settings(layout.settings());
     const uint64_t wanted = settings ? settings->log_bytes_max + settings->wal_bytes_max : 0;
     const std::string sentence = say_bytes(*free) + " free";
     if (*free < kFreeBytesLeast) {
-        findings.push_back({"disk space", FindingLevel::fail, sentence, "make room"});
+        findings.fails("disk space", sentence, "make room");
     } else if (*free < wanted) {
-        findings.push_back(
-            {"disk space", FindingLevel::warn,
-             sentence + ", less than log and WAL may take (" + say_bytes(wanted) + ")",
-             "make room, or lower log_bytes_max in " + layout.settings()});
+        findings.warns("disk space",
+                       sentence + ", less than log and WAL may take (" + say_bytes(wanted) + ")",
+                       "make room, or lower log_bytes_max in " + layout.settings());
     } else {
-        findings.push_back({"disk space", FindingLevel::ok, sentence, ""});
+        findings.passes("disk space", sentence);
     }
     if (!settings) {
-        findings.push_back(
-            {"settings", FindingLevel::fail, settings.error().message, "correct that line"});
+        findings.fails("settings", settings.error().message, "correct that line");
     }
 }
 
@@ -85,11 +74,11 @@ void find_literal_uris(const Layout& layout, Findings& findings) {
     if (!names) return;
     for (const std::string& name : *names) {
         if (!name.starts_with(stem) || name.ends_with("-wal") || name.ends_with("-shm")) continue;
-        findings.push_back({"URI", FindingLevel::fail,
-                            "a program that does not read URIs wrote to a file named \"" + name +
-                                "\" and not to the database",
-                            "let that program open " + layout.db +
-                                " without parameters, and check that file's contents"});
+        findings.fails("URI",
+                       "a program that does not read URIs wrote to a file named \"" + name +
+                           "\" and not to the database",
+                       "let that program open " + layout.db +
+                           " without parameters, and check that file's contents");
     }
 }
 
@@ -98,23 +87,22 @@ void find_literal_uris(const Layout& layout, Findings& findings) {
 void find_place(const Layout& layout, Findings& findings) {
     const std::string unsafe = why_file_system_is_unsafe(layout.db);
     if (unsafe.empty()) {
-        findings.push_back({"file system", FindingLevel::ok, "local", ""});
+        findings.passes("file system", "local");
     } else {
-        findings.push_back({"file system", FindingLevel::fail, unsafe,
-                            "move the database to a local file system"});
+        findings.fails("file system", unsafe, "move the database to a local file system");
     }
     if (std::string hidden = why_commits_are_hidden(layout.db); !hidden.empty()) {
-        findings.push_back({"side files", FindingLevel::fail, hidden, "as it says"});
+        findings.fails("side files", hidden, "as it says");
     }
     find_literal_uris(layout, findings);
     find_directory(layout, findings);
     find_untrusted_files(layout, findings);
     find_space(layout, findings);
     if (!FileWatch().works()) {
-        findings.push_back({"inotify", FindingLevel::warn,
-                            "commits of programs without the extension are captured some "
-                            "milliseconds later",
-                            FileWatch::why_none()});
+        findings.warns("inotify",
+                       "commits of programs without the extension are captured some "
+                       "milliseconds later",
+                       FileWatch::why_none());
     }
 }
 

@@ -202,10 +202,7 @@ void find_processes(const Layout& layout, Findings& findings) {
     size_t seen = 0;
     for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
         const std::string number = at->path().filename().string();
-        if (!std::all_of(number.begin(), number.end(),
-                         [](char c) { return c >= '0' && c <= '9'; })) {
-            continue;
-        }
+        if (number.find_first_not_of("0123456789") != std::string::npos) continue;
         Program program;
         look_at_files(at->path(), layout, program);
         if (!program.opens) continue;
@@ -216,12 +213,10 @@ void find_processes(const Layout& layout, Findings& findings) {
     }
     const std::string foreign = find_foreign_writers(layout.db);
     if (!foreign.empty()) {
-        findings.push_back({"processes", FindingLevel::fail,
-                            describe_foreign_writers(layout.db, foreign),
-                            "end that program, or let it use the same path and locks"});
+        findings.fails("processes", describe_foreign_writers(layout.db, foreign),
+                       "end that program, or let it use the same path and locks");
     } else if (seen == 0) {
-        findings.push_back({"processes", FindingLevel::ok,
-                            "none that can be seen from here has the database open", ""});
+        findings.passes("processes", "none that can be seen from here has the database open");
     }
 }
 

@@ -14,6 +14,27 @@ std::string say_version(int version) {
            std::to_string(version % 1000);
 }
 
+constexpr int version_of(int major, int minor, int patch) {
+    return major * 1'000'000 + minor * 1000 + patch;
+}
+
+// A sentence about the bug if this version has it, else "".
+// Fixed in 3.51.3, and in 3.44.6 and 3.50.7 for those branches.
+std::string wal_reset_bug(int version) {
+    if (version < version_of(3, 7, 0) || version >= version_of(3, 51, 3)) return "";
+    if (version >= version_of(3, 44, 6) && version < version_of(3, 45, 0)) return "";
+    if (version >= version_of(3, 50, 7) && version < version_of(3, 51, 0)) return "";
+    return "can lose commits when one process restarts the WAL while another checkpoints it (the "
+           "WAL-reset bug)";
+}
+
+// Seen in 3.43.2, 3.47.0 and 3.49.2, gone in 3.51.1.
+std::string checksum_bug(int version) {
+    if (version < version_of(3, 43, 0) || version >= version_of(3, 51, 1)) return "";
+    return "can write a commit without a valid checksum after a savepoint was rolled back in a "
+           "transaction larger than the cache; such a commit is gone after a crash";
+}
+
 struct Answer {
     int rc = SQLITE_OK;
     std::string text;
@@ -35,32 +56,30 @@ Answer ask(sqlite3* db, const char* sql) {
 
 void find_journal_mode(const std::string& db, const std::string& mode, Findings& findings) {
     if (mode == "wal") {
-        findings.push_back({"journal mode", FindingLevel::ok, "WAL", ""});
+        findings.passes("journal mode", "WAL");
     } else {
-        findings.push_back({"journal mode", FindingLevel::fail,
-                            "is " + mode + "; only a database in WAL mode can be replicated",
-                            "tanist init " + db});
+        findings.fails("journal mode",
+                       "is " + mode + "; only a database in WAL mode can be replicated",
+                       "tanist init " + db);
     }
 }
 
 void find_settings_of_database(sqlite3* db, Findings& findings) {
     const std::string page_bytes = ask(db, "PRAGMA page_size").text;
-    findings.push_back({"page size", FindingLevel::ok, page_bytes + " bytes", ""});
+    findings.passes("page size", page_bytes + " bytes");
     const std::string mode = ask(db, "PRAGMA auto_vacuum").text;
     const int vacuum = std::atoi(mode.c_str());
     if (vacuum == 1) {
-        findings.push_back({"auto_vacuum", FindingLevel::warn,
-                            "is FULL: each commit that frees pages moves others, and all of them "
-                            "travel to the replicas",
-                            "PRAGMA auto_vacuum = INCREMENTAL, if the traffic matters"});
+        findings.warns("auto_vacuum",
+                       "is FULL: each commit that frees pages moves others, and all of them "
+                       "travel to the replicas",
+                       "PRAGMA auto_vacuum = INCREMENTAL, if the traffic matters");
     } else {
-        findings.push_back(
-            {"auto_vacuum", FindingLevel::ok, vacuum == 2 ? "INCREMENTAL" : "NONE", ""});
+        findings.passes("auto_vacuum", vacuum == 2 ? "INCREMENTAL" : "NONE");
     }
-    findings.push_back({"busy_timeout", FindingLevel::ok,
-                        "belongs to each connection and cannot be seen from here; 2000 ms or more "
-                        "lets an application wait out the engine's short locks",
-                        ""});
+    findings.passes("busy_timeout",
+                    "belongs to each connection and cannot be seen from here; 2000 ms or more "
+                    "lets an application wait out the engine's short locks");
 }
 
 // Replicas and a fenced primary have the read-only mark on purpose.
@@ -69,10 +88,10 @@ void find_mark(const Layout& layout, Findings& findings) {
     if (node && node->role != Role::primary) return;
     const Result<bool> marked = is_marked_read_only(linked_sqlite(), layout.db);
     if (!marked || !*marked) return;
-    findings.push_back({"read-only mark", FindingLevel::fail,
-                        "the database is a copy of a replica or of a fenced one: SQLite refuses "
-                        "every write to it",
-                        "tanist init " + layout.db});
+    findings.fails("read-only mark",
+                   "the database is a copy of a replica or of a fenced one: SQLite refuses "
+                   "every write to it",
+                   "tanist init " + layout.db);
 }
 
 }  // namespace
@@ -83,18 +102,17 @@ void find_sqlite_version(Findings& findings) {
     const std::string reset = wal_reset_bug(version);
     const std::string checksum = checksum_bug(version);
     if (!reset.empty()) {
-        findings.push_back({"SQLite version", FindingLevel::warn, name + " " + reset,
-                            "open the database only with the extension loaded, which prevents it, "
-                            "or use SQLite 3.51.3 or later"});
+        findings.warns("SQLite version", name + " " + reset,
+                       "open the database only with the extension loaded, which prevents it, "
+                       "or use SQLite 3.51.3 or later");
     }
     if (!checksum.empty()) {
-        findings.push_back({"SQLite version", FindingLevel::warn, name + " " + checksum,
-                            "use SQLite 3.51.3 or later, or a cache_size larger than your "
-                            "transactions"});
+        findings.warns("SQLite version", name + " " + checksum,
+                       "use SQLite 3.51.3 or later, or a cache_size larger than your "
+                       "transactions");
     }
     if (reset.empty() && checksum.empty()) {
-        findings.push_back(
-            {"SQLite version", FindingLevel::ok, name + " has no known WAL bug", ""});
+        findings.passes("SQLite version", name + " has no known WAL bug");
     }
 }
 
@@ -109,21 +127,20 @@ void find_database(const Layout& layout, Findings& findings) {
         rc = read.rc;
     }
     if (rc == SQLITE_OK) {
-        findings.push_back({"locking mode", FindingLevel::ok, "nobody holds it EXCLUSIVE", ""});
+        findings.passes("locking mode", "nobody holds it EXCLUSIVE");
         find_journal_mode(layout.db, ask(db, "PRAGMA journal_mode").text, findings);
         find_settings_of_database(db, findings);
     } else if ((rc & 0xff) == SQLITE_BUSY) {
-        findings.push_back({"locking mode", FindingLevel::fail,
-                            "another process holds an exclusive lock on the database",
-                            "take PRAGMA locking_mode=EXCLUSIVE out of the application"});
+        findings.fails("locking mode", "another process holds an exclusive lock on the database",
+                       "take PRAGMA locking_mode=EXCLUSIVE out of the application");
     } else if ((rc & 0xff) == SQLITE_NOTADB) {
-        findings.push_back({"database", FindingLevel::fail, not_a_database(layout.db),
-                            "check the path; restore a backup if it is damaged"});
+        findings.fails("database", not_a_database(layout.db),
+                       "check the path; restore a backup if it is damaged");
     } else {
         const std::string reason = db != nullptr ? api.errmsg(db) : "out of memory";
-        findings.push_back({"database", FindingLevel::fail, "cannot be read: " + reason,
-                            "check the path and its permissions; restore a backup if it is "
-                            "damaged"});
+        findings.fails("database", "cannot be read: " + reason,
+                       "check the path and its permissions; restore a backup if it is "
+                       "damaged");
     }
     api.close(db);
     if (rc == SQLITE_OK) find_mark(layout, findings);
