@@ -1,7 +1,10 @@
+// Shows the directories in which a node saved the commits that a failover discarded. Layout:
+// replicator/peer/local/diverged_tail.h.
 #include <algorithm>
 
-#include "failover/cli/diverged/diverged_read.h"
+#include "failover/cli/diverged/diverged_export.h"
 #include "failover/cli/groups.h"
+#include "replicator/config/toml_text.h"
 #include "replicator/log/log.h"
 #include "replicator/members/log_key.h"
 #include "replicator/os/clock.h"
@@ -10,34 +13,61 @@
 namespace tanist {
 namespace {
 
-Json facts_json(const DivergedFacts& facts) {
-    return {{"name", facts.name},
-            {"common", facts.common},
-            {"common_proved", facts.common_proved},
-            {"end", facts.end},
-            {"commits", facts.commits},
-            {"bytes", facts.bytes},
-            {"saved_unix_ns", facts.saved_unix_ns},
-            {"primary", facts.primary},
-            {"primary_epoch", facts.primary_epoch}};
+// A field that the file lacks keeps its value here. The others are not shown.
+Result<Json> read_facts(const std::string& path, const std::string& name) {
+    const Result<std::vector<TomlEntry>> entries = read_toml(path);
+    if (!entries) return entries.error();
+    Json facts{{"name", name},       {"common", ""},  {"common_proved", true},
+               {"end", ""},          {"commits", 0},  {"bytes", 0},
+               {"saved_unix_ns", 0}, {"primary", ""}, {"primary_epoch", 0}};
+    for (const TomlEntry& entry : *entries) {
+        const Json value = std::visit([](const auto& one) { return Json(one); }, entry.value);
+        if (entry.key == "version" && value != 1)
+            return Error{Errc::version,
+                         path + " has version " + value.dump() + ", this Tanist knows version 1"};
+        if (facts.contains(entry.key) && facts[entry.key].type() == value.type())
+            facts[entry.key] = value;
+    }
+    return facts;
+}
+
+// The oldest first.
+Result<std::vector<Json>> read_diverged(const Layout& layout) {
+    std::vector<Json> all;
+    if (!path_exists(layout.diverged())) return all;
+    const Result<std::vector<std::string>> names = list_directory(layout.diverged());
+    if (!names) return names.error();
+    for (const std::string& name : *names) {
+        const std::string path = layout.diverged() + "/" + name + "/facts";
+        if (!path_exists(path)) continue;  // the saving was interrupted and will be repeated
+        const Result<Json> facts = read_facts(path, name);
+        if (!facts) return facts.error();
+        all.push_back(*facts);
+    }
+    std::ranges::sort(all, {},
+                      [](const Json& facts) { return facts["saved_unix_ns"].get<int64_t>(); });
+    return all;
+}
+
+std::string log_of(const Options& options) {
+    return Layout(options.target).diverged() + "/" + options.name + "/log";
 }
 
 std::string say_age(int64_t unix_ns) {
     return say_seconds(static_cast<double>(unix_now_ns() - unix_ns) / 1e9) + " ago";
 }
 
-Result<DivergedFacts> find(const Options& options) {
+Result<Json> find(const Options& options) {
     if (Layout(options.target).is_group())
         return invalid(
             "a group saves whole databases, which SQLite and sqldiff read; see: tanist diverged "
             "list " +
             options.target);
-    Result<std::vector<DivergedFacts>> all = read_diverged(Layout(options.target));
+    Result<std::vector<Json>> all = read_diverged(Layout(options.target));
     if (!all) return std::move(all).error();
-    auto found = std::find_if(all->begin(), all->end(), [&](const DivergedFacts& facts) {
-        return facts.name == options.name;
-    });
-    if (found != all->end()) return *found;
+    for (const Json& facts : *all) {
+        if (facts["name"] == options.name) return facts;
+    }
     return Error{Errc::not_found, "nothing is saved under the name " + options.name +
                                       "; see: tanist diverged list " + options.target};
 }
@@ -46,32 +76,30 @@ Result<DivergedFacts> find(const Options& options) {
 
 Exit run_diverged_list(const Options& options) {
     if (Layout(options.target).is_group()) return list_saved_databases(options);
-    Result<std::vector<DivergedFacts>> all = read_diverged(Layout(options.target));
+    Result<std::vector<Json>> all = read_diverged(Layout(options.target));
     if (!all) return all.error();
-    Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {
         {"NAME", "COMMITS", "SIZE", "AFTER", "SAVED", "DISCARDED BY"}};
-    for (const DivergedFacts& facts : *all) {
-        list.push_back(facts_json(facts));
-        rows.push_back({facts.name, std::to_string(facts.commits), say_bytes(facts.bytes),
-                        facts.common, say_age(facts.saved_unix_ns), facts.primary});
+    for (const Json& facts : *all) {
+        rows.push_back({facts["name"], facts["commits"].dump(), say_bytes(facts["bytes"]),
+                        facts["common"], say_age(facts["saved_unix_ns"]), facts["primary"]});
     }
     return print_done(
-        {{"database", Layout(options.target).db}, {"diverged", list}},
+        {{"database", Layout(options.target).db}, {"diverged", *all}},
         all->empty() ? "No commits of this node were discarded by a failover." : table(rows),
         options.json);
 }
 
 Exit run_diverged_show(const Options& options) {
-    Result<DivergedFacts> facts = find(options);
+    Result<Json> facts = find(options);
     if (!facts) return facts.error();
     Json commits = Json::array();
     std::vector<std::vector<std::string>> rows = {{"POSITION", "PAGES", "WRITTEN"}};
-    const std::string directory = Layout(options.target).diverged() + "/" + facts->name + "/log";
-    auto cipher = log_cipher_of(directory);
+    auto cipher = log_cipher_of(log_of(options));
     if (!cipher) return cipher.error();
     Result<LogWalk> walk = walk_log(
-        directory, *cipher, false, [&](const std::string&, uint64_t, const RecordHeader& record) {
+        log_of(options), *cipher, false,
+        [&](const std::string&, uint64_t, const RecordHeader& record) {
             if (record.kind == RecordKind::abort && !commits.empty()) {
                 commits.erase(commits.size() - 1);
                 rows.pop_back();
@@ -85,24 +113,22 @@ Exit run_diverged_show(const Options& options) {
             return true;
         });
     if (!walk) return walk.error();
-    Json json = facts_json(*facts);
-    json["list"] = commits;
+    (*facts)["list"] = commits;
     const char* doubt =
         "\nThe two logs had no record in common, so the whole database was saved. The primary may "
         "have some or all of its commits.";
-    return print_done(json, table(rows) + (facts->common_proved ? "" : doubt), options.json);
+    return print_done(*facts, table(rows) + ((*facts)["common_proved"] ? "" : doubt), options.json);
 }
 
 Exit run_diverged_export(const Options& options) {
-    Result<DivergedFacts> facts = find(options);
+    Result<Json> facts = find(options);
     if (!facts) return facts.error();
     if (path_exists(options.out))
         return invalid(options.out + " exists already; name another file");
-    TANIST_TRY(export_diverged(Layout(options.target), *facts, options.out));
-    Json json = facts_json(*facts);
-    json["out"] = options.out;
+    TANIST_TRY(export_diverged(Layout(options.target), log_of(options), options.out));
+    (*facts)["out"] = options.out;
     return print_done(
-        json,
+        *facts,
         options.out +
             ": tables tanist_commit (what was discarded), tanist_row (each value that "
             "differs, as it was here and as it is now) and tanist_page (the same, page by "

@@ -1,7 +1,7 @@
-// Writes a diverged tail as a SQLite database, for people with the sqlite3 shell.
+#include "failover/cli/diverged/diverged_export.h"
+
 #include <map>
 
-#include "failover/cli/diverged/diverged_read.h"
 #include "failover/cli/diverged/diverged_rows.h"
 #include "replicator/base/bytes.h"
 #include "replicator/log/log.h"
@@ -23,15 +23,14 @@ constexpr size_t kReservedBytesAt = 20;  // offset in page 1
 constexpr size_t kEncodingAt = 56;
 constexpr uint32_t kUtf8 = 1;
 
-std::string blob(ByteView bytes) { return "x'" + hex(bytes.data(), bytes.size()) + "'"; }
-
 // The place of a page's last image in the log of the tail.
 struct LastImage {
     RecordHeader record;
     uint32_t index = 0;
 };
+using LastImages = std::map<uint32_t, LastImage>;
 
-Status note_pages(LogReader& log, const RecordHeader& record, std::map<uint32_t, LastImage>& last) {
+Status note_pages(LogReader& log, const RecordHeader& record, LastImages& last) {
     Bytes numbers(size_t{record.page_count} * 4);
     TANIST_TRY(log.read(record.lsn, kRecordHeaderBytes, numbers));
     Result<std::vector<Pgno>> pages = decode_page_list(record, numbers);
@@ -40,7 +39,7 @@ Status note_pages(LogReader& log, const RecordHeader& record, std::map<uint32_t,
     return ok_status();
 }
 
-Status write_commits(SqliteHandle& out, Log& tail, std::map<uint32_t, LastImage>& last) {
+Status write_commits(SqliteHandle& out, Log& tail, LastImages& last) {
     const std::unique_ptr<LogReader> log = tail.reader();
     for (Lsn lsn = tail.base().position.lsn.next(); lsn <= tail.end().position.lsn;
          lsn = lsn.next()) {
@@ -58,8 +57,6 @@ Status write_commits(SqliteHandle& out, Log& tail, std::map<uint32_t, LastImage>
     }
     return ok_status();
 }
-
-using LastImages = std::map<uint32_t, LastImage>;
 
 // Both histories: `here` with the discarded commits, `now` as in the present database.
 class TwoHistories {
@@ -157,8 +154,7 @@ Status write_rows(SqliteHandle& out, const TwoHistories& pages, const LastImages
                   std::set<uint32_t>& understood) {
     const auto first = pages.here(1);
     if (!first || first->size() < 100) return ok_status();
-    ByteReader encoding(ByteView(*first).subspan(kEncodingAt + 3, 1));
-    if (encoding.u8() != kUtf8) return ok_status();  // other encodings: pages only
+    if ((*first)[kEncodingAt + 3] != kUtf8) return ok_status();  // other encodings: pages only
     const auto usable = static_cast<uint32_t>(first->size()) - (*first)[kReservedBytesAt];
     std::set<uint32_t> changed;
     for (const auto& [pgno, image] : last) changed.insert(pgno);
@@ -187,16 +183,16 @@ Status write_pages(SqliteHandle& out, const TwoHistories& pages, const LastImage
         if (here == now) continue;
         TANIST_TRY(out.run("INSERT INTO tanist_page VALUES(" + std::to_string(pgno) + "," +
                            std::to_string(image.record.lsn.value) + "," +
-                           std::to_string(understood.count(pgno)) + "," + blob(*here) + "," +
-                           (now ? blob(*now) : "NULL") + ")"));
+                           std::to_string(understood.count(pgno)) + "," + sql_literal(*here) + "," +
+                           (now ? sql_literal(*now) : "NULL") + ")"));
     }
     return ok_status();
 }
 
 }  // namespace
 
-Status export_diverged(const Layout& layout, const DivergedFacts& facts, const std::string& path) {
-    const std::string directory = layout.diverged() + "/" + facts.name + "/log";
+Status export_diverged(const Layout& layout, const std::string& directory,
+                       const std::string& path) {
     auto cipher = log_cipher_of(directory);
     if (!cipher) return std::move(cipher).error();
     LogOptions log_options;

@@ -8,8 +8,7 @@ namespace {
 constexpr size_t kSchemaColumns = 5;  // type, name, tbl_name, rootpage, sql
 
 const TableShape* shape_of(const RowSide& side, const std::string& name) {
-    const auto found = std::find_if(side.tables.begin(), side.tables.end(),
-                                    [&](const TableShape& shape) { return shape.name == name; });
+    const auto found = std::ranges::find(side.tables, name, &TableShape::name);
     return found == side.tables.end() ? nullptr : &*found;
 }
 
@@ -22,29 +21,18 @@ SqlValue column_of(const SqlRow* row, const TableShape& shape, size_t column, in
     return value;
 }
 
-class TableComparison {
-  public:
-    TableComparison(const TableShape& shape, RowComparison& out) : shape_(shape), out_(out) {}
-
-    void differ(int64_t rowid, const SqlRow* here, const SqlRow* now) {
-        const char* kind = here == nullptr ? "only now" : now == nullptr ? "only here" : "changed";
-        for (size_t i = 0; i < shape_.columns.size(); ++i) {
-            SqlValue old_value = column_of(here, shape_, i, rowid);
-            SqlValue new_value = column_of(now, shape_, i, rowid);
-            if (here != nullptr && now != nullptr && old_value == new_value) continue;
-            out_.differences.push_back({shape_.name, rowid, shape_.columns[i], kind,
-                                        std::move(old_value), std::move(new_value)});
-        }
-    }
-
-  private:
-    const TableShape& shape_;
-    RowComparison& out_;
-};
-
 void compare_table(const TableShape& shape, const TableTree* here, const TableTree* now,
                    const std::set<uint32_t>& changed, RowComparison& out) {
-    TableComparison comparison(shape, out);
+    const auto differ = [&](int64_t rowid, const SqlRow* old_row, const SqlRow* new_row) {
+        const char* kind = !old_row ? "only now" : !new_row ? "only here" : "changed";
+        for (size_t i = 0; i < shape.columns.size(); ++i) {
+            SqlValue old_value = column_of(old_row, shape, i, rowid);
+            SqlValue new_value = column_of(new_row, shape, i, rowid);
+            if (old_row != nullptr && new_row != nullptr && old_value == new_value) continue;
+            out.differences.push_back({shape.name, rowid, shape.columns[i], kind,
+                                       std::move(old_value), std::move(new_value)});
+        }
+    };
     SqlRows old_rows;
     SqlRows new_rows;
     std::set<uint32_t> present;
@@ -52,13 +40,13 @@ void compare_table(const TableShape& shape, const TableTree* here, const TableTr
     if (now != nullptr) new_rows = now->rows(&changed, present);
     for (const auto& [rowid, row] : old_rows) {
         const auto other = now != nullptr ? now->find(rowid) : std::nullopt;
-        if (!other || *other != row) comparison.differ(rowid, &row, other ? &*other : nullptr);
+        if (!other || *other != row) differ(rowid, &row, other ? &*other : nullptr);
     }
     for (const auto& [rowid, row] : new_rows) {
         if (old_rows.count(rowid) != 0) continue;
         // The row may be on a leaf that the tail did not change.
         const auto other = here != nullptr ? here->find(rowid) : std::nullopt;
-        if (!other || *other != row) comparison.differ(rowid, other ? &*other : nullptr, &row);
+        if (!other || *other != row) differ(rowid, other ? &*other : nullptr, &row);
     }
 }
 

@@ -1,0 +1,13 @@
+// Writes a diverged tail as a SQLite database, for people with the sqlite3 shell.
+#pragma once
+
+#include "replicator/base/result.h"
+#include "replicator/os/layout.h"
+
+namespace tanist {
+
+// Writes the commits of the log in `directory` and their page images into a new database, beside
+// the present content of those pages.
+Status export_diverged(const Layout& layout, const std::string& directory, const std::string& path);
+
+}  // namespace tanist
