@@ -3,51 +3,113 @@
 #include "replicator/node/command_answer.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/random.h"
+#include "replicator/peer/membership.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
+
+constexpr Nanos kAdminWait = std::chrono::seconds(10);
+
+std::string dump(const Json& json) {
+    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+}
 
 std::string name_of(const MemberList& list, const NodeKey& key) {
     const Member* node = list.node_of(key);
     return "operator " + (node == nullptr ? "?" : node->name) + ", key " + to_string(key);
 }
 
+Json membership_after(const Layout& layout, const OperatorCommand& command) {
+    const Status done = change_membership(layout, command);
+    const Result<std::string> membership = done ? membership_json(layout) : done.error();
+    Json json = membership ? success() : failure(membership.error());
+    if (membership) json.update(Json::parse(*membership));
+    return json;
+}
+
 }  // namespace
 
 void AdminCommands::start() {
-    auto admin = AdminServer::start(layout_.directory,
-                                    {.status = [this] { return status_json(layout_); },
-                                     .command =
-                                         [this](std::string json, AdminServer::Answer answer) {
-                                             auto command = parse_operator_command(json);
-                                             if (!command)
-                                                 return answer(dump(failure(command.error())));
-                                             begin(std::move(command).value(), std::move(answer));
-                                         }});
-    if (admin) {
-        admin_ = std::move(admin).value();
-    } else {
-        note(NoteLevel::warning, "no commands are taken", {{"reason", admin.error().message}});
-    }
+    if (const Status opened = open_socket(); !opened)
+        note(NoteLevel::warning, "no commands are taken", {{"reason", opened.error().message}});
+}
+
+// The endpoint's text is valid only while the endpoint lives.
+Status AdminCommands::open_socket() {
+    auto endpoint = AdminEndpoint::in(layout_.directory);
+    auto link = endpoint ? Link::create() : endpoint.error();
+    if (!link) return link.error();
+    TANIST_TRY((*link)->bind(endpoint->text()));
+    TANIST_TRY(make_private(AdminEndpoint::path_in(layout_.directory)));
+    socket_thread_ =
+        std::thread([this, kept = *std::move(endpoint), bound = *std::move(link)]() mutable {
+            serve_socket(*bound);
+            bound.reset();
+        });
+    return ok_status();
 }
 
 void AdminCommands::stop() {
-    admin_.reset();
-    membership_.stop();
+    to_socket_->close();
+    if (socket_thread_.joinable()) socket_thread_.join();
+    about_members_.close();
+    std::call_once(members_begun_, [] {});  // prevents a later start of the thread
+    if (members_thread_.joinable()) members_thread_.join();
+}
+
+void AdminCommands::serve_socket(Link& link) {
+    while (!to_socket_->closed()) {
+        link.wait({to_socket_->fd()}, kAdminWait);
+        send_replies(link, *to_socket_);
+        while (auto incoming = link.receive()) {
+            const auto envelope = decode_envelope(incoming->envelope);
+            auto body =
+                envelope ? decode_body(*envelope, incoming->body.bytes()) : envelope.error();
+            if (!body) continue;
+            if (std::holds_alternative<StatusAsk>(*body)) {
+                to_socket_->put(
+                    {incoming->from, envelope->session, StatusText{status_json(layout_)}});
+            } else if (const auto* command = std::get_if<Command>(&*body)) {
+                begin(parse_operator_command(command->json),
+                      answer_by(to_socket_, incoming->from, envelope->session));
+            }
+        }
+    }
+}
+
+void AdminCommands::send_replies(Link& link, Mailbox<Reply>& replies) {
+    for (Reply& reply : replies.take())
+        send_message(link, reply.to, reply.session, Epoch{}, std::move(reply.body));
+}
+
+node_order::Answer AdminCommands::answer_by(const Replies& replies, LinkId to, uint64_t session) {
+    return [=](const Json& json) { replies->put({to, session, CommandResult{dump(json)}}); };
 }
 
 // Commands about members only change files, so the node thread need not wait for them.
-void AdminCommands::begin(OperatorCommand command, AdminServer::Answer answer) {
-    if (is_about_members(command.kind)) return membership_.put(std::move(command), answer);
-    orders_.put(node_order::Command{std::move(command), std::move(answer)});
+void AdminCommands::begin(Result<OperatorCommand> command, node_order::Answer answer) {
+    if (!command) return answer(failure(command.error()));
+    node_order::Command order{*std::move(command), std::move(answer)};
+    if (!is_about_members(order.asked.kind)) return orders_.put(std::move(order));
+    std::call_once(members_begun_,
+                   [this] { members_thread_ = std::thread([this] { change_members(); }); });
+    about_members_.put(std::move(order));
+}
+
+void AdminCommands::change_members() {
+    while (!about_members_.closed()) {
+        for (const node_order::Command& command : about_members_.wait(kAdminWait)) {
+            if (about_members_.closed()) return;
+            changes_members_.store(true);
+            command.answer(membership_after(layout_, command.asked));
+            changes_members_.store(false);
+        }
+    }
 }
 
 void AdminCommands::take(const Incoming& incoming, uint64_t session, const Command& asked) {
-    AdminServer::Answer answer = [to = incoming.from, session,
-                                  answers = answers_](std::string json) {
-        answers->put({to, session, CommandResult{std::move(json)}});
-    };
+    const node_order::Answer answer = answer_by(to_network_, incoming.from, session);
     auto command = parse_operator_command(asked.json);
     const NodeKey& key = incoming.caller.node;
     if (command && command->kind == OperatorCommand::Kind::ticket) {
@@ -55,13 +117,12 @@ void AdminCommands::take(const Incoming& incoming, uint64_t session, const Comma
         random_bytes(number.data(), number.size());
         Json given = success();
         given["ticket"] = tickets_.give(key, number, boot_now());
-        return answer(dump(given));
+        return answer(given);
     }
     if (!rate_.takes(key, boot_now())) {
-        return answer(
-            dump(failure({Errc::refused,
-                          "this key has given too many commands, so nothing was done; it may "
-                          "give two a minute from now on"})));
+        return answer(failure({Errc::refused,
+                               "this key has given too many commands, so nothing was done; it may "
+                               "give two a minute from now on"}));
     }
     if (command && !tickets_.take(key, command->ticket, boot_now())) {
         audit_outcome(layout_, to_string(command->kind), layout_.db,
@@ -70,9 +131,8 @@ void AdminCommands::take(const Incoming& incoming, uint64_t session, const Comma
         command = Error{Errc::refused,
                         "the command came twice or too late, so nothing was done; give it again"};
     }
-    if (!command) return answer(dump(failure(command.error())));
-    command->who = name_of(keys_.list(), key);
-    begin(std::move(command).value(), std::move(answer));
+    if (command) command->who = name_of(keys_.list(), key);
+    begin(std::move(command), answer);
 }
 
 }  // namespace tanist

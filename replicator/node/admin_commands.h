@@ -1,20 +1,22 @@
-// Takes operators' commands and returns the answers. Commands arrive on the admin socket, where the
-// file permission is the authority, or over the network from an operator's key (wire/authority.h).
-// Both are handled alike: commands about members by their own thread, all others by the node
-// thread.
+// Takes operators' commands and returns the answers. Commands arrive over the network from an
+// operator's key (wire/authority.h), or on the unix-domain socket <db>-tanist/admin.sock. That has
+// mode 0600 in a 0700 directory: every process that can open it may command this node.
 //
-// Thread rule: the network thread calls everything but start(), stop() and wake_network().
+// Threads: the socket has its own, so that it answers while the node changes its role. Commands
+// about members run one after the other on a second one, because a joining node may take seconds to
+// answer. The node thread gets all other commands. The network thread calls everything but start(),
+// stop() and wake_network().
 #pragma once
 
+#include <atomic>
 #include <memory>
-#include <string>
+#include <mutex>
+#include <thread>
 
-#include "replicator/members/operator_command.h"
-#include "replicator/node/admin_server.h"
-#include "replicator/node/membership_worker.h"
 #include "replicator/node/node_order.h"
 #include "replicator/os/mailbox.h"
 #include "replicator/peer/peer_auth.h"
+#include "replicator/wire/admin_endpoint.h"
 
 namespace tanist {
 
@@ -22,32 +24,49 @@ class AdminCommands {
   public:
     // All references must outlive this object.
     AdminCommands(const Layout& layout, const PeerAuth& keys, Mailbox<NodeOrder>& orders)
-        : layout_(layout), keys_(keys), orders_(orders), membership_(layout) {}
+        : layout_(layout), keys_(keys), orders_(orders) {}
+    ~AdminCommands() { stop(); }
     // Opens the admin socket. Without it, commands over the network still work.
     void start();
-    // Finishes the running command about members. Later commands are not answered.
+    // Finishes the running command about members. Later commands are not answered. Idempotent.
     void stop();
 
     // Requires: PeerAuth admitted the message.
     void take(const Incoming& incoming, uint64_t session, const Command& asked);
     // Readable while answers are due to be sent on the link, or after wake_network().
-    int answers_fd() const { return answers_->fd(); }
-    void send_answers(Link& link) { send_replies(link, *answers_); }
-    void wake_network() { answers_->put({}); }  // any thread
-    bool changes_members() const { return membership_.at_work(); }
+    int answers_fd() const { return to_network_->fd(); }
+    void send_answers(Link& link) { send_replies(link, *to_network_); }
+    void wake_network() { to_network_->wake(); }  // any thread
+    // True from before a command changes the members until its answer was given.
+    bool changes_members() const { return changes_members_.load(); }
 
   private:
-    void begin(OperatorCommand command, AdminServer::Answer answer);  // any thread
+    // An answer on its way to the thread that owns the link.
+    struct Reply {
+        LinkId to = 0;
+        uint64_t session = 0;
+        Body body;
+    };
+    using Replies = std::shared_ptr<Mailbox<Reply>>;  // shared with the open commands
+    static node_order::Answer answer_by(const Replies& replies, LinkId to, uint64_t session);
+    static void send_replies(Link& link, Mailbox<Reply>& replies);
+    void begin(Result<OperatorCommand> command, node_order::Answer answer);  // any thread
+    Status open_socket();
+    void serve_socket(Link& link);
+    void change_members();
 
     const Layout& layout_;
     const PeerAuth& keys_;
     Mailbox<NodeOrder>& orders_;
     Tickets tickets_;
     CommandRate rate_;
-    // Shared with the Answer functions of open commands.
-    std::shared_ptr<Mailbox<Reply>> answers_ = std::make_shared<Mailbox<Reply>>();
-    MembershipWorker membership_;
-    std::unique_ptr<AdminServer> admin_;
+    const Replies to_network_ = std::make_shared<Mailbox<Reply>>();
+    const Replies to_socket_ = std::make_shared<Mailbox<Reply>>();
+    std::thread socket_thread_;
+    Mailbox<node_order::Command> about_members_;
+    std::atomic<bool> changes_members_{false};
+    std::once_flag members_begun_;  // the thread starts with the first command
+    std::thread members_thread_;
 };
 
 }  // namespace tanist

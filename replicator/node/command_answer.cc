@@ -1,12 +1,6 @@
 #include "replicator/node/command_answer.h"
 
-#include "replicator/os/notes.h"
-
 namespace tanist {
-
-std::string dump(const Json& json) {
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
-}
 
 Json success() { return {{"done", true}}; }
 
@@ -18,12 +12,6 @@ Json failure(const Error& error) {
             {"code", error.code == Errc::refused || error.code == Errc::stale_epoch ? "refused"
                      : error.code == Errc::unreachable                              ? "unreachable"
                                                                                     : "failed"}};
-}
-
-Json failure(const Error& error, const Json& plan) {
-    Json failed = failure(error);
-    failed["plan"] = plan;
-    return failed;
 }
 
 void audit_answer(const Layout& layout, const OperatorCommand& command, const Json& answer) {

@@ -12,12 +12,10 @@ namespace tanist {
 
 using Json = nlohmann::ordered_json;
 
-std::string dump(const Json& json);
 Json success();
 Json success(bool already);  // true: nothing was to be done
 // {"done": false, "error": ..., "code": ...}; "refused" becomes exit code 3 of the command line.
 Json failure(const Error& error);
-Json failure(const Error& error, const Json& plan);  // with the refused or failed plan
 
 // Does nothing for a dry run.
 void audit_answer(const Layout& layout, const OperatorCommand& command, const Json& answer);

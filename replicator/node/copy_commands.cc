@@ -1,11 +1,8 @@
 #include "replicator/node/copy_commands.h"
 
-#include <algorithm>
-
 #include "replicator/config/state/hold.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
-#include "replicator/node/command_answer.h"
 
 namespace tanist {
 namespace {
@@ -25,7 +22,7 @@ std::function<void(Result<std::string>)> answer_to(const Site& site, node_order:
         Json json = report ? success() : failure(report.error());
         if (report) json.update(Json::parse(*report));
         if (asked.kind == Kind::resync) audit_answer(layout, asked, json);
-        answer(dump(json));
+        answer(json);
     };
 }
 
@@ -49,7 +46,7 @@ bool take_copy_command(const Site& site, const RunningRole& role, node_order::Co
     if (kind == Kind::hold) {
         const Json answer = hold(site, role, !command.asked.release);
         audit_answer(site.layout, command.asked, answer);
-        command.answer(dump(answer));
+        command.answer(answer);
         return true;
     }
     if (kind != Kind::verify && kind != Kind::resync) return false;

@@ -8,6 +8,16 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Nanos kPausePatience = 5s;
 
+// A failure shows the plan, and when to try again.
+Json answer_of(const Status& outcome, const Json& result) {
+    if (outcome) return result;
+    Json failed = failure(outcome.error());
+    for (const char* field : {"plan", "wait_seconds"}) {
+        if (result.contains(field)) failed[field] = result[field];
+    }
+    return failed;
+}
+
 }  // namespace
 
 // -- commands
@@ -22,13 +32,14 @@ void Handover::carry_out(node_order::Command& command) {
                        role_.file().role != Role::witness;
     const bool by_vote = elections_.manual() ? moves : !at_once;
     const bool may_overlap = !elections_.manual() && at_once && asked.kind != Kind::members_move;
-    const Json answer = pending_ && !may_overlap
-                            ? failure({Errc::busy, "another command is under way"})
-                        : by_vote ? ask_voters(begun)
-                                  : execute(asked);
-    if (!answer.is_null()) {
+    const Status outcome = pending_ && !may_overlap
+                               ? Error{Errc::busy, "another command is under way"}
+                           : by_vote ? ask_voters(begun)
+                                     : execute(begun);
+    if (!outcome || begun.give_up.ns == 0) {
+        const Json answer = answer_of(outcome, begun.result);
         audit_answer(site_.layout, asked, answer);
-        return command.answer(dump(answer));
+        return command.answer(answer);
     }
     begun.answer = std::move(command.answer);
     pending_ = std::move(begun);
@@ -49,8 +60,7 @@ void Handover::carry_out(node_order::Leave& order) {
         return order.done(false);
     node_order::Command command{
         .asked = {.kind = Kind::switchover, .who = "tanistd, which is asked to end"},
-        .answer = [done = std::move(order.done)](const std::string& answer) {
-            const Json said = Json::parse(answer);
+        .answer = [done = std::move(order.done)](const Json& said) {
             const std::string why = said.value("error", "");
             if (!why.empty()) note(NoteLevel::warning, "no replica took over", {{"reason", why}});
             done(said.contains("wait_seconds"));
@@ -58,19 +68,17 @@ void Handover::carry_out(node_order::Leave& order) {
     carry_out(command);
 }
 
-Json Handover::execute(const OperatorCommand& command) {
-    if (command.kind == Kind::members_move) {
-        const Status moved = elections_.move(command.name, command.node);
-        return moved ? success() : failure(moved.error());
-    }
+Status Handover::execute(PendingCommand& begun) {
+    const OperatorCommand& command = begun.asked;
+    if (command.kind == Kind::members_move) return elections_.move(command.name, command.node);
     if (command.kind == Kind::recover) {
-        return failure(
-            {Errc::refused,
-             "nobody votes here by itself: failover is manual, so no log is suspect and no ballot "
-             "can be lost"});
+        return Error{
+            Errc::refused,
+            "nobody votes here by itself: failover is manual, so no log is suspect and no ballot "
+            "can be lost"};
     }
     if (role_.file().role == Role::witness) {
-        return failure({Errc::refused, "a witness holds no data, and no role that could change"});
+        return Error{Errc::refused, "a witness holds no data, and no role that could change"};
     }
     if (elections_.manual()) {
         // A fenced primary votes like a replica, and its vote ends its role.
@@ -80,39 +88,37 @@ Json Handover::execute(const OperatorCommand& command) {
     switch (command.kind) {
         case Kind::fence: {
             const auto fenced = change_.fence(command.who);
-            if (!fenced) return failure(fenced.error());
-            Json result = success(fenced->already);
-            if (!fenced->still_write.empty()) result["stock_processes"] = fenced->still_write;
-            return result;
+            if (!fenced) return fenced.error();
+            begun.result["already"] = fenced->already;
+            if (!fenced->still_write.empty()) begun.result["stock_processes"] = fenced->still_write;
+            return ok_status();
         }
-        case Kind::unfence: {
-            const auto already = change_.unfence(command.who);
-            return already ? success(*already) : failure(already.error());
-        }
+        case Kind::unfence:
+            begun.result["already"] = role_.file().role == Role::primary;
+            return change_.unfence(command.who);
         case Kind::pause:
         case Kind::resume:
-            return failure({Errc::refused,
-                            "nobody votes here by itself: failover is manual, so there is nothing "
-                            "to pause"});
+            return Error{Errc::refused,
+                         "nobody votes here by itself: failover is manual, so there is nothing "
+                         "to pause"};
         default:
-            return failure({Errc::invalid, "that is no command of this socket"});
+            return Error{Errc::invalid, "that is no command of this socket"};
     }
 }
 
-Json Handover::ask_voters(PendingCommand& begun) {
+Status Handover::ask_voters(PendingCommand& begun) {
     if (elections_.manual()) {
-        if (Status started = elections_.start_manual(); !started) return failure(started.error());
+        TANIST_TRY(elections_.start_manual());
         begun.before = role_.file().epoch;
     }
     const FailoverHost* host = elections_.host();
     if (host == nullptr) {
         const std::string& why = elections_.missing();
-        return failure({Errc::refused, why.empty() ? "this node does not vote just now" : why});
+        return Error{Errc::refused, why.empty() ? "this node does not vote just now" : why};
     }
     begun.target = site_.layout.db;
     begun.began = boot_now();
     if (const auto& token = host->view().token) begun.before = token->epoch();
-    begun.result = success();
     switch (begun.asked.kind) {
         case Kind::promote:
             return begin_promotion(begun);
@@ -125,32 +131,35 @@ Json Handover::ask_voters(PendingCommand& begun) {
     }
 }
 
+Status Handover::audit_begun(const PendingCommand& begun, const std::string& how) const {
+    return audit(site_.layout,
+                 {begun.asked.who, to_string(begun.asked.kind), begun.target, "begun" + how});
+}
+
 // Only the leader changes the policy. A majority stores it.
-Json Handover::begin_pause(PendingCommand& begun) {
+Status Handover::begin_pause(PendingCommand& begun) {
     const bool pause = begun.asked.kind == Kind::pause;
     const failover::NodeView view = elections_.host()->view();
     if (view.leader != failover::LeaderPhase::open) {
         if (view.token && view.token->leader() == elections_.host()->self()) {
-            return failure(
-                {Errc::refused, site_.layout.db +
-                                    " was not elected since it started; see: tanist status " +
-                                    site_.layout.db});
+            return Error{Errc::refused,
+                         site_.layout.db +
+                             " was not elected since it started; see: tanist status " +
+                             site_.layout.db};
         }
         const Member* leader =
             view.token ? elections_.host()->list().find(view.token->leader()) : nullptr;
-        return failure({Errc::refused, site_.layout.db +
-                                           " is not the primary; run this on its machine" +
-                                           (leader != nullptr ? ": " + leader->endpoint : "")});
+        return Error{Errc::refused, site_.layout.db +
+                                        " is not the primary; run this on its machine" +
+                                        (leader != nullptr ? ": " + leader->endpoint : "")};
     }
     begun.result["paused"] = pause;
     begun.result["already"] = view.policy.paused == pause;
-    if (view.policy.paused == pause) return begun.result;
-    const Status logged =
-        audit(site_.layout, {begun.asked.who, to_string(begun.asked.kind), begun.target, "begun"});
-    if (!logged) return failure(logged.error());
+    if (view.policy.paused == pause) return ok_status();
+    TANIST_TRY(audit_begun(begun, ""));
     begun.give_up = boot_now() + kPausePatience;
     elections_.host()->tell(failover::event::Pause{pause});
-    return Json();
+    return ok_status();
 }
 
 void Handover::finish(const Status& outcome) {
@@ -163,18 +172,13 @@ void Handover::finish(const Status& outcome) {
         change_.end_shipping_barrier();
         change_.resume();
     }
-    if (!outcome) {
-        if (role_.engine()) role_.engine()->keep_open(false);
-        Json failed = failure(outcome.error());
-        if (done.result.contains("plan")) failed["plan"] = done.result["plan"];
-        return done.answer(dump(failed));
-    }
+    if (!outcome && role_.engine()) role_.engine()->keep_open(false);
     done.result["seconds"] = static_cast<double>((boot_now() - done.began).count()) / 1e9;
     if (done.asked.kind == Kind::promote) {
         done.result["epoch"] = role_.file().epoch.value;
         done.result["position"] = to_string(site_.control.captured().position);
     }
-    done.answer(dump(done.result));
+    done.answer(answer_of(outcome, done.result));
 }
 
 // Checks the commands whose completion no election order reports.
@@ -211,8 +215,7 @@ void Handover::give_up() {
                                              site_.layout.db});
     }
     const bool forces = elections_.manual() && pending_->asked.force && view.refusals.empty();
-    if (forces && !std::exchange(pending_->unheard, true) && begin_promotion(*pending_).is_null())
-        return;
+    if (forces && !std::exchange(pending_->unheard, true) && begin_promotion(*pending_)) return;
     std::string why = role_.shipper()
                           ? "it was elected, and no replica confirmed its first record in time"
                           : "the voters did not agree in time";

@@ -9,7 +9,6 @@
 #include <optional>
 #include <string>
 
-#include "replicator/node/command_answer.h"
 #include "replicator/node/elections.h"
 #include "replicator/node/node_order.h"
 #include "replicator/node/role/role_change.h"
@@ -38,8 +37,8 @@ class Handover {
     using Kind = OperatorCommand::Kind;
     struct PendingCommand {
         OperatorCommand asked;
-        AdminServer::Answer answer;
-        Json result;              // answer if the command succeeds
+        node_order::Answer answer;
+        Json result = success();  // answer if the command succeeds
         std::string target;       // for the audit log
         Epoch before;             // epoch of the newest token when the command began
         NodeKey node;             // promote, switchover: the node that is to become primary
@@ -63,20 +62,19 @@ class Handover {
     Status lead(Epoch next);
     void cannot_lead(const Error& why);
 
-    // Each returns the answer, or null if the voters have to decide first.
-    Json ask_voters(PendingCommand& begun);
-    Json begin_promotion(PendingCommand& begun);
-    Json begin_switchover(PendingCommand& begun);
-    Json begin_pause(PendingCommand& begun);
-    Json begin_recovery(PendingCommand& begun);
+    // Each fills `result`. It sets `give_up` if the voters have to decide first.
+    Status execute(PendingCommand& begun);  // the commands that need no vote
+    Status ask_voters(PendingCommand& begun);
+    Status begin_promotion(PendingCommand& begun);
+    Status begin_switchover(PendingCommand& begun);
+    Status begin_pause(PendingCommand& begun);
+    Status begin_recovery(PendingCommand& begun);
+    Status audit_begun(const PendingCommand& begun, const std::string& how) const;
     bool is_done() const;
     void give_up();
     void opened();
     void elected(Epoch epoch, const NodeKey& leader);
     void finish(const Status& outcome);
-
-    Json execute(const OperatorCommand& command);  // the commands that need no vote
-    Json describe_switchover(const Member& target) const;
 
     const Site& site_;
     RunningRole& role_;

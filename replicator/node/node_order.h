@@ -4,19 +4,17 @@
 #include <functional>
 #include <variant>
 
-#include "failover/core/values/token.h"
 #include "replicator/election/failover_host.h"
-#include "replicator/election/voter_list.h"
-#include "replicator/members/operator_command.h"
-#include "replicator/node/admin_server.h"
+#include "replicator/node/command_answer.h"
 #include "replicator/peer/role_host.h"
 
 namespace tanist {
 
 namespace node_order {
+using Answer = std::function<void(const Json&)>;  // call it once, from any thread
 struct Command {
     OperatorCommand asked;
-    AdminServer::Answer answer;
+    Answer answer;
 };
 // The daemon is asked to end. If this node is the primary, a replica takes over first, if one can.
 struct Leave {

@@ -4,11 +4,9 @@
 // the history, or if too few answer. The plan only informs the operator: the votes make the change
 // safe.
 #include "failover/core/values/epoch_parts.h"
-#include "replicator/config/state/audit.h"
 #include "replicator/config/state/hold.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
-#include "replicator/peer/status_poll.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -203,29 +201,25 @@ std::vector<PolledStatus> survey(const Site& site, const RunningRole& role,
 }
 
 // Checks the plan first. Then the voters are asked and decide by their rules.
-Json Handover::begin_promotion(PendingCommand& begun) {
+Status Handover::begin_promotion(PendingCommand& begun) {
     const OperatorCommand& asked = begun.asked;
     // Readers see the result of a sync a moment before it is complete. The rest needs no primary.
     const Instant give_up = boot_now() + kElectionSlack;
     while (role_.replica() && !role_.log_state()->whole && boot_now() < give_up) pause_for(1ms);
     const PromotionPlan plan = plan_promotion(site_, role_, elections_);
     begun.result["plan"] = plan.json;
-    if (asked.dry_run) return begun.result;
+    if (asked.dry_run) return ok_status();
     const std::string refused = why_refused(plan, asked, !elections_.manual());
-    if (!refused.empty()) return failure({Errc::refused, refused}, plan.json);
+    if (!refused.empty()) return Error{Errc::refused, refused};
     const bool forced = asked.force && asked.accept_loss;
     const std::string& word = asked.asserted;
-    Status logged =
-        audit(site_.layout, {asked.who, "promote", site_.layout.db,
-                             "begun, by vote" + (word.empty() ? "" : ", asserted dead: " + word)});
-    if (!logged) return failure(logged.error());
+    TANIST_TRY(audit_begun(begun, ", by vote" + (word.empty() ? "" : ", asserted dead: " + word)));
     // If a majority answers, it votes by all rules except the data rule. Without a majority, or
     // without replicas for the barrier, the silent voters are removed from the list.
     if (!plan.can_open && !elections_.manual()) {
         const Status cut = elections_.force_voters(plan.next, plan.answering);
         const Status again = elections_.host() ? ok_status() : elections_.start();
-        if (!cut) return failure(cut.error());
-        if (!again) return failure(again.error());
+        TANIST_TRY(cut ? again : cut);
     }
     failover::OperatorCert order;
     order.cluster = role_.file().cluster;
@@ -249,7 +243,7 @@ Json Handover::begin_promotion(PendingCommand& begun) {
     begun.node = elections_.host()->self();
     begun.give_up = boot_now() + timing.promise + timing.lease + kElectionSlack;
     elections_.host()->tell(failover::event::Promote{elections_.host()->sign(order)});
-    return Json();
+    return ok_status();
 }
 
 }  // namespace tanist

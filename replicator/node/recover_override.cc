@@ -3,11 +3,8 @@
 // hard state is replaced by a promise that outranks all earlier promises (Voter::take_word). This
 // is refused while a primary serves. If an answering node has more of the history, this node's log
 // does not count.
-#include "failover/core/values/epoch_parts.h"
-#include "replicator/config/state/audit.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
-#include "replicator/peer/status_poll.h"
 
 namespace tanist {
 namespace {
@@ -60,29 +57,24 @@ RecoveryPlan plan_recovery(const Site& site, const RunningRole& role, Elections&
 
 }  // namespace
 
-Json Handover::begin_recovery(PendingCommand& begun) {
+Status Handover::begin_recovery(PendingCommand& begun) {
     const RecoveryPlan plan = plan_recovery(site_, role_, elections_);
     begun.result["plan"] = plan.json;
     begun.result["already"] = !plan.needed;
-    if (begun.asked.dry_run || !plan.needed) return begun.result;
-    std::string refused = plan.impossible;
-    if (refused.empty() && !begun.asked.accept_loss) {
-        refused =
-            "what this node had acknowledged may be lost; to go on all the same: "
-            "--accept-suspect";
+    if (begun.asked.dry_run || !plan.needed) return ok_status();
+    if (!plan.impossible.empty()) return Error{Errc::refused, plan.impossible};
+    if (!begun.asked.accept_loss) {
+        return Error{
+            Errc::refused,
+            "what this node had acknowledged may be lost; to go on all the same: --accept-suspect"};
     }
-    if (!refused.empty()) {
-        return failure({Errc::refused, refused}, plan.json);
-    }
-    const std::string what = plan.word.log_counts ? "begun, its log counts as it is, up to "
-                                                  : "begun, it votes again; its log ends at ";
-    const Status logged = audit(site_.layout, {begun.asked.who, "recover", site_.layout.db,
-                                               what + plan.json.value("end", "")});
-    if (!logged) return failure(logged.error());
+    const char* what = plan.word.log_counts ? ", its log counts as it is, up to "
+                                            : ", it votes again; its log ends at ";
+    TANIST_TRY(audit_begun(begun, what + plan.json.value("end", "")));
     begun.log_counts = plan.word.log_counts;
     begun.give_up = boot_now() + kDonePatience;
     elections_.host()->tell(failover::event::Recover{plan.word});
-    return Json();
+    return ok_status();
 }
 
 }  // namespace tanist

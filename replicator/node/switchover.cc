@@ -1,14 +1,7 @@
 // A planned change of the primary without loss.
 //
 // This file checks that it can begin. The steps are in failover/core/leader_handover.cc.
-#include "failover/core/values/epoch_parts.h"
-#include "failover/core/values/message.h"
-#include "replicator/config/state/audit.h"
 #include "replicator/node/handover.h"
-#include "replicator/os/event.h"
-#include "replicator/os/notes.h"
-#include "replicator/os/random.h"
-#include "replicator/peer/status_poll.h"
 
 namespace tanist {
 namespace {
@@ -42,63 +35,51 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
 
 }  // namespace
 
-Json Handover::describe_switchover(const Member& target) const {
-    const Position position = site_.control.captured().position;
-    const std::optional<PeerReport> report = site_.control.peer_at(target.endpoint);
-    const Lsn applied = report ? report->applied : Lsn(0);
-    Json result = success();
-    result["from"] = site_.layout.named();
-    result["to"] = target.name;
-    result["position"] = to_string(position);
-    result["behind"] = position.lsn.value - std::min(position.lsn, applied).value;
-    return result;
-}
-
-Json Handover::begin_switchover(PendingCommand& begun) {
+Status Handover::begin_switchover(PendingCommand& begun) {
     const OperatorCommand& asked = begun.asked;
     // A manual hand-over waits until the target has applied the last commit.
     if (elections_.manual()) site_.control->applied_wanted_ns.store(boot_now().ns);
     auto target = elections_.successor(asked.to);
-    if (!target) return failure(target.error());
+    if (!target) return target.error();
     const Member* voter = elections_.host()->list().at(target->endpoint);
     if (!role_.engine() || elections_.host()->view().leader != failover::LeaderPhase::open) {
-        return failure({Errc::refused, site_.layout.db +
-                                           " is no primary that takes writes; run this on "
-                                           "the primary"});
+        return Error{Errc::refused, site_.layout.db +
+                                        " is no primary that takes writes; run this on "
+                                        "the primary"};
     }
     if (site_.host.endpoints().empty()) {
-        return failure({Errc::refused, "this primary listens nowhere, so it could not follow " +
-                                           target->name + "; start its tanistd with --listen"});
+        return Error{Errc::refused, "this primary listens nowhere, so it could not follow " +
+                                        target->name + "; start its tanistd with --listen"};
     }
     if (!elections_.list().may_lead(target->key)) {
-        return failure(
-            {Errc::refused,
-             target->name +
-                 "'s key may not lead this cluster; allow it: tanist members allow-lead " +
-                 site_.layout.db + " " + target->name});
+        return Error{Errc::refused,
+                     target->name +
+                         "'s key may not lead this cluster; allow it: tanist members allow-lead " +
+                         site_.layout.db + " " + target->name};
     }
     // The report may be old: ask whether the member still runs.
     const auto said = poll_status(site_.layout, site_.settings, {*target}, kPollPatience)[0];
     const std::optional<PeerReport> report = site_.control.peer_at(target->endpoint);
     if (voter == nullptr || !report || report->state != PeerState::streaming || !said.reached) {
-        return failure({Errc::refused, target->name +
-                                           " does not follow just now; see: tanist "
-                                           "status " +
-                                           site_.layout.db});
+        return Error{Errc::refused, target->name +
+                                        " does not follow just now; see: tanist "
+                                        "status " +
+                                        site_.layout.db};
     }
     if (const auto [why, wait] = why_not_yet(said, begun.before, elections_.list()); !why.empty()) {
-        Json refused = failure({Errc::refused, target->name + " " + why});
-        if (wait > Nanos(0)) refused["wait_seconds"] = static_cast<double>(wait.count()) / 1e9;
-        return refused;
+        if (wait > Nanos(0)) begun.result["wait_seconds"] = static_cast<double>(wait.count()) / 1e9;
+        return Error{Errc::refused, target->name + " " + why};
     }
-    begun.result = describe_switchover(*target);
-    if (asked.dry_run) return begun.result;
-    Status logged = audit(site_.layout, {asked.who, "switchover", target->name, "begun"});
-    if (!logged) return failure(logged.error());
+    const Position position = site_.control.captured().position;
+    begun.result["from"] = site_.layout.named();
+    begun.result["to"] = begun.target = target->name;
+    begun.result["position"] = to_string(position);
+    begun.result["behind"] = position.lsn.value - std::min(position.lsn, report->applied).value;
+    if (asked.dry_run) return ok_status();
+    TANIST_TRY(audit_begun(begun, ""));
     // The engine may just be closing an unused database. That must not use up the time to drain.
     role_.engine()->keep_open(true);
     begun.node = voter->key;
-    begun.target = target->name;
     begun.give_up = boot_now() + kTakeOverPatience;
     if (elections_.manual()) {
         // The host has just started, and a replica that has everything acknowledges nothing new.
@@ -106,7 +87,7 @@ Json Handover::begin_switchover(PendingCommand& begun) {
             voter->key, begun.before, report->received, report->durable, report->applied});
     }
     elections_.host()->tell(failover::event::SwitchOver{voter->key});
-    return Json();
+    return ok_status();
 }
 
 }  // namespace tanist

@@ -19,7 +19,7 @@
 //   base/         pages of a delta sync in progress         sync/staging.h
 //   clean-stop    primary: file times at a clean stop       primary/capture/
 //   changed       primary: a program wrote past SQLite      primary/capture/
-//   admin.sock    socket for commands to the node's daemon  node/admin_server.h
+//   admin.sock    socket for commands to the node's daemon  node/admin_commands.h
 //   diverged/     commits that a failover discarded         peer/local/diverged_tail.h
 //   archived      how far archive_command has the log       primary/archive_command/
 //   restore.lock  held by restore_if_missing                archive/restore.h

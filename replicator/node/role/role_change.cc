@@ -130,9 +130,9 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     return done;
 }
 
-Result<bool> RoleChange::unfence(const std::string& who) {
+Status RoleChange::unfence(const std::string& who) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
-    if (role_.file().role == Role::primary) return true;
+    if (role_.file().role == Role::primary) return ok_status();
     auto news = find_newer_epoch(site_.layout, site_.settings, role_.file());
     if (!news) return std::move(news).error();
     if (*news) {
@@ -158,7 +158,7 @@ Result<bool> RoleChange::unfence(const std::string& who) {
     mark_pending_ = false;
     role_.show(Role::primary);
     note(NoteLevel::info, "unfenced", {{"database", site_.layout.db}, {"by", who}});
-    return false;
+    return ok_status();
 }
 
 // -- to a replica

@@ -28,7 +28,7 @@ class RoleChange {
     };
     // `who`: the operator who orders it, for the audit log.
     Result<Fenced> fence(const std::string& who);
-    Result<bool> unfence(const std::string& who);  // true: it was not fenced
+    Status unfence(const std::string& who);
 
     // A node of this cluster has a higher epoch. Becomes a replica.
     void supersede(const Superseded& news);
