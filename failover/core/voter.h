@@ -1,5 +1,5 @@
 // The voter makes promises and grants votes. Rules G1 to G8 (docs/failover.md), the epoch test of
-// A1, and the ack rule A3 (follow_rule.h).
+// A1, and the ack rule A3 (tests/sim/follow_rule.h).
 //
 //   message            e < promised       e == promised            e > promised
 //   VoteAsk            refuse(stale)      the same vote again,     rules G1 to G7, then promise e,

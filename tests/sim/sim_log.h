@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "failover/core/follow_rule.h"
+#include "tests/sim/follow_rule.h"
 
 namespace tanist::sim {
 

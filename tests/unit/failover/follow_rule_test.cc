@@ -1,4 +1,4 @@
-#include "failover/core/follow_rule.h"
+#include "tests/sim/follow_rule.h"
 
 #include <doctest/doctest.h>
 
