@@ -37,8 +37,8 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
 
 Status Handover::begin_switchover(PendingCommand& begun) {
     const OperatorCommand& asked = begun.asked;
-    // A manual hand-over waits until the target has applied the last commit.
-    if (elections_.manual()) site_.control->applied_wanted_ns.store(boot_now().ns);
+    // The target must apply the last commit before it leads, so it must not gather commits now.
+    site_.control->applied_wanted_ns.store(boot_now().ns);
     auto target = elections_.successor(asked.to);
     if (!target) return target.error();
     const Member* voter = elections_.host()->list().at(target->endpoint);
