@@ -152,9 +152,9 @@ std::string render_failover(const Json& status) {
     for (const Json& refusal : child(failover, "refusals")) {
         out += "\n  refused    by " + text(refusal, "name") + ": " + text(refusal, "reason");
     }
-    const std::string note = text(failover, "note");
-    if (!text(status, "problem").ends_with(note)) out += "\n  note       " + note;
-    return out + "\n";
+    // At other times the problem says the same.
+    const bool unsaid = text(failover, "phase") == "starting" || get(failover, "leaderless", false);
+    return out + "\n" + row("  note       ", unsaid ? text(failover, "note") : "");
 }
 
 // The rule for commits, unless a connection chose otherwise. "": no engine has published it.
