@@ -218,8 +218,7 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
 // -- an operator's order instead of a majority
 
 // Only the members that answer keep their vote. A voter that is left out stays a member.
-// When it returns, it follows, and gets its vote
-// back as a new member does, one at a time.
+// When it returns, it follows, and gets its vote back as a new member does, one at a time.
 //
 // No voter can help both sides, whichever node returns and when. A list only says which voters are
 // asked; a voter counts by its grants. Before its first grant in this generation leaves, the voter

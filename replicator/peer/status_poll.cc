@@ -87,7 +87,6 @@ class Poll {
         if (at == asked_.end() || !envelope || envelope->type != MessageType::status) return;
         if (auto body = decode_body(*envelope, incoming.body.bytes())) {
             read_status(std::get<StatusText>(*body).json, envelope->epoch, *at->answer);
-            at->answer->took = boot_now() - began_;
         }
         asked_.erase(at);
     }

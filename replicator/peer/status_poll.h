@@ -16,7 +16,6 @@ namespace tanist {
 struct PolledStatus {
     std::string endpoint;
     bool reached = false;
-    Nanos took{0};               // from the question to the answer
     std::string cluster, group;  // hex, as in the status
     std::string role;
     Epoch epoch;

@@ -9,9 +9,8 @@ namespace tanist {
 namespace {
 
 // Returns the config of this node's hard state; nothing: it never had automatic failover.
-// The first hard state
-// does not count, because it precedes the list of voters. If the hard state is lost, a token file
-// proves that the node has voted; any list is then new enough.
+// The first hard state does not count, because it precedes the list of voters. If the hard state is
+// lost, a token file proves that the node has voted; any list is then new enough.
 Result<std::optional<failover::Config>> config_voted_under(const Layout& layout,
                                                            const NodeKey& self) {
     auto store = failover::HardStateStore::open(layout.directory, self, true, Epoch(0));
