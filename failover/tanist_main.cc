@@ -345,8 +345,7 @@ Exit run_chosen(Chosen& chosen) {
         return chosen.run(chosen.options);
     } catch (const std::exception& unexpected) {
         // A node of another version may answer with values of unexpected types.
-        return Error{Errc::corrupt,
-                     std::string("an answer was not understood: ") + unexpected.what()};
+        return corrupt(std::string("an answer was not understood: ") + unexpected.what());
     }
 }
 

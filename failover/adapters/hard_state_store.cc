@@ -15,10 +15,9 @@ Result<HardStateStore> HardStateStore::open(const std::string& directory, const 
                                             bool member_before, Epoch log_epoch) {
     HardStateStore store;
     store.directory_ = directory;
-    Result<Bytes> token = read_if_there(directory + "/token", kTokenFileBytesMax);
-    if (!token.ok()) return std::move(token).error();
-    if (!token->empty()) {
-        Result<Token> read = read_token_file(*token);
+    Bytes token = TANIST_TRY(read_if_there(directory + "/token", kTokenFileBytesMax));
+    if (!token.empty()) {
+        Result<Token> read = read_token_file(token);
         if (read.ok()) {
             store.found_.token = *std::move(read);
         } else if (read.error().code == Errc::version) {
@@ -27,11 +26,10 @@ Result<HardStateStore> HardStateStore::open(const std::string& directory, const 
     }
     const std::string path = directory + "/ballot";
     TANIST_TRY(sync_file_and_name(path));
-    Result<Bytes> bytes = read_if_there(path, kHardStateFileBytes);
-    if (!bytes.ok()) return std::move(bytes).error();
+    Bytes bytes = TANIST_TRY(read_if_there(path, kHardStateFileBytes));
     const PastEvidence past{member_before, log_epoch,
                             store.found_.token ? store.found_.token->epoch() : Epoch(0)};
-    Result<LoadedHardState> loaded = judge_hard_state_file(*bytes, self, past);
+    Result<LoadedHardState> loaded = judge_hard_state_file(bytes, self, past);
     if (!loaded.ok()) return std::move(loaded).error().in(path);
     store.found_.hard_state = *std::move(loaded);
     store.next_slot_ = store.found_.hard_state.next_slot;
@@ -42,9 +40,7 @@ Status HardStateStore::write(const HardState& hard_state, const std::optional<To
     if (!file_.is_open()) {
         const std::string path = directory_ + "/ballot";
         const bool made = !path_exists(path);
-        Result<File> file = File::open(path, File::Mode::create);
-        if (!file.ok()) return std::move(file).error();
-        file_ = *std::move(file);
+        file_ = TANIST_TRY(File::open(path, File::Mode::create));
         if (made) TANIST_TRY(sync_directory(directory_));
     }
     const Bytes slot = encode_slot(hard_state);

@@ -18,10 +18,9 @@ namespace {
 
 Status extract_copy(const GroupCopy& copy, const std::string& directory) {
     const std::string pack = directory + Layout::kPack;
-    const auto names = extract_all(linked_sqlite(), pack, directory, copy.only);
-    if (!names) return names.error();
+    const auto names = TANIST_TRY(extract_all(linked_sqlite(), pack, directory, copy.only));
     std::string damaged;
-    for (const std::string& name : copy.check ? *names : std::vector<std::string>()) {
+    for (const std::string& name : copy.check ? names : std::vector<std::string>()) {
         const auto damage = find_damage_in_copy(linked_sqlite(), directory + "/" + name);
         if (!damage || !damage->empty()) damaged += " " + name;
     }
@@ -30,26 +29,23 @@ Status extract_copy(const GroupCopy& copy, const std::string& directory) {
                                  : rename_to_new(directory + "/" + copy.only, copy.out));
     TANIST_TRY(sync_directory(directory_of(copy.out)));
     if (damaged.empty()) return ok_status();
-    return Error{Errc::corrupt,
-                 copy.out + " was written, but integrity_check fails for:" + damaged};
+    return corrupt(copy.out + " was written, but integrity_check fails for:" + damaged);
 }
 
 }  // namespace
 
 Status set_up_group(const Layout& layout, const Options& options) {
     const std::vector<std::string>& patterns = options.patterns;
-    const Result<Patterns> wanted = Patterns::of(patterns);
-    if (!wanted) return wanted.error();
+    const Patterns wanted = TANIST_TRY(Patterns::of(patterns));
     TANIST_TRY(check_group_directory(layout.root()));
     TANIST_TRY(set_up_primary(layout));
     const Result<Patterns> present = Patterns::read(layout);
-    if (path_exists(layout.db) && (patterns.empty() || (present && *present == *wanted)))
+    if (path_exists(layout.db) && (patterns.empty() || (present && *present == wanted)))
         return check_pack(linked_sqlite(), layout.db);
-    const Result<ShipLock> lock = ShipLock::take(layout.ship_lock());
-    if (!lock) return lock.error();
+    const ShipLock lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     if (!patterns.empty())
-        TANIST_TRY(options.drop ? wanted->write(layout)
-                                : change_patterns(linked_sqlite(), layout, *wanted));
+        TANIST_TRY(options.drop ? wanted.write(layout)
+                                : change_patterns(linked_sqlite(), layout, wanted));
     return make_pack(linked_sqlite(), layout);
 }
 
@@ -61,19 +57,18 @@ void print_patterns(const Layout& layout) {
 }
 
 Result<Json> verify_files(const Layout& layout, const Options& options) {
-    Result<FilesCompared> files = compare_files(linked_sqlite(), layout, options.only);
-    if (!files) return files.error();
-    for (const std::string& name : options.check ? files->names : std::vector<std::string>()) {
+    FilesCompared files = TANIST_TRY(compare_files(linked_sqlite(), layout, options.only));
+    for (const std::string& name : options.check ? files.names : std::vector<std::string>()) {
         const Result<std::string> damage = find_damage(linked_sqlite(), layout.path_of(name));
         const std::string found = damage ? *damage : damage.error().message;
-        if (!found.empty()) files->differing.try_emplace(name, "integrity_check: " + found);
+        if (!found.empty()) files.differing.try_emplace(name, "integrity_check: " + found);
     }
-    const Json json{{"compared", files->names.size()}, {"differing", files->differing}};
+    const Json json{{"compared", files.names.size()}, {"differing", files.differing}};
     if (options.json) return json;
-    print_line(std::to_string(files->names.size() - files->differing.size()) + " of " +
-               std::to_string(files->names.size()) +
+    print_line(std::to_string(files.names.size() - files.differing.size()) + " of " +
+               std::to_string(files.names.size()) +
                " databases here equal the pack; run this on each node to check its files");
-    for (const auto& [name, why] : files->differing) print_line("  " + name + "  DIFFERS: " + why);
+    for (const auto& [name, why] : files.differing) print_line("  " + name + "  DIFFERS: " + why);
     return json;
 }
 
@@ -129,18 +124,17 @@ Exit run_move(const Options& options) {
     static std::atomic<bool> cancelled{false};
     for (const int number : {SIGINT, SIGTERM, SIGHUP})
         std::signal(number, [](int) { cancelled = true; });
-    const Result<Moved> moved = move_database(linked_sqlite(), *from, *to, cancelled);
-    if (!moved) return moved.error();
-    const double seconds = std::chrono::duration<double>(moved->pause).count();
+    const Moved moved = TANIST_TRY(move_database(linked_sqlite(), *from, *to, cancelled));
+    const double seconds = std::chrono::duration<double>(moved.pause).count();
     std::string said =
         old.db + " is " + next.db + " now; writes paused for " + say_seconds(seconds);
-    if (moved->ack != moved->ack_before)
-        said += "\n  Its commits follow ack=" + moved->ack + " now, not " + moved->ack_before + ".";
+    if (moved.ack != moved.ack_before)
+        said += "\n  Its commits follow ack=" + moved.ack + " now, not " + moved.ack_before + ".";
     return print_done({{"database", next.db},
                        {"from", old.db},
                        {"pause_seconds", seconds},
-                       {"ack_before", moved->ack_before},
-                       {"ack", moved->ack}},
+                       {"ack_before", moved.ack_before},
+                       {"ack", moved.ack}},
                       said, options.json);
 }
 

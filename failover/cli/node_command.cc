@@ -49,7 +49,7 @@ Result<std::string> exchange(Call& call, const Options& ask, Nanos patience,
 Result<Json> read_answer(const std::string& text) {
     Json answer = parse_outside_json<Json>(text);
     if (!answer.is_object()) {
-        return Error{Errc::corrupt, "tanistd sent an invalid answer"};
+        return corrupt("tanistd sent an invalid answer");
     }
     if (answer.value("done", false)) return answer;
     const std::string code = answer.value("code", "");
@@ -61,12 +61,11 @@ Result<Json> read_answer(const std::string& text) {
 
 // Finds where the daemon of a database listens. Starts one for the commands that need no more.
 Result<AdminEndpoint> find_daemon(const Options& ask, const Layout& layout) {
-    const Result<NodeFile> node = read_set_up_node(layout);
-    if (!node) return node.error();
+    const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     if (!engine_lives(layout.ship_lock())) {
         const bool starts = ask.kind == Kind::fence || ask.kind == Kind::unfence ||
                             ask.kind == Kind::verify || ask.kind == Kind::resync;
-        if (!starts || node->role == Role::replica) {
+        if (!starts || node.role == Role::replica) {
             return Error{Errc::unreachable, "no tanistd takes commands for " + ask.target +
                                                 "; start one: tanistd --db " + ask.target};
         }
@@ -77,10 +76,9 @@ Result<AdminEndpoint> find_daemon(const Options& ask, const Layout& layout) {
 
 Result<std::string> ask_admin_socket(const std::string& endpoint, Options ask, Nanos patience,
                                      const IsGone& is_gone) {
-    Result<Call> call = Call::open(endpoint);
-    if (!call) return call.error();
+    Call call = TANIST_TRY(Call::open(endpoint));
     ask.who = local_user();
-    return exchange(*call, ask, patience, is_gone);
+    return exchange(call, ask, patience, is_gone);
 }
 
 Result<std::string> ask_here(const Options& ask, Nanos patience) {
@@ -92,17 +90,15 @@ Result<std::string> ask_here(const Options& ask, Nanos patience) {
                      "and --as with an operator's key; or, on its machine, its database"};
     }
     const Layout layout(ask.target);
-    const Result<AdminEndpoint> found = find_daemon(ask, layout);
-    if (!found) return found.error();
-    return ask_admin_socket(found->text(), ask, patience,
+    const AdminEndpoint found = TANIST_TRY(find_daemon(ask, layout));
+    return ask_admin_socket(found.text(), ask, patience,
                             [&] { return !engine_lives(layout.ship_lock()); });
 }
 
 // Asks over CURVE. The first answer is a ticket, which proves that the node is there and accepts
 // our key. If there is no ticket, nothing has happened.
 Result<std::string> ask_there(Options ask, Nanos patience) {
-    Result<NodeAddress> address = parse_node_address(ask.target);
-    if (!address) return std::move(address).error();
+    NodeAddress address = TANIST_TRY(parse_node_address(ask.target));
     if (ask.as.empty()) {
         return Error{
             Errc::invalid,
@@ -110,17 +106,16 @@ Result<std::string> ask_there(Options ask, Nanos patience) {
             "(tanist keys make)"};
     }
     Result<Identity> self = identity_of(ask.as);
-    Result<Call> call = self ? Call::open(address->endpoint, &*self, address->key) : self.error();
-    if (!call) return call.error();
-    const IsGone is_gone = is_gone_from(address->endpoint);
-    call->ask(Command{operator_command_json({})});
-    const Result<CommandResult> given = call->answer<CommandResult>(
-        kTicketPatience, "no node with that key answers us on " + address->endpoint +
+    Call call = TANIST_TRY(self ? Call::open(address.endpoint, &*self, address.key) : self.error());
+    const IsGone is_gone = is_gone_from(address.endpoint);
+    call.ask(Command{operator_command_json({})});
+    const Result<CommandResult> given = call.answer<CommandResult>(
+        kTicketPatience, "no node with that key answers us on " + address.endpoint +
                              "; does its tanistd run there, and is " + to_string(self->key()) +
                              " an operator's key on its list (tanist members list)?");
     if (!given) return given.error();
     ask.ticket = text(parse_outside_json<Json>(given->json), "ticket");
-    return exchange(*call, ask, patience, is_gone);
+    return exchange(call, ask, patience, is_gone);
 }
 
 }  // namespace
@@ -132,10 +127,9 @@ Result<Identity> identity_of(const std::string& as) {
 
 Result<StatusText> ask_status(const NodeAddress& node, const Identity* self, Nanos patience) {
     if (self == nullptr) TANIST_TRY(check_endpoint(node.endpoint));
-    Result<Call> call = Call::open(node.endpoint, self, node.key);
-    if (!call) return call.error();
-    call->ask(StatusAsk{});
-    return call->answer<StatusText>(
+    Call call = TANIST_TRY(Call::open(node.endpoint, self, node.key));
+    call.ask(StatusAsk{});
+    return call.answer<StatusText>(
         patience, self == nullptr
                       ? "nobody answers on " + node.endpoint +
                             "; is tanistd running there, and is this its --listen endpoint?"
@@ -146,11 +140,10 @@ Result<StatusText> ask_status(const NodeAddress& node, const Identity* self, Nan
 
 Result<Json> command_node(Options ask, Kind kind, Nanos patience, Json* whole) {
     ask.kind = kind;
-    Result<std::string> answer =
-        is_node_address(ask.target) ? ask_there(ask, patience) : ask_here(ask, patience);
-    if (!answer) return std::move(answer).error();
-    if (whole != nullptr) *whole = parse_outside_json<Json>(*answer);
-    return read_answer(*answer);
+    std::string answer = TANIST_TRY(is_node_address(ask.target) ? ask_there(ask, patience)
+                                                                : ask_here(ask, patience));
+    if (whole != nullptr) *whole = parse_outside_json<Json>(answer);
+    return read_answer(answer);
 }
 
 }  // namespace tanist

@@ -72,12 +72,12 @@ Result<std::string> only_database(Role role) {
     if (found.size() == 1) return *found.begin();
     const std::string what = role == Role::unknown ? "database that is set up" : "primary";
     if (found.empty()) {
-        return Error{Errc::invalid, "which database? there is no " + what +
-                                        " in this directory, and none is served here; name it"};
+        return invalid("which database? there is no " + what +
+                       " in this directory, and none is served here; name it");
     }
     std::string names;
     for (const std::string& name : found) names += (names.empty() ? "" : ", ") + name;
-    return Error{Errc::invalid, "which database? name one of " + names};
+    return invalid("which database? name one of " + names);
 }
 
 Status enter_place(const std::string& place) {

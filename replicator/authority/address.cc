@@ -31,10 +31,9 @@ Status take_parameters(std::string query, const std::map<std::string, std::strin
 }
 
 Status take_s3(const std::string& text, AuthorityAddress& address) {
-    Result<Location> location = parse_location(text);
-    if (!location) return std::move(location).error();
-    address.bucket = *location;
-    address.name = location->path;
+    Location location = TANIST_TRY(parse_location(text));
+    address.bucket = location;
+    address.name = location.path;
     if (address.name.empty()) return invalid("it names no object; write s3://BUCKET/KEY");
     return ok_status();
 }

@@ -62,24 +62,20 @@ Result<const char*> AuthorityLink::read(failover::AuthorityAnswer& answer) {
             "this node's setting `authority` does not name the one that votes; give all nodes the "
             "same");
     }
-    const auto content = register_->read();
-    if (!content) return content.error();
-    if (*content) {
-        const auto record = record_in((*content)->text, config_.group);
-        if (!record) return record.error();
-        answer.read = *record;
+    const auto content = TANIST_TRY(register_->read());
+    if (content) {
+        answer.read = TANIST_TRY(record_in(content->text, config_.group));
     }
-    version_ = *content ? (*content)->version : "";
+    version_ = content ? content->version : "";
     answer.done = true;
-    return *content ? "read" : "absent";
+    return content ? "read" : "absent";
 }
 
 Result<const char*> AuthorityLink::write(const failover::AuthorityRecord& record,
                                          failover::AuthorityAnswer& answer) {
-    const auto version = register_->swap(version_, to_string(record));
-    if (!version) return version.error();
-    if (!*version) return "conflict";
-    version_ = **version;
+    const auto version = TANIST_TRY(register_->swap(version_, to_string(record)));
+    if (!version) return "conflict";
+    version_ = *version;
     answer.done = true;
     return "written";
 }

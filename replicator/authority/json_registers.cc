@@ -42,12 +42,11 @@ Result<JsonReply> send_json(HttpClient& http, ClientRequest request, const TlsFi
                             const Json& body) {
     const std::string sent = body.dump(-1, ' ', false, Json::error_handler_t::replace);
     if (!body.is_null()) request.body = view_of(sent);
-    const Result<ClientReply> reply = http.send(request, tls, nullptr);
-    if (!reply) return reply.error();
-    const std::string got(reply->body.begin(), reply->body.end());
+    const ClientReply reply = TANIST_TRY(http.send(request, tls, nullptr));
+    const std::string got(reply.body.begin(), reply.body.end());
     Json parsed = parse_outside_json<Json>(got);
     if (!parsed.is_object()) parsed = {{"message", got.substr(0, got.find('\n'))}};
-    return JsonReply{reply->status, std::move(parsed)};
+    return JsonReply{reply.status, std::move(parsed)};
 }
 
 std::string first_line(std::string text) { return text.substr(0, text.find_first_of("\r\n")); }
@@ -62,10 +61,9 @@ class EtcdRegister final : public Register {
         : address_(address), key_(to_base64(address.name)), http_(http) {}
 
     Result<std::optional<Content>> read() override {
-        const Result<JsonReply> reply = call("kv/range", {{"key", key_}});
-        if (!reply) return reply.error();
-        if (reply->at("/kvs/0").is_null()) return std::optional<Content>();
-        const std::string text = from_base64(reply->text("/kvs/0/value"));
+        const JsonReply reply = TANIST_TRY(call("kv/range", {{"key", key_}}));
+        if (reply.at("/kvs/0").is_null()) return std::optional<Content>();
+        const std::string text = from_base64(reply.text("/kvs/0/value"));
         return std::optional(Content{text, text});
     }
 
@@ -76,9 +74,8 @@ class EtcdRegister final : public Register {
                 ? Json{{"key", key_}, {"target", "CREATE"}, {"create_revision", "0"}}
                 : Json{{"key", key_}, {"target", "VALUE"}, {"value", to_base64(expected)}};
         txn["success"][0]["request_put"] = {{"key", key_}, {"value", to_base64(text)}};
-        const Result<JsonReply> reply = call("kv/txn", txn);
-        if (!reply) return reply.error();
-        return reply->at("/succeeded") == true ? Swapped(text) : Swapped();
+        const JsonReply reply = TANIST_TRY(call("kv/txn", txn));
+        return reply.at("/succeeded") == true ? Swapped(text) : Swapped();
     }
 
     Status remove() override {
@@ -96,11 +93,10 @@ class EtcdRegister final : public Register {
             if (reply || user.empty() || reply.error().code != Errc::invalid) return reply;
         }
         token_.clear();
-        const Result<Bytes> password =
-            read_secret_file(address_.parameter("password_file"), kCredentialBytesMax);
-        if (!password) return password.error();
+        const Bytes password =
+            TANIST_TRY(read_secret_file(address_.parameter("password_file"), kCredentialBytesMax));
         Result<JsonReply> login =
-            post("auth/authenticate", {{"name", user}, {"password", first_line(*password)}},
+            post("auth/authenticate", {{"name", user}, {"password", first_line(password)}},
                  kLoginPatience);
         if (!login) return login;
         token_ = first_line(login->text("/token"));
@@ -144,16 +140,15 @@ class LeaseRegister final : public Register {
         : address_(address), http_(http) {}
 
     Result<std::optional<Content>> read() override {
-        const Result<JsonReply> reply = call("GET", "/" + address_.name, {});
-        if (!reply) return reply.error();
-        if (is_absent(*reply)) return std::optional<Content>();
-        if (reply->text("/kind") != "Lease") return reply->error();
-        return std::optional(Content{reply->text(kHolder), reply->text(kHolder)});
+        const JsonReply reply = TANIST_TRY(call("GET", "/" + address_.name, {}));
+        if (is_absent(reply)) return std::optional<Content>();
+        if (reply.text("/kind") != "Lease") return reply.error();
+        return std::optional(Content{reply.text(kHolder), reply.text(kHolder)});
     }
 
     // 409: the Lease exists already. 422: the patch's test failed.
     Result<Swapped> swap(const std::string& expected, const std::string& text) override {
-        const Result<JsonReply> reply =
+        const JsonReply reply = TANIST_TRY(
             expected.empty() ? call("POST", "",
                                     {{"apiVersion", "coordination.k8s.io/v1"},
                                      {"kind", "Lease"},
@@ -161,17 +156,15 @@ class LeaseRegister final : public Register {
                                      {"spec", {{"holderIdentity", text}}}})
                              : call("PATCH", "/" + address_.name,
                                     {{{"op", "test"}, {"path", kHolder}, {"value", expected}},
-                                     {{"op", "replace"}, {"path", kHolder}, {"value", text}}});
-        if (!reply) return reply.error();
-        if (reply->status / 100 == 2 && reply->text(kHolder) == text) return Swapped(text);
-        if (reply->status == (expected.empty() ? 409 : 422) || is_absent(*reply)) return Swapped();
-        return reply->error();
+                                     {{"op", "replace"}, {"path", kHolder}, {"value", text}}}));
+        if (reply.status / 100 == 2 && reply.text(kHolder) == text) return Swapped(text);
+        if (reply.status == (expected.empty() ? 409 : 422) || is_absent(reply)) return Swapped();
+        return reply.error();
     }
 
     Status remove() override {
-        const Result<JsonReply> reply = call("DELETE", "/" + address_.name, {});
-        if (!reply) return reply.error();
-        return reply->status == 200 || is_absent(*reply) ? ok_status() : reply->error();
+        const JsonReply reply = TANIST_TRY(call("DELETE", "/" + address_.name, {}));
+        return reply.status == 200 || is_absent(reply) ? ok_status() : reply.error();
     }
 
   private:
@@ -193,19 +186,17 @@ class LeaseRegister final : public Register {
     Result<JsonReply> call(const char* method, const std::string& target, const Json& body) {
         const std::string account =
             address_.parameter("account", "/var/run/secrets/kubernetes.io/serviceaccount");
-        const Result<Bytes> token = read_trusted_file(account + "/token", kCredentialBytesMax);
-        if (!token) return token.error();
+        const Bytes token = TANIST_TRY(read_trusted_file(account + "/token", kCredentialBytesMax));
         std::string space = address_.space;
         if (space.empty()) {
-            const Result<Bytes> own =
-                read_trusted_file(account + "/namespace", kCredentialBytesMax);
-            if (!own) return own.error();
-            space = first_line(*own);
+            const Bytes own =
+                TANIST_TRY(read_trusted_file(account + "/namespace", kCredentialBytesMax));
+            space = first_line(own);
         }
         const std::string url = address_.parameter("server", server_of_pod()) +
                                 "/apis/coordination.k8s.io/v1/namespaces/" + space + "/leases" +
                                 target;
-        const std::vector<std::string> headers = {"authorization: Bearer " + first_line(*token),
+        const std::vector<std::string> headers = {"authorization: Bearer " + first_line(token),
                                                   body.is_array()
                                                       ? "content-type: application/json-patch+json"
                                                       : "content-type: application/json"};

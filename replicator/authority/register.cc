@@ -13,33 +13,30 @@ class S3Register final : public Register {
         : bucket_(address.bucket), target_(s3_target(address.name)), http_(http) {}
 
     Result<std::optional<Content>> read() override {
-        Result<ClientReply> reply = send("GET", {}, "");
-        if (!reply) return std::move(reply).error();
-        if (reply->status == 200) {
-            return std::optional(Content{{reply->body.begin(), reply->body.end()}, reply->etag});
+        ClientReply reply = TANIST_TRY(send("GET", {}, ""));
+        if (reply.status == 200) {
+            return std::optional(Content{{reply.body.begin(), reply.body.end()}, reply.etag});
         }
-        if (s3_error(*reply).code == Errc::not_found) return std::optional<Content>();
-        return s3_error(*reply);
+        if (s3_error(reply).code == Errc::not_found) return std::optional<Content>();
+        return s3_error(reply);
     }
 
     // 409: another conditional write was under way.
     Result<std::optional<std::string>> swap(const std::string& expected,
                                             const std::string& text) override {
-        Result<ClientReply> reply =
-            send("PUT", {expected.empty() ? "if-none-match: *" : "if-match: " + expected}, text);
-        if (!reply) return std::move(reply).error();
-        if (reply->status == 200) return std::optional(reply->etag);
-        const Error error = s3_error(*reply);
-        if (reply->status != 412 && reply->status != 409 && error.code != Errc::not_found) {
+        ClientReply reply = TANIST_TRY(
+            send("PUT", {expected.empty() ? "if-none-match: *" : "if-match: " + expected}, text));
+        if (reply.status == 200) return std::optional(reply.etag);
+        const Error error = s3_error(reply);
+        if (reply.status != 412 && reply.status != 409 && error.code != Errc::not_found) {
             return error;
         }
         return std::optional<std::string>();
     }
 
     Status remove() override {
-        const Result<ClientReply> reply = send("DELETE", {}, "");
-        if (!reply) return reply.error();
-        return reply->status / 100 == 2 ? ok_status() : s3_error(*reply);
+        const ClientReply reply = TANIST_TRY(send("DELETE", {}, ""));
+        return reply.status / 100 == 2 ? ok_status() : s3_error(reply);
     }
 
   private:

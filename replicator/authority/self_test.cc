@@ -11,17 +11,15 @@ constexpr int kTestWrites = 4;
 
 // Two writes under one condition: the first must succeed, and so make the second stale.
 Status write_twice(Register& scratch, std::string& version, const std::string& text) {
-    const auto first = scratch.swap(version, text);
-    if (!first) return first.error();
-    if (!*first) return Error{Errc::io, "it refused a write whose condition was true"};
-    const auto second = scratch.swap(version, text + ", stale");
-    if (!second) return second.error();
-    if (*second) {
+    const auto first = TANIST_TRY(scratch.swap(version, text));
+    if (!first) return Error{Errc::io, "it refused a write whose condition was true"};
+    const auto second = TANIST_TRY(scratch.swap(version, text + ", stale"));
+    if (second) {
         return Error{Errc::refused,
                      "it accepted a stale write, so it could elect two primaries; use a server "
                      "that honours conditional writes"};
     }
-    version = **first;
+    version = *first;
     return ok_status();
 }
 
@@ -33,9 +31,9 @@ Result<std::optional<Register::Content>> read_any(Register& from, size_t servers
 }
 
 Result<Nanos> run_test(AuthorityAddress address, const GroupId& group, HttpClient& http) {
-    const auto present = read_any(*open_register(address, http), address.servers.size());
-    if (!present) return present.error();
-    if (*present) TANIST_TRY(record_in((*present)->text, group));
+    const auto present =
+        TANIST_TRY(read_any(*open_register(address, http), address.servers.size()));
+    if (present) TANIST_TRY(record_in(present->text, group));
     address.name += ".test-" + std::to_string(random_u64());
     const std::unique_ptr<Register> scratch = open_register(address, http);
     TANIST_TRY(read_any(*scratch, address.servers.size()));

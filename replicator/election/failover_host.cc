@@ -49,27 +49,21 @@ Result<std::unique_ptr<FailoverHost>> FailoverHost::start(FailoverStart start,
 }
 
 Status FailoverHost::open() {
-    auto identity = Identity::load(start_.layout.identity());
-    if (!identity) return std::move(identity).error();
-    signer_.emplace(*identity);
+    auto identity = TANIST_TRY(Identity::load(start_.layout.identity()));
+    signer_.emplace(identity);
     TANIST_TRY(link_.open(start_.list));
-    auto block = Control::open(start_.layout.control(), true, false);
-    if (!block) return std::move(block).error();
-    control_ = std::move(block).value();
-    auto promise = manual() ? PromiseFile() : PromiseFile::open(start_.layout.promise());
-    if (!promise) return std::move(promise).error();
-    promise_ = std::move(promise).value();
+    control_ = TANIST_TRY(Control::open(start_.layout.control(), true, false));
+    promise_ = TANIST_TRY(manual() ? PromiseFile() : PromiseFile::open(start_.layout.promise()));
     const auto log = start_.log_state();
     if (!log) return Error{Errc::busy, "the log is not open"};
-    auto store = failover::HardStateStore::open(start_.layout.directory, self(), !manual(),
-                                                manual() ? Epoch(0) : log->end.position.epoch);
-    if (!store) return std::move(store).error();
-    if (store->found().hard_state.condition == failover::HardStateCondition::lost) {
+    auto store = TANIST_TRY(failover::HardStateStore::open(
+        start_.layout.directory, self(), !manual(), manual() ? Epoch(0) : log->end.position.epoch));
+    if (store.found().hard_state.condition == failover::HardStateCondition::lost) {
         note(NoteLevel::error, "this node does not know what it promised in elections",
-             {{"reason", store->found().hard_state.reason}});
+             {{"reason", store.found().hard_state.reason}});
     }
     failover::NodeStart start =
-        node_start(start_, store->found(), epoch_guard_.promised(), promise_);
+        node_start(start_, store.found(), epoch_guard_.promised(), promise_);
     start.log = *log;
     const failover::Timing& timing = start_.list.config.timing;
     const Instant now = boot_now();
@@ -81,7 +75,7 @@ Status FailoverHost::open() {
                            [this](const failover::AuthorityAnswer& answer) { tell(answer); });
     }
     keeper_ = std::make_unique<HardStateKeeper>(
-        std::move(store).value(), manual() ? "" : start_.layout.canary(), timing.lease / 3,
+        std::move(store), manual() ? "" : start_.layout.canary(), timing.lease / 3,
         [this](failover::Event event) { tell(std::move(event)); });
     std::lock_guard lock(epoch_guard_.mutex_);
     epoch_guard_.node_ = node_.get();

@@ -2,7 +2,6 @@
 
 #include <array>
 
-#include "replicator/base/hash.h"
 
 namespace tanist {
 namespace {
@@ -14,10 +13,8 @@ constexpr size_t kFileBytes = 80;  // magic, version, zero, boot, leader, epoch,
 }  // namespace
 
 Result<PromiseFile> PromiseFile::open(const std::string& path) {
-    Result<File> file = File::open(path, File::Mode::create);
-    if (!file) return std::move(file).error();
     PromiseFile promise;
-    promise.file_ = std::move(file).value();
+    promise.file_ = TANIST_TRY(File::open(path, File::Mode::create));
     return promise;
 }
 
@@ -29,27 +26,19 @@ std::optional<failover::Promise> PromiseFile::read() const {
     if (in.u32() != kPromiseMagic || in.u16() != kPromiseVersion || in.u16() != 0)
         return std::nullopt;
     failover::BootId boot;
-    in.into(boot.bytes);
     failover::Promise promise;
-    in.into(promise.leader.bytes);
-    promise.epoch = Epoch(in.u64());
-    promise.until = Instant{in.i64()};
-    const bool whole = in.u64() == hash64(ByteView(bytes).first(kFileBytes - 8));
-    if (!whole || boot != boot_id()) return std::nullopt;
+    in.fields(boot, promise.leader, promise.epoch, promise.until.ns);
+    in.checksum();
+    if (!in.ok() || boot != boot_id()) return std::nullopt;
     return promise;
 }
 
 Status PromiseFile::write(const failover::Promise& promise) {
     Bytes bytes;
     ByteWriter out(bytes);
-    out.u32(kPromiseMagic);
-    out.u16(kPromiseVersion);
-    out.u16(0);
-    out.from(boot_id().bytes);
-    out.from(promise.leader.bytes);
-    out.u64(promise.epoch.value);
-    out.i64(promise.until.ns);
-    out.u64(hash64(bytes));
+    out.fields(kPromiseMagic, kPromiseVersion, uint16_t{0});
+    out.fields(boot_id(), promise.leader, promise.epoch, promise.until.ns);
+    out.checksum();
     Status written = file_.write_at(0, bytes);
     is_stale_ = !written;
     return written;

@@ -32,9 +32,7 @@ constexpr Nanos kLookAtKeysEvery = 500ms;
 }  // namespace
 
 Status VoteLink::open(const VoterList& list) {
-    auto link = Link::create();
-    if (!link) return std::move(link).error();
-    link_ = std::move(link).value();
+    link_ = TANIST_TRY(Link::create());
     TANIST_TRY(peer_auth_.open(*link_));
     list_id_ = list.config.id;
     for (const Member& address : list.addresses) {

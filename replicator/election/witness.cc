@@ -13,9 +13,7 @@ constexpr Nanos kWitnessBeat = 1s;  // heartbeat interval
 
 Status Witness::start(ClusterId cluster) {
     cluster_ = cluster;
-    auto block = Control::open(layout_.control(), true, false);
-    if (!block) return std::move(block).error();
-    control_ = std::move(block).value();
+    control_ = TANIST_TRY(Control::open(layout_.control(), true, false));
     control_->engine_state.store(static_cast<uint32_t>(EngineState::running));
     control_->engine_pid.store(static_cast<uint32_t>(process_id()));
     control_->engine_beat_ns.store(boot_now().ns);

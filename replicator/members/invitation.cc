@@ -90,10 +90,9 @@ Result<Invitation> decode_invitation(std::string_view text) {
 }
 
 Result<Invitation> read_invitation(const std::string& path) {
-    Result<Bytes> bytes = read_file(path, kFileBytesMax);
-    if (!bytes) return std::move(bytes).error();
+    Bytes bytes = TANIST_TRY(read_file(path, kFileBytesMax));
     Result<Invitation> invitation =
-        decode_invitation({reinterpret_cast<const char*>(bytes->data()), bytes->size()});
+        decode_invitation({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
     if (!invitation) return std::move(invitation).error().in(path);
     return invitation;
 }

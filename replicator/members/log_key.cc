@@ -33,18 +33,17 @@ Status make_log_key(const std::string& path) {
 }  // namespace
 
 Result<std::shared_ptr<const LogCipher>> load_log_key(const std::string& path) {
-    Result<Bytes> bytes = read_secret_file(path, kFileBytes);
-    if (!bytes) return std::move(bytes).error();
-    const std::string_view text(reinterpret_cast<const char*>(bytes->data()), bytes->size());
+    Bytes bytes = TANIST_TRY(read_secret_file(path, kFileBytes));
+    const std::string_view text(reinterpret_cast<const char*>(bytes.data()), bytes.size());
     LogKey key;
     const bool good = text.size() == kFileBytes && text.starts_with(kLogKeyPrefix) &&
                       parse_hex(text.substr(kLogKeyPrefix.size(), 2 * key.bytes.size()),
                                 key.bytes.data(), key.bytes.size());
-    wipe(bytes->data(), bytes->size());
+    wipe(bytes.data(), bytes.size());
     if (!good) {
-        return Error{Errc::corrupt, path +
-                                        " is not a log's key file; put the right one back, or move "
-                                        "it and the log directory away to begin a new log"};
+        return corrupt(path +
+                       " is not a log's key file; put the right one back, or move "
+                       "it and the log directory away to begin a new log");
     }
     auto cipher = std::make_shared<const LogCipher>(key);
     wipe(key.bytes.data(), key.bytes.size());
@@ -72,9 +71,8 @@ Result<std::shared_ptr<const LogCipher>> log_cipher_of(const std::string& direct
     const size_t at = real.rfind("-tanist/");
     if (at == std::string::npos) return std::shared_ptr<const LogCipher>();
     const Layout layout(real.substr(0, at));
-    Result<Settings> settings = read_settings_with_rule(layout);
-    if (!settings) return std::move(settings).error();
-    return find_log_cipher(layout, *settings);
+    Settings settings = TANIST_TRY(read_settings_with_rule(layout));
+    return find_log_cipher(layout, settings);
 }
 
 }  // namespace tanist

@@ -77,10 +77,9 @@ struct ListField {
 };
 
 Result<MemberList> parse_list(const std::string& path, ByteView bytes) {
-    const Result<std::vector<TomlEntry>> entries = parse_toml(path, text_in(bytes));
-    if (!entries) return entries.error();
+    const std::vector<TomlEntry> entries = TANIST_TRY(parse_toml(path, text_in(bytes)));
     MemberList list;
-    for (const TomlEntry& entry : *entries) {
+    for (const TomlEntry& entry : entries) {
         const bool of_member = entry.table == "member" && entry.table_index < kListedNodesMax;
         if (of_member && entry.table_index >= list.nodes.size())
             list.nodes.resize(entry.table_index + 1);
@@ -170,10 +169,9 @@ bool take_old_voters(ByteView bytes, MemberList& list) {
 Status take_old_file(const std::string& path, bool (*take)(ByteView, MemberList&),
                      MemberList& list) {
     if (!path_exists(path)) return ok_status();
-    const Result<Bytes> bytes = read_file(path, kMemberListBytesMax);
-    if (!bytes) return bytes.error();
-    if (take(*bytes, list)) return ok_status();
-    return Error{Errc::corrupt, path + " is damaged; copy that file from another member"};
+    const Bytes bytes = TANIST_TRY(read_file(path, kMemberListBytesMax));
+    if (take(bytes, list)) return ok_status();
+    return corrupt(path + " is damaged; copy that file from another member");
 }
 
 Result<MemberList> read_old_list(const Layout& layout, ByteView members) {
@@ -183,8 +181,7 @@ Result<MemberList> read_old_list(const Layout& layout, ByteView members) {
     MemberList list;
     TANIST_TRY(take_old_file(old_keys_path(layout), take_old_keys, list));
     for (const Member& node : told->nodes) {
-        if (node.endpoint.empty())
-            return Error{Errc::invalid, layout.members() + ": a member has no endpoint"};
+        if (node.endpoint.empty()) return invalid(layout.members() + ": a member has no endpoint");
         merge_old(list,
                   {node.name, node.endpoint, node.key, {}, {}, node.key.is_zero(), node.witness});
     }
@@ -251,7 +248,7 @@ Result<MemberList> read_member_list(const Layout& layout) {
 Status write_member_list(const Layout& layout, const MemberList& list) {
     const Bytes bytes = encode_member_list(list);
     if (!decode_member_list(bytes))
-        return Error{Errc::invalid, "the member list would be too long, or name a node twice"};
+        return invalid("the member list would be too long, or name a node twice");
     TANIST_TRY(replace_file(layout.members(), bytes));
     return remove_old_files(layout);
 }
@@ -267,13 +264,11 @@ Status change_own_copy(const Layout& layout, const ListChange& change) {
 }
 
 Status convert_member_list(const Layout& layout) {
-    const Result<MemberList> found = read_member_list(layout);
-    if (!found) return found.error();
-    if (found->version == 0 || !found->signer.is_zero()) return remove_old_files(layout);
-    const Result<NodeFile> node = read_node_file(layout.node());
-    if (!node) return node.error();
+    const MemberList found = TANIST_TRY(read_member_list(layout));
+    if (found.version == 0 || !found.signer.is_zero()) return remove_old_files(layout);
+    const NodeFile node = TANIST_TRY(read_node_file(layout.node()));
     return change_own_copy(layout, [&](MemberList& list, const NodeKey& self) {
-        if (list.cluster.is_zero()) list.cluster = node->cluster;
+        if (list.cluster.is_zero()) list.cluster = node.cluster;
         // Format 1 knew a plain node by its name alone.
         if (list.author.is_zero()) enter_self(list, layout, self);
         return ok_status();
@@ -281,10 +276,9 @@ Status convert_member_list(const Layout& layout) {
 }
 
 Result<std::vector<Member>> read_other_members(const Layout& layout) {
-    const Result<MemberList> list = read_member_list(layout);
-    if (!list) return list.error();
+    const MemberList list = TANIST_TRY(read_member_list(layout));
     const Result<Identity> self = Identity::load(layout.identity());
-    return list->others(self ? self->key() : list->author);
+    return list.others(self ? self->key() : list.author);
 }
 
 // If the list is lost, the promise file decides: only a voter with leases has one.
@@ -321,8 +315,7 @@ Result<MemberList> draft_member_list(const Layout& layout, const ListChange& cha
 }
 
 Status change_member_list(const Layout& layout, const ListChange& change) {
-    const Result<File> lock = lock_directory(layout.directory);
-    if (!lock) return lock.error();
+    const File lock = TANIST_TRY(lock_directory(layout.directory));
     uint64_t before = 0;
     Result<MemberList> next = draft_member_list(layout, [&](MemberList& list, const NodeKey& self) {
         before = list.version;

@@ -17,17 +17,16 @@ Status check_member(const Member& member) {
                                 : check_any_endpoint(member.endpoint));
     }
     if (member.endpoint.ends_with(":*")) {
-        return Error{Errc::invalid, member.endpoint +
-                                        " has no port: a member is connected to, so "
-                                        "its real port is needed"};
+        return invalid(member.endpoint +
+                       " has no port: a member is connected to, so "
+                       "its real port is needed");
     }
     if (!is_member_name(member.name)) {
-        return Error{Errc::invalid, "a member's name has at most " + std::to_string(kNameBytesMax) +
-                                        " printable characters and no spaces"};
+        return invalid("a member's name has at most " + std::to_string(kNameBytesMax) +
+                       " printable characters and no spaces");
     }
-    if (!member.plain && !curve_key_of(member.key))
-        return Error{Errc::invalid, "a node's key is no public key"};
-    if ((member.rights.bits & ~kRightsKnown) != 0) return Error{Errc::invalid, "unknown rights"};
+    if (!member.plain && !curve_key_of(member.key)) return invalid("a node's key is no public key");
+    if ((member.rights.bits & ~kRightsKnown) != 0) return invalid("unknown rights");
     return ok_status();
 }
 

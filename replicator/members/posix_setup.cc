@@ -52,10 +52,9 @@ Status leave_image_layer(const Layout& layout, Role role) {
     struct statfs facts;
     const bool known = ::statfs(directory_of(layout.db).c_str(), &facts) == 0;
     if (!known || facts.f_type != OVERLAYFS_SUPER_MAGIC) return ok_status();
-    Result<File> layer = File::open(layout.layer(), File::Mode::create);
-    if (!layer) return std::move(layer).error();
+    File layer = TANIST_TRY(File::open(layout.layer(), File::Mode::create));
     const std::string birth = birth_of(layout.layer());
-    const Result<Bytes> noted = read_all(*layer, birth.size());
+    const Result<Bytes> noted = read_all(layer, birth.size());
     if (noted && std::string(noted->begin(), noted->end()) == birth) return ok_status();
     for (const char* suffix : {"-wal", "-shm", ""}) {
         if (role != Role::replica) break;  // on a primary, Tanist adds no risk
@@ -67,8 +66,8 @@ Status leave_image_layer(const Layout& layout, Role role) {
                          "would not see its commits; start tanistd before that program, or keep "
                          "the replica on a volume"};
     }
-    TANIST_TRY(layer->truncate(0));
-    return layer->write_at_durably(0, view_of(birth));
+    TANIST_TRY(layer.truncate(0));
+    return layer.write_at_durably(0, view_of(birth));
 }
 
 std::string why_file_system_is_unsafe(const std::string& path) {

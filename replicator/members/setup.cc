@@ -34,8 +34,7 @@ Result<bool> holds_database(const std::string& path) {
 // The node file is written last, so that an interrupted set-up starts again.
 Result<NodeFile> finish(const Layout& layout, NodeFile node) {
     node.place = place_of(layout.directory);
-    Result<NodeKey> key = load_or_create_identity(layout.identity());
-    if (!key) return std::move(key).error();
+    TANIST_TRY(load_or_create_identity(layout.identity()));
     TANIST_TRY(write_missing_settings(layout));
     TANIST_TRY(write_node_file(layout.node(), node));
     return node;
@@ -78,9 +77,8 @@ bool is_of_set_up(const Layout& layout, const std::string& name) {
 // For a directory without a node file. Any file that a set-up does not create is foreign, for
 // example from an unpacked archive.
 Result<NodeFile> begin_anew(const Layout& layout) {
-    const Result<std::vector<std::string>> names = list_directory(layout.directory);
-    if (!names) return names.error();
-    for (const std::string& name : *names) {
+    const std::vector<std::string> names = TANIST_TRY(list_directory(layout.directory));
+    for (const std::string& name : names) {
         if (is_of_set_up(layout, name)) continue;
         return Error{
             Errc::refused,
@@ -126,11 +124,11 @@ Result<std::string> set_copy_aside(const Layout& layout) {
 Status check_place(const Layout& layout) {
     std::string unsafe = why_file_system_is_unsafe(layout.db);
     if (unsafe.empty()) unsafe = why_commits_are_hidden(layout.db);
-    if (!unsafe.empty()) return Error{Errc::invalid, unsafe};
+    if (!unsafe.empty()) return invalid(unsafe);
     Status made = make_directory(layout.directory);
     if (!made) {
-        return Error{Errc::invalid, "Tanist keeps its files in " + layout.directory +
-                                        ", which cannot be made: " + made.error().message};
+        return invalid("Tanist keeps its files in " + layout.directory +
+                       ", which cannot be made: " + made.error().message);
     }
     return check_directory(layout.db, layout.directory);
 }
@@ -140,10 +138,9 @@ Result<File> lock_directory(const std::string& directory) {
     for (auto waited = 0ms; waited < kSetUpPatience; waited += kSetUpRetry) {
         Result<File> file = File::open(directory + "/.", File::Mode::read);
         if (!file) return file;
-        Result<bool> locked = file->try_lock(true);
-        if (!locked) return std::move(locked).error();
+        const bool locked = TANIST_TRY(file->try_lock(true));
         const Result<FileStat> here = stat_path(directory);
-        if (*locked && here && here->inode == file->stat()->inode) return file;
+        if (locked && here && here->inode == file->stat()->inode) return file;
         std::this_thread::sleep_for(kSetUpRetry);
     }
     return Error{Errc::busy, directory + " is being set up by another process"};
@@ -158,18 +155,16 @@ Result<NodeFile> find_node(const Layout& layout) {
         return node.error().code == Errc::not_found ? NodeFile{} : node;
     }
     // Another process may be setting the directory up.
-    Result<File> lock = lock_directory(layout.directory);
-    if (!lock) return std::move(lock).error();
+    File lock = TANIST_TRY(lock_directory(layout.directory));
     node = read_node_file(layout.node());
     if (node && !is_copy(layout, *node)) return node;
     if (!node) return begin_anew(layout);
     const bool follows = node->role == Role::replica || node->role == Role::witness;
     if (!follows || node->place.empty()) return refuse_copy(layout, *node).error();
-    Result<std::string> aside = set_copy_aside(layout);
-    if (!aside) return std::move(aside).error();
+    std::string aside = TANIST_TRY(set_copy_aside(layout));
     note(NoteLevel::warning, "a copied directory is not obeyed",
          {{"directory", layout.directory},
-          {"now", *aside},
+          {"now", aside},
           {"remedy",
            "if it was moved here: stop tanistd, rename the directory back, and run tanist "
            "init --keep " +
@@ -179,8 +174,7 @@ Result<NodeFile> find_node(const Layout& layout) {
 
 Result<NodeFile> keep_directory(const Layout& layout) {
     TANIST_TRY(check_directory(layout.db, layout.directory));
-    Result<File> lock = lock_directory(layout.directory);
-    if (!lock) return std::move(lock).error();
+    File lock = TANIST_TRY(lock_directory(layout.directory));
     Result<NodeFile> node = read_node_file(layout.node());
     if (node) return settle(layout, std::move(*node));
     return node.error().code == Errc::not_found ? finish(layout, new_primary()) : node;
@@ -196,8 +190,7 @@ Result<NodeFile> set_up_primary(const Layout& layout) {
                                         "; writes belong on its primary"};
     }
     TANIST_TRY(check_place(layout));
-    Result<File> lock = lock_directory(layout.directory);
-    if (!lock) return std::move(lock).error();
+    File lock = TANIST_TRY(lock_directory(layout.directory));
     node = read_node_file(layout.node());
     if (node) return settle(layout, std::move(*node));
     if (node.error().code != Errc::not_found) return node;
@@ -213,16 +206,14 @@ Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
                                         " is the primary of its cluster and is never "
                                         "overwritten; choose another path"};
     }
-    Result<bool> occupied = holds_database(layout.db);
-    if (!occupied) return std::move(occupied).error();
-    if (*occupied && !replace) {
+    const bool occupied = TANIST_TRY(holds_database(layout.db));
+    if (occupied && !replace) {
         return Error{Errc::refused, layout.db +
                                         " holds another database; --replace overwrites it, "
                                         "or choose another path"};
     }
     TANIST_TRY(check_place(layout));
-    Result<File> lock = lock_directory(layout.directory);
-    if (!lock) return std::move(lock).error();
+    File lock = TANIST_TRY(lock_directory(layout.directory));
     // The replica is private, because the primary's database may be.
     for (const char* suffix : {"", "-wal", "-shm", "-journal"}) {
         if (path_exists(layout.db + suffix)) TANIST_TRY(make_private(layout.db + suffix));
@@ -246,8 +237,7 @@ Result<NodeFile> set_up_witness(const Layout& layout) {
                                         "path"};
     }
     TANIST_TRY(check_place(layout));
-    Result<File> lock = lock_directory(layout.directory);
-    if (!lock) return std::move(lock).error();
+    File lock = TANIST_TRY(lock_directory(layout.directory));
     NodeFile fresh;
     fresh.role = Role::witness;
     return finish(layout, fresh);

@@ -44,18 +44,17 @@ Result<Identity> Identity::create() {
 
 Result<Identity> Identity::load(const std::string& path) {
     TANIST_TRY(ready());
-    Result<Bytes> bytes = read_secret_file(path, kIdentityBytes);
-    if (!bytes) return std::move(bytes).error();
-    std::string_view text(reinterpret_cast<const char*>(bytes->data()), bytes->size());
+    Bytes bytes = TANIST_TRY(read_secret_file(path, kIdentityBytes));
+    std::string_view text(reinterpret_cast<const char*>(bytes.data()), bytes.size());
     Identity identity;
     bool good = text.size() == kIdentityBytes && text.starts_with(kIdentityPrefix) &&
                 parse_hex(text.substr(kIdentityPrefix.size(), 2 * identity.seed_.size()),
                           identity.seed_.data(), identity.seed_.size());
-    sodium_memzero(bytes->data(), bytes->size());
+    sodium_memzero(bytes.data(), bytes.size());
     if (!good) {
-        return Error{Errc::corrupt, path +
-                                        " is not an identity file; restore it from a backup, or "
-                                        "remove it and add this node to its cluster again"};
+        return corrupt(path +
+                       " is not an identity file; restore it from a backup, or "
+                       "remove it and add this node to its cluster again");
     }
     identity.derive();
     return identity;
@@ -86,10 +85,9 @@ Signature Identity::sign(ByteView message) const {
 }
 
 Result<NodeKey> load_or_create_identity(const std::string& path) {
-    Result<Identity> identity = path_exists(path) ? Identity::load(path) : Identity::create();
-    if (!identity) return std::move(identity).error();
-    if (!path_exists(path)) TANIST_TRY(identity->save(path));
-    return identity->key();
+    Identity identity = TANIST_TRY(path_exists(path) ? Identity::load(path) : Identity::create());
+    if (!path_exists(path)) TANIST_TRY(identity.save(path));
+    return identity.key();
 }
 
 std::optional<CurveKey> curve_key_of(const NodeKey& key) {

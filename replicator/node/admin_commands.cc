@@ -38,12 +38,11 @@ void AdminCommands::start() {
 // The endpoint's text is valid only while the endpoint lives.
 Status AdminCommands::open_socket() {
     auto endpoint = AdminEndpoint::in(layout_.directory);
-    auto link = endpoint ? Link::create() : endpoint.error();
-    if (!link) return link.error();
-    TANIST_TRY((*link)->bind(endpoint->text()));
+    auto link = TANIST_TRY(endpoint ? Link::create() : endpoint.error());
+    TANIST_TRY(link->bind(endpoint->text()));
     TANIST_TRY(make_private(AdminEndpoint::path_in(layout_.directory)));
     socket_thread_ =
-        std::thread([this, kept = *std::move(endpoint), bound = *std::move(link)]() mutable {
+        std::thread([this, kept = *std::move(endpoint), bound = std::move(link)]() mutable {
             serve_socket(*bound);
             bound.reset();
         });

@@ -27,19 +27,17 @@ Status Elections::open(const NodeKey& self) {
     self_ = self;
     // A killed daemon may have left a control block that shows a primary with an open gate.
     site_.control.set_failover("");
-    auto found = find_own_voters(site_.layout, self_);
-    if (!found) return std::move(found).error();
-    list_id_ = found->id;
-    at_least_ = found->at_least;
-    missing_ = found->missing;
-    was_away_ = found->votes;
-    if (!found->votes) {
+    auto found = TANIST_TRY(find_own_voters(site_.layout, self_));
+    list_id_ = found.id;
+    at_least_ = found.at_least;
+    missing_ = found.missing;
+    was_away_ = found.votes;
+    if (!found.votes) {
         site_.control->lease_deadline_ns.store(0);
         site_.control->writers_wait.store(0);
         site_.control->confirmations.store(0);
-        const Result<Epoch> promised = manual_promise(site_.layout, self_);
-        if (!promised) return promised.error();
-        site_.host.epoch_guard().promise(*promised);
+        const Epoch promised = TANIST_TRY(manual_promise(site_.layout, self_));
+        site_.host.epoch_guard().promise(promised);
         return ok_status();
     }
     if (site_.host.endpoints().empty()) {
@@ -111,19 +109,18 @@ void Elections::adopt(const MemberList& told) {
 // Writes the first hard state. `founder` leads first: this node makes it a promise, as if it had
 // renewed its lease.
 Status Elections::begin_voting(const failover::Config& config, const NodeKey& founder) {
-    auto store = failover::HardStateStore::open(site_.layout.directory, self_, false, Epoch(0));
-    if (!store) return std::move(store).error();
+    auto store =
+        TANIST_TRY(failover::HardStateStore::open(site_.layout.directory, self_, false, Epoch(0)));
     failover::HardState hard_state;
     hard_state.serial = 1;
     hard_state.node = self_;
     hard_state.promised = std::max(role_.file().epoch, site_.host.epoch_guard().promised());
     hard_state.boot = boot_id();
     hard_state.config = config;
-    TANIST_TRY(store->write(hard_state, std::nullopt));
-    auto promise = PromiseFile::open(site_.layout.promise());
-    if (!promise) return std::move(promise).error();
+    TANIST_TRY(store.write(hard_state, std::nullopt));
+    auto promise = TANIST_TRY(PromiseFile::open(site_.layout.promise()));
     const Instant until = boot_now() + config.timing.promise;
-    return promise->write({founder, role_.file().epoch, until});
+    return promise.write({founder, role_.file().epoch, until});
 }
 
 // Writers wait until the next host is elected.
@@ -156,9 +153,8 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
         list_id_ = config.id;
     }
     TANIST_TRY(keep_promise(site_.layout, voters_, voters_of(config, list(), voters_)));
-    auto renewed = take_voting_key(site_.layout, config, self_);
-    if (!renewed) return std::move(renewed).error();
-    if (*renewed) key_changed_();
+    auto renewed = TANIST_TRY(take_voting_key(site_.layout, config, self_));
+    if (renewed) key_changed_();
     const std::string what = "list " + std::to_string(config.id.epoch.value) + "." +
                              std::to_string(config.id.version) + ", " +
                              std::to_string(config.members.size()) + " voters";
@@ -196,10 +192,9 @@ VotersHave Elections::take_voters(const Voters& voters) {
 
 Status Elections::start() {
     TANIST_TRY(role_.suspect_short_log(self_));
-    const Result<failover::Config> config = config_of(list());
-    if (!config) return config.error();
+    const failover::Config config = TANIST_TRY(config_of(list()));
     if (list_.voters.empty()) return Error{Errc::not_found, site_.layout.members() + " is gone"};
-    voters_ = voters_of(*config, list_, voters_);
+    voters_ = voters_of(config, list_, voters_);
     return start_host();
 }
 
@@ -265,10 +260,9 @@ Status Elections::start_host() {
                         role_.file().epoch,
                         log_state,
                         [this](failover::Action order) { orders_.put(std::move(order)); }};
-    auto started = FailoverHost::start(std::move(start), site_.host.epoch_guard());
-    if (!started) return std::move(started).error();
+    auto started = TANIST_TRY(FailoverHost::start(std::move(start), site_.host.epoch_guard()));
     std::lock_guard lock(mutex_);
-    host_ = std::move(started).value();
+    host_ = std::move(started);
     was_away_ = false;
     return ok_status();
 }
@@ -347,13 +341,12 @@ void Elections::deliver(failover::event::Received vote) {
 
 Status Elections::move(const std::string& name, const std::string& endpoint) {
     const auto change = [&](MemberList& next, const NodeKey&) -> Status {
-        Result<Member> moved = find_member(next.others({}), name);
-        if (!moved) return moved.error();
-        if (moved->endpoint == endpoint) return ok_status();
-        std::erase(next.nodes, *moved);
-        moved->endpoint = endpoint;
-        moved->of_settings = false;
-        return add_member(next, *moved);
+        Member moved = TANIST_TRY(find_member(next.others({}), name));
+        if (moved.endpoint == endpoint) return ok_status();
+        std::erase(next.nodes, moved);
+        moved.endpoint = endpoint;
+        moved.of_settings = false;
+        return add_member(next, moved);
     };
     if (!role_.engine()) return change_own_copy(site_.layout, change);
     return change_member_list(site_.layout, change);

@@ -87,10 +87,9 @@ Status Handover::execute(PendingCommand& begun) {
     }
     switch (command.kind) {
         case Kind::fence: {
-            const auto fenced = change_.fence(command.who);
-            if (!fenced) return fenced.error();
-            begun.result["already"] = fenced->already;
-            if (!fenced->still_write.empty()) begun.result["stock_processes"] = fenced->still_write;
+            const auto fenced = TANIST_TRY(change_.fence(command.who));
+            begun.result["already"] = fenced.already;
+            if (!fenced.still_write.empty()) begun.result["stock_processes"] = fenced.still_write;
             return ok_status();
         }
         case Kind::unfence:
@@ -102,7 +101,7 @@ Status Handover::execute(PendingCommand& begun) {
                          "nobody votes here by itself: failover is manual, so there is nothing "
                          "to pause"};
         default:
-            return Error{Errc::invalid, "that is no command of this socket"};
+            return invalid("that is no command of this socket");
     }
 }
 

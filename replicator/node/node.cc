@@ -109,9 +109,7 @@ Status Node::Parts::open() {
     if (fresh || found->role == Role::replica) found = set_up_replica(layout, options.replace);
     if (found && found->role == Role::witness) found = set_up_witness(layout);
     if (!found) return std::move(found).error();
-    auto lock = ShipLock::take(layout.ship_lock());
-    if (!lock) return std::move(lock).error();
-    ship_lock = std::move(lock).value();
+    ship_lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     // A killed process may have renamed files here. They must be durable from now on.
     TANIST_TRY(sync_directory(layout.directory));
     // Another process may have changed the file before this one got the lock.
@@ -119,8 +117,7 @@ Status Node::Parts::open() {
     if (auto made = load_or_create_identity(layout.identity()); !made) return made.error();
     TANIST_TRY(prepare_member_list(layout, options.settings, role.file().role));
     TANIST_TRY(finish_key_change(layout));
-    auto key = load_or_create_identity(layout.identity());
-    if (!key) return std::move(key).error();
+    auto key = TANIST_TRY(load_or_create_identity(layout.identity()));
     // libzmq starts its threads with the first socket. They inherit the priority of the thread that
     // creates the socket.
     Status listening = ok_status();
@@ -129,26 +126,21 @@ Status Node::Parts::open() {
             give_way(kShippingGivesWay);
         else if (stays_on_this_machine(options.settings.listen))
             give_way(kReplicaGivesWay);
-        listening = refuse_second_instance(layout, options.settings, *key);
+        listening = refuse_second_instance(layout, options.settings, key);
         if (listening) listening = bind();
     }).join();
     TANIST_TRY(std::move(listening));
-    auto block = Control::open(layout.control(), true, false);
-    if (!block) return std::move(block).error();
-    control = std::move(block).value();
-    return elections.open(*key);
+    control = TANIST_TRY(Control::open(layout.control(), true, false));
+    return elections.open(key);
 }
 
 Status Node::Parts::bind() {
     limit_heap_growth(kHeapGrowthBytesMax);
-    auto created = Link::create();
-    if (!created) return std::move(created).error();
-    bound = std::move(created).value();
+    bound = TANIST_TRY(Link::create());
     TANIST_TRY(keys.open(*bound));
     for (const std::string& endpoint : options.settings.listen) {
-        auto at = keys.bind(*bound, endpoint);
-        if (!at) return std::move(at).error();
-        bound_endpoints.push_back(std::move(at).value());
+        auto at = TANIST_TRY(keys.bind(*bound, endpoint));
+        bound_endpoints.push_back(std::move(at));
     }
     return ok_status();
 }
@@ -160,9 +152,8 @@ std::string Node::Parts::own_endpoint() const {
 
 Status Node::Parts::start() {
     if (role.role() == Role::replica || role.role() == Role::witness) {
-        auto invited = joins.invite(*bound, bound_endpoints, options.settings.invite_expires);
-        if (!invited) return invited.error();
-        invitations = std::move(invited).value();
+        invitations =
+            TANIST_TRY(joins.invite(*bound, bound_endpoints, options.settings.invite_expires));
     }
     TANIST_TRY(change.start());
     if (votes.votes() && elections.missing().empty()) TANIST_TRY(elections.start());

@@ -92,12 +92,11 @@ Status Elections::found() {
     const std::vector<Member> members = other_members();
     if (members.empty()) return Error{Errc::refused, "there is no other member yet"};
     for (const Member& member : members) TANIST_TRY(check_answer(member));
-    const auto config = found_voters(list_, role_.file().group, site_.settings);
-    if (!config) return config.error();
-    if (!config->votes(self_))
+    const auto config = TANIST_TRY(found_voters(list_, role_.file().group, site_.settings));
+    if (!config.votes(self_))
         return Error{Errc::busy, "the member list lacks this node's address or key"};
-    TANIST_TRY(adopt(*config, self_));
-    own_ = config->id;
+    TANIST_TRY(adopt(config, self_));
+    own_ = config.id;
     return ok_status();
 }
 
@@ -201,8 +200,7 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
     if (std::string why = failover::why_invalid(next); !why.empty()) {
         return Error{Errc::refused, why};
     }
-    auto hold = site_.hold_writers(kHoldPatience);
-    if (!hold) return std::move(hold).error();
+    auto hold = TANIST_TRY(site_.hold_writers(kHoldPatience));
     const bool removes = next.members.size() < now.members.size();
     const bool relies_on_more = next.sync_k > now.sync_k;
     if ((removes || relies_on_more) && !all_hold_the_log(next)) {

@@ -38,29 +38,26 @@ Result<std::optional<failover::Config>> rotated_voters(const MemberList& list,
 // If another node took over a leader's endpoint, a leader of a later epoch admitted it. The promise
 // to the old node was over by then.
 Status keep_promise(const Layout& layout, const VoterList& before, const VoterList& after) {
-    auto file_of_promise = PromiseFile::open(layout.promise());
-    if (!file_of_promise) return std::move(file_of_promise).error();
-    std::optional<failover::Promise> promise = file_of_promise->read();
+    auto file_of_promise = TANIST_TRY(PromiseFile::open(layout.promise()));
+    std::optional<failover::Promise> promise = file_of_promise.read();
     if (!promise || after.find(promise->leader) != nullptr) return ok_status();
     const Member* old = before.find(promise->leader);
     const Member* same = old == nullptr ? nullptr : after.at(old->endpoint);
     if (same == nullptr) return ok_status();
     promise->leader = same->key;
-    return file_of_promise->write(*promise);
+    return file_of_promise.write(*promise);
 }
 
 Result<bool> take_voting_key(const Layout& layout, const failover::Config& voters, NodeKey& self) {
     if (!path_exists(layout.next_identity())) return false;
-    auto present = Identity::load(layout.identity());
-    if (!present) return std::move(present).error();
-    auto next = Identity::load(layout.next_identity());
-    if (!next) return std::move(next).error();
-    if (voters.votes(present->key()) || !voters.votes(next->key())) return false;
-    TANIST_TRY(amend_hard_state(layout, present->key(), {},
-                                [&](auto& state) { state.node = next->key(); }));
+    auto present = TANIST_TRY(Identity::load(layout.identity()));
+    auto next = TANIST_TRY(Identity::load(layout.next_identity()));
+    if (voters.votes(present.key()) || !voters.votes(next.key())) return false;
+    TANIST_TRY(
+        amend_hard_state(layout, present.key(), {}, [&](auto& state) { state.node = next.key(); }));
     TANIST_TRY(rename_path(layout.next_identity(), layout.identity()));
     TANIST_TRY(sync_directory(layout.directory));
-    self = next->key();
+    self = next.key();
     TANIST_TRY(audit(layout, {"tanistd", "keys rotate", layout.db,
                               "votes and signs with key " + to_string(self)}));
     return true;
@@ -68,10 +65,9 @@ Result<bool> take_voting_key(const Layout& layout, const failover::Config& voter
 
 Status finish_key_change(const Layout& layout) {
     const Result<MemberList> list = read_member_list(layout);
-    const Result<failover::Config> config = list ? config_of(*list) : list.error();
-    if (!config) return config.error();
+    const failover::Config config = TANIST_TRY(list ? config_of(*list) : list.error());
     NodeKey self;
-    auto taken = take_voting_key(layout, *config, self);
+    auto taken = take_voting_key(layout, config, self);
     return taken ? ok_status() : Status(std::move(taken).error());
 }
 

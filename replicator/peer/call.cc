@@ -3,17 +3,16 @@
 namespace tanist {
 
 Result<Call> Call::open(const std::string& endpoint, const Identity* self, const NodeKey& key) {
-    auto link = Link::create();
-    if (!link) return link.error();
+    auto link = TANIST_TRY(Link::create());
     const std::optional<CurveKey> server = curve_key_of(key);
-    if (self && !server) return Error{Errc::invalid, endpoint + ": that is no public key"};
-    if (self) TANIST_TRY((*link)->secure(self->curve(), {}));
-    const auto to = self ? (*link)->connect_secured(endpoint, *server) : (*link)->connect(endpoint);
-    if (!to) return to.error();
+    if (self && !server) return invalid(endpoint + ": that is no public key");
+    if (self) TANIST_TRY(link->secure(self->curve(), {}));
+    const auto to =
+        TANIST_TRY(self ? link->connect_secured(endpoint, *server) : link->connect(endpoint));
     Call call;
     call.endpoint_ = endpoint;
-    call.link_ = std::move(link).value();
-    call.to_ = *to;
+    call.link_ = std::move(link);
+    call.to_ = to;
     return call;
 }
 

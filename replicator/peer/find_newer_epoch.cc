@@ -20,19 +20,17 @@ Nanos patience_of(const Settings& settings) {
 
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
                                                    const NodeFile& self, Position* furthest) {
-    auto members = read_other_members(layout);
-    if (!members) return std::move(members).error();
+    auto members = TANIST_TRY(read_other_members(layout));
     for (const std::string& endpoint : settings.replicas) {
-        members->push_back({.name = endpoint, .endpoint = endpoint, .plain = true});
+        members.push_back({.name = endpoint, .endpoint = endpoint, .plain = true});
     }
-    Result<MemberList> list = read_member_list(layout);
-    if (!list) return std::move(list).error();
+    MemberList list = TANIST_TRY(read_member_list(layout));
     // Only nodes that may lead are believed: PeerAuth::may_lead().
-    std::erase_if(*members, [&](const Member& member) { return !list->may_lead(member.key); });
+    std::erase_if(members, [&](const Member& member) { return !list.may_lead(member.key); });
     const bool booted = !self.moved && self.boot != to_string(boot_id());
     std::optional<Superseded> highest;
     for (const PolledStatus& answer : poll_status(
-             layout, settings, *members, self.moved ? kPollPatience : patience_of(settings))) {
+             layout, settings, members, self.moved ? kPollPatience : patience_of(settings))) {
         if (!answer.reached || answer.cluster != to_string(self.cluster) ||
             answer.group != to_string(self.group)) {
             continue;

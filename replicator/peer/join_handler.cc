@@ -110,20 +110,19 @@ Status JoinHandler::why_not_invited(const Incoming& incoming, const Join& join,
 
 Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const Join& join,
                                     const Followed& followed) {
-    Result<MemberList> list = decode_member_list(join.list);
-    if (!list) return std::move(list).error();
-    if (*list == peer_auth_.list()) return ok_status();
+    MemberList list = TANIST_TRY(decode_member_list(join.list));
+    if (list == peer_auth_.list()) return ok_status();
     const bool member = incoming.caller.kind == Caller::Kind::member;
     const std::string why =
-        member ? why_refused(incoming.caller, *list, followed)
-               : why_list_refused(peer_auth_.keyed() ? peer_auth_.list() : MemberList{}, *list,
+        member ? why_refused(incoming.caller, list, followed)
+               : why_list_refused(peer_auth_.keyed() ? peer_auth_.list() : MemberList{}, list,
                                   join.node);
     if (!why.empty()) return Error{Errc::refused, why};
-    if (list->node_of(peer_auth_.identity().key()) == nullptr ||
-        !list->binds(peer_auth_.identity().key())) {
+    if (list.node_of(peer_auth_.identity().key()) == nullptr ||
+        !list.binds(peer_auth_.identity().key())) {
         return Error{Errc::refused, "the member list does not name this node's key"};
     }
-    if (!followed.cluster.is_zero() && followed.cluster != list->cluster) {
+    if (!followed.cluster.is_zero() && followed.cluster != list.cluster) {
         return Error{Errc::refused, "this node belongs to another cluster"};
     }
     if (invitation_) {
@@ -132,7 +131,7 @@ Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const 
     }
     // Strangers stay admitted until the invitation expires, so that a second use is refused and
     // reported.
-    return store(link, std::move(list).value(), followed);
+    return store(link, std::move(list), followed);
 }
 
 // Ignores a list that changes the voters while this node is one. Such a list arrives in a `voters`

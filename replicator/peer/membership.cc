@@ -18,15 +18,14 @@ constexpr Nanos kJoinPatience = std::chrono::seconds(8);
 Result<Joined> join(const Layout& layout, const std::string& who, const NodeAddress& address,
                     const MemberList& list) {
     const Result<Identity> self = Identity::load(layout.identity());
-    Result<Call> call = self ? Call::open(address.endpoint, &*self, address.key) : self.error();
-    if (!call) return call.error();
-    call->ask(Join{address.invite.value_or(InviteSecret{}), self->key(), encode_member_list(list)});
-    Result<Joined> joined = call->answer<Joined>(
+    Call call = TANIST_TRY(self ? Call::open(address.endpoint, &*self, address.key) : self.error());
+    call.ask(Join{address.invite.value_or(InviteSecret{}), self->key(), encode_member_list(list)});
+    Result<Joined> joined = call.answer<Joined>(
         kJoinPatience,
         "no answer from a node with that key on " + address.endpoint +
             "; does its tanistd run there, is the port open, is its invitation still "
             "good? Then run the same command again, which is safe");
-    if (call->refusal() == RefuseCode::invitation_used)
+    if (call.refusal() == RefuseCode::invitation_used)
         raise_alarm(layout, who, joined.error().message);
     return joined;
 }
@@ -34,29 +33,26 @@ Result<Joined> join(const Layout& layout, const std::string& who, const NodeAddr
 // The new node joins first; this node's file follows. After a crash in between, repeating the
 // command is safe: a joined node accepts the list of a member that may admit.
 Status add_by_address(const Layout& layout, const OperatorCommand& command) {
-    const Result<NodeAddress> address = parse_node_address(command.node);
-    if (!address) return address.error();
+    const NodeAddress address = TANIST_TRY(parse_node_address(command.node));
     const auto add = [&](MemberList& list, const NodeKey& self) {
         if (!list.has_keys()) list.node_of(self)->rights = kPrimaryRights;
         list.node_of(self)->plain = false;
         return add_member(list,
                           {.name = command.name,
-                           .endpoint = address->endpoint,
-                           .key = address->key,
+                           .endpoint = address.endpoint,
+                           .key = address.key,
                            .rights = command.no_lead || command.witness ? Rights{} : kPrimaryRights,
                            .witness = command.witness});
     };
-    Result<MemberList> list = draft_member_list(layout, add);
-    if (!list) return list.error();
-    const Result<Joined> joined = join(layout, command.who, *address, *list);
-    if (!joined) return joined.error();
+    MemberList list = TANIST_TRY(draft_member_list(layout, add));
+    const Joined joined = TANIST_TRY(join(layout, command.who, address, list));
     return change_member_list(layout, [&](MemberList& next, const NodeKey& self) -> Status {
         TANIST_TRY(add(next, self));
         // An earlier version answers with a path.
-        if (!command.name.empty() || !is_member_name(joined->name) || joined->name[0] == '/' ||
-            next.named(joined->name) != nullptr)
+        if (!command.name.empty() || !is_member_name(joined.name) || joined.name[0] == '/' ||
+            next.named(joined.name) != nullptr)
             return ok_status();
-        next.nodes.back().name = joined->name;
+        next.nodes.back().name = joined.name;
         ++next.version;  // the node holds a version without that name
         return ok_status();
     });
@@ -70,13 +66,13 @@ Status add_operator(const OperatorCommand& command, MemberList& list) {
                      "that it prints first"};
     }
     if (command.name.empty()) {
-        return Error{Errc::invalid, "an operator needs a name, for the audit log: --name NAME"};
+        return invalid("an operator needs a name, for the audit log: --name NAME");
     }
     Member fresh{.name = command.name, .rights = Rights{}.with(Right::operate)};
     if (!parse_hex(command.node, fresh.key.bytes.data(), fresh.key.bytes.size())) {
-        return Error{Errc::invalid,
-                     "an operator's key is 64 hex digits; `tanist keys make DIR` makes one and "
-                     "shows it"};
+        return invalid(
+            "an operator's key is 64 hex digits; `tanist keys make DIR` makes one and "
+            "shows it");
     }
     return add_member(list, std::move(fresh));
 }
@@ -115,9 +111,8 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
 }
 
 Status change_as_primary(const Layout& layout, const OperatorCommand& command) {
-    const Result<NodeFile> node = read_set_up_node(layout);
-    if (!node) return node.error();
-    if (node->role != Role::primary) {
+    const NodeFile node = TANIST_TRY(read_set_up_node(layout));
+    if (node.role != Role::primary) {
         return Error{
             Errc::refused,
             layout.db + " is a replica; its members are kept by the primary, run it there"};
@@ -141,8 +136,7 @@ Status change_membership(const Layout& layout, const OperatorCommand& command) {
 // The list changes first. After a crash the remaining files keep the node from voting.
 Status forget_voters(const Layout& layout) {
     if (const Result<NodeFile> node = read_set_up_node(layout); !node) return node.error();
-    const Result<ShipLock> stopped = ShipLock::take(layout.ship_lock());
-    if (!stopped) return stopped.error();
+    const ShipLock stopped = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     TANIST_TRY(convert_member_list(layout));
     TANIST_TRY(change_own_copy(layout, [](MemberList& list, const NodeKey&) {
         list.voters.clear();

@@ -58,12 +58,9 @@ PeerAuth::PeerAuth(Layout layout, const Settings& settings)
 }
 
 Status PeerAuth::open(Link& link) {
-    Result<Identity> identity = Identity::load(layout_.identity());
-    if (!identity) return std::move(identity).error();
-    identity_ = std::move(identity).value();
-    Result<MemberList> list = read_member_list(layout_);
-    if (!list) return std::move(list).error();
-    return take_list(link, std::move(list).value());
+    identity_ = TANIST_TRY(Identity::load(layout_.identity()));
+    MemberList list = TANIST_TRY(read_member_list(layout_));
+    return take_list(link, std::move(list));
 }
 
 Status PeerAuth::secure(Link& link) {
@@ -114,9 +111,7 @@ Status PeerAuth::take_next_identity(Link& link) {
 }
 
 Status PeerAuth::follow_identity(Link& link) {
-    Result<Identity> identity = Identity::load(layout_.identity());
-    if (!identity) return std::move(identity).error();
-    identity_ = std::move(identity).value();
+    identity_ = TANIST_TRY(Identity::load(layout_.identity()));
     note(NoteLevel::info, "this node has a new key", {{"key", to_string(identity_->key())}});
     return secure(link);
 }
@@ -142,7 +137,7 @@ Result<LinkId> PeerAuth::connect(Link& link, const std::string& endpoint, const 
         return link.connect(endpoint);
     }
     std::optional<CurveKey> server = curve_key_of(key);
-    if (!server) return Error{Errc::invalid, endpoint + ": the member's key is no public key"};
+    if (!server) return invalid(endpoint + ": the member's key is no public key");
     return link.connect_secured(endpoint, *server);
 }
 

@@ -9,11 +9,9 @@ namespace {
 
 Status choose_user(const Options& options) {
     if (acting_user() != 0) return ok_status();
-    const Result<uint32_t> from = owner_of(options.target);
-    if (!from) return from.error();
-    const Result<uint32_t> to = owner_of_copy(options.out, *from);
-    if (!to) return to.error();
-    return *from == *to ? become_owner_of(options.target) : ok_status();
+    const uint32_t from = TANIST_TRY(owner_of(options.target));
+    const uint32_t to = TANIST_TRY(owner_of_copy(options.out, from));
+    return from == to ? become_owner_of(options.target) : ok_status();
 }
 
 }  // namespace

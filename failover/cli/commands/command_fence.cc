@@ -14,16 +14,15 @@ constexpr Nanos kFencePatience = 30s;
 constexpr Nanos kHoldPatience = 20s;
 
 Exit run(const Options& options, Kind kind, const std::string& done, const std::string& already) {
-    Result<Json> result = command_node(options, kind, kFencePatience);
-    if (!result) return result.error();
-    if (const std::string stock = result->value("stock_processes", ""); !stock.empty()) {
-        print_done(*result,
+    Json result = TANIST_TRY(command_node(options, kind, kFencePatience));
+    if (const std::string stock = result.value("stock_processes", ""); !stock.empty()) {
+        print_done(result,
                    options.target +
                        " is fenced only for processes with the extension; the others are " + stock,
                    options.json);
         return kExitFailed;
     }
-    return print_done(*result, options.target + (result->value("already", false) ? already : done),
+    return print_done(result, options.target + (result.value("already", false) ? already : done),
                       options.json);
 }
 
@@ -71,13 +70,12 @@ Exit run_hold(const Options& options) {
         if (node && node->role == Role::replica && !engine_lives(layout.ship_lock()))
             return hold_without_daemon(options, layout);
     }
-    const Result<Json> result = command_node(options, Kind::hold, kHoldPatience);
-    if (!result) return result.error();
+    const Json result = TANIST_TRY(command_node(options, Kind::hold, kHoldPatience));
     const std::string held =
-        " stays at record " + std::to_string(result->value("applied", uint64_t{0})) +
+        " stays at record " + std::to_string(result.value("applied", uint64_t{0})) +
         "; its log goes on, and applying begins again with: tanist hold --release " +
         options.target;
-    return print_done(*result, options.target + (options.release ? " applies its log again" : held),
+    return print_done(result, options.target + (options.release ? " applies its log again" : held),
                       options.json);
 }
 

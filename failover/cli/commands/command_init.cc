@@ -32,9 +32,8 @@ Status prepare_database(const Options& options, const Layout& layout) {
 Exit run_init(const Options& options) {
     const Layout layout(options.target);
     if (options.keep) {
-        Result<NodeFile> kept = keep_directory(layout);
-        if (!kept) return kept.error();
-        if (const std::string role = to_string(kept->role); kept->role != Role::primary) {
+        NodeFile kept = TANIST_TRY(keep_directory(layout));
+        if (const std::string role = to_string(kept.role); kept.role != Role::primary) {
             return print_done({{"database", layout.named()}, {"role", role}, {"already", true}},
                               layout.named() + " keeps its directory and its role, " + role +
                                   "; start its tanistd",
@@ -44,16 +43,14 @@ Exit run_init(const Options& options) {
     Result<NodeFile> before = read_node_file(layout.node());
     std::string set_aside;
     if (before && is_copy(layout, *before)) {
-        Result<std::string> renamed = set_copy_aside(layout);
-        if (!renamed) return renamed.error();
-        set_aside = std::move(*renamed);
+        set_aside = TANIST_TRY(set_copy_aside(layout));
         before = Error{Errc::not_found, "set aside"};
     }
     if (before && before->role == Role::replica) {
         return Error{Errc::refused, layout.named() + " is a replica; run this on its primary"};
     }
     std::string unsafe = why_file_system_is_unsafe(layout.db);
-    if (!unsafe.empty()) return Error{Errc::invalid, unsafe};
+    if (!unsafe.empty()) return invalid(unsafe);
     TANIST_TRY(prepare_database(options, layout));
     // A fenced primary keeps its read-only mark until `tanist unfence`.
     Result<bool> mended = false;
@@ -61,14 +58,13 @@ Exit run_init(const Options& options) {
         mended = unmark_read_only(linked_sqlite(), layout.db, kUnmarkPatience);
         if (!mended) return mended.error();
     }
-    Result<NodeFile> node = set_up_primary(layout);
-    if (!node) return node.error();
+    NodeFile node = TANIST_TRY(set_up_primary(layout));
     if (options.json) {
         print_json({{"database", layout.named()},
                     {"role", "primary"},
-                    {"epoch", node->epoch.value},
-                    {"cluster", to_string(node->cluster)},
-                    {"group", to_string(node->group)},
+                    {"epoch", node.epoch.value},
+                    {"cluster", to_string(node.cluster)},
+                    {"group", to_string(node.group)},
                     {"directory", layout.directory},
                     {"was_read_only", *mended},
                     {"set_aside", set_aside},
@@ -80,7 +76,7 @@ Exit run_init(const Options& options) {
     if (!set_aside.empty()) {
         print_line("  " + layout.directory + " was copied here and is " + set_aside + " now.");
     }
-    print_line("  cluster    " + to_string(node->cluster));
+    print_line("  cluster    " + to_string(node.cluster));
     if (layout.is_group()) print_patterns(layout);
     print_line("  settings   " + layout.settings());
     print_line(std::string("Next: start `tanistd --db REPLICA") +

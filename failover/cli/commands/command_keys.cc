@@ -93,12 +93,9 @@ Status replace_identity(const Layout& layout, const Identity& fresh, NodeFile no
 
 // Returns the message for the operator.
 Result<std::string> rotate(const Layout& layout) {
-    Result<NodeFile> node = read_node_file(layout.node());
-    if (!node) return std::move(node).error();
-    Result<File> lock = lock_directory(layout.directory);
-    if (!lock) return std::move(lock).error();
-    Result<Identity> present = Identity::load(layout.identity());
-    if (!present) return std::move(present).error();
+    NodeFile node = TANIST_TRY(read_node_file(layout.node()));
+    File lock = TANIST_TRY(lock_directory(layout.directory));
+    Identity present = TANIST_TRY(Identity::load(layout.identity()));
     Result<MemberList> list = read_member_list(layout);
     if (!list) return std::move(list).error();
     if (path_exists(layout.next_identity())) {
@@ -106,20 +103,19 @@ Result<std::string> rotate(const Layout& layout) {
                      "a rotation is going on already: it ends when every member has answered; "
                      "bring them up, or remove those that are gone (tanist members remove)"};
     }
-    Result<Identity> fresh = Identity::create();
-    if (!fresh) return std::move(fresh).error();
-    if (!list->binds(present->key())) {
-        node->name = own_name(layout, present->key());  // to find its list entry again
-        TANIST_TRY(replace_identity(layout, *fresh, *node));
-        return "new key " + to_string(fresh->key());
+    Identity fresh = TANIST_TRY(Identity::create());
+    if (!list->binds(present.key())) {
+        node.name = own_name(layout, present.key());  // to find its list entry again
+        TANIST_TRY(replace_identity(layout, fresh, node));
+        return "new key " + to_string(fresh.key());
     }
-    TANIST_TRY(fresh->save(layout.next_identity()));
+    TANIST_TRY(fresh.save(layout.next_identity()));
     // A replica with the right to admit has no members to hand its list to. It asks like any other
     // node.
-    const bool primary = node->role == Role::primary || node->role == Role::fenced;
-    if (primary && list->rights_of(present->key()).has(Right::admit)) {
+    const bool primary = node.role == Role::primary || node.role == Role::fenced;
+    if (primary && list->rights_of(present.key()).has(Right::admit)) {
         list = draft_member_list(layout, [&](MemberList& next, const NodeKey& self) {
-            return begin_rotation(next, self, fresh->key());
+            return begin_rotation(next, self, fresh.key());
         });
         Status begun = list ? write_member_list(layout, *list) : list.error();
         if (!begun) {
@@ -127,7 +123,7 @@ Result<std::string> rotate(const Layout& layout) {
             return std::move(begun).error();
         }
     }
-    return "new key " + to_string(fresh->key()) +
+    return "new key " + to_string(fresh.key()) +
            " is announced under the old one; it is used when the members know it";
 }
 
@@ -149,15 +145,14 @@ Exit run_keys_show(const Options& options) {
             layout.named() + " has no identity yet; `tanist init` makes one, and so does tanistd"};
     }
     if (!identity) return identity.error();
-    Result<MemberList> list = read_member_list(layout);
-    if (!list) return list.error();
+    MemberList list = TANIST_TRY(read_member_list(layout));
     const Result<Identity> next = Identity::load(layout.next_identity());
     const Json keys{{"database", layout.named()},
                     {"key", to_string(identity->key())},
                     {"next_key", next ? Json(to_string(next->key())) : Json()},
                     {"addresses", addresses_of(layout, identity->key())},
                     {"alarm", read_alarm(layout)},
-                    {"list", list_json(*list)}};
+                    {"list", list_json(list)}};
     options.json ? print_json(keys) : print_keys(keys);
     return kExitDone;
 }
@@ -173,10 +168,9 @@ Exit run_keys_make(const Options& options) {
         return Error{Errc::refused, options.target + " can be entered by others; run: chmod 700 " +
                                         options.target};
     }
-    const Result<Identity> fresh = Identity::create();
-    if (!fresh) return fresh.error();
-    TANIST_TRY(fresh->save(path));
-    const std::string key = to_string(fresh->key());
+    const Identity fresh = TANIST_TRY(Identity::create());
+    TANIST_TRY(fresh.save(path));
+    const std::string key = to_string(fresh.key());
     return print_done({{"directory", options.target}, {"key", key}},
                       key + "\n  Make it an operator's, on the primary: tanist members add " + key +
                           " --operator --name NAME",

@@ -67,9 +67,8 @@ Result<LogWalk> walk(const Options& options, bool check_payloads,
                      const std::function<bool(const std::string& segment, uint64_t offset,
                                               const RecordHeader&)>& visit) {
     const std::string directory = log_directory(options.target);
-    auto cipher = log_cipher_of(directory, options.key_file);
-    if (!cipher) return std::move(cipher).error();
-    return walk_log(directory, *cipher, check_payloads, visit);
+    auto cipher = TANIST_TRY(log_cipher_of(directory, options.key_file));
+    return walk_log(directory, cipher, check_payloads, visit);
 }
 
 std::string say_record(const std::string& segment, uint64_t offset, const RecordHeader& header) {
@@ -93,9 +92,8 @@ Exit run_log_dump(const Options& options) {
         options.json ? print_json(record_json(record...)) : print_line(say_record(record...));
         return true;
     };
-    const Result<LogWalk> found = walk(options, false, print);
-    if (!found) return found.error();
-    if (!options.json) print_line("tail: " + found->tail);
+    const LogWalk found = TANIST_TRY(walk(options, false, print));
+    if (!options.json) print_line("tail: " + found.tail);
     return kExitDone;
 }
 

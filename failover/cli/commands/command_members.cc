@@ -23,16 +23,14 @@ Result<Json> carry_out(Options options, Kind kind) {
     options.kind = kind;
     options.who = local_user();
     TANIST_TRY(change_membership(layout, options));
-    const Result<std::string> json = membership_json(layout);
-    if (!json) return json.error();
-    return Json::parse(*json);
+    const std::string json = TANIST_TRY(membership_json(layout));
+    return Json::parse(json);
 }
 
 Exit run(Options options, Kind kind, const char* done) {
     if (kind != Kind::members_add) TANIST_TRY(expand_member_name(options, options.node));
-    const Result<Json> membership = carry_out(options, kind);
-    if (!membership) return membership.error();
-    return print_done(*membership, target_of(options) + done, options.json);
+    const Json membership = TANIST_TRY(carry_out(options, kind));
+    return print_done(membership, target_of(options) + done, options.json);
 }
 
 void print_membership(const Options& options, const Json& membership) {
@@ -74,9 +72,8 @@ Status expand_member_name(const Options& options, std::string& name) {
 }
 
 Exit run_members_list(const Options& options) {
-    const Result<Json> membership = carry_out(options, Kind::members_list);
-    if (!membership) return membership.error();
-    options.json ? print_json(*membership) : print_membership(options, *membership);
+    const Json membership = TANIST_TRY(carry_out(options, Kind::members_list));
+    options.json ? print_json(membership) : print_membership(options, membership);
     return kExitDone;
 }
 
@@ -108,9 +105,8 @@ Exit run_members_add(const Options& given) {
 }
 
 Exit run_members_move(const Options& options) {
-    const Result<Json> answer = command_node(options, Kind::members_move, kMembersPatience);
-    if (!answer) return answer.error();
-    return print_done(*answer,
+    const Json answer = TANIST_TRY(command_node(options, Kind::members_move, kMembersPatience));
+    return print_done(answer,
                       "This node reaches " + options.name + " at " + options.node +
                           " now. With automatic failover, run this on every node.",
                       options.json);

@@ -81,12 +81,11 @@ Exit run_planned(const Options& options, const PlannedCommand& command) {
     if (options.dry_run || (!options.yes && !options.json)) {
         Options dry = options;
         dry.dry_run = true;
-        const Result<Json> planned = command_node(dry, command.kind, command.patience);
-        if (!planned) return planned.error();
-        options.json ? print_json(*planned)
-                     : command.print_plan(options.target, planned->value("plan", Json::object()));
+        const Json planned = TANIST_TRY(command_node(dry, command.kind, command.patience));
+        options.json ? print_json(planned)
+                     : command.print_plan(options.target, planned.value("plan", Json::object()));
         if (options.dry_run) return kExitDone;
-        if (!planned->value("already", false) && !operator_agrees())
+        if (!planned.value("already", false) && !operator_agrees())
             return Error{Errc::refused,
                          command.not_done + ": nobody said yes (--yes does not ask)"};
     }

@@ -35,29 +35,25 @@ Result<RestoreTarget> goal_of(const Options& options) {
 Status check_owners(const Location& source, const std::string& out) {
     std::optional<uint32_t> data_owner;
     if (source.bucket.empty()) {
-        const Result<uint32_t> owner = owner_of(source.path);
-        if (!owner) return owner.error();
-        data_owner = *owner;
+        data_owner = TANIST_TRY(owner_of(source.path));
     }
     if (!out.empty()) TANIST_TRY(owner_of_copy(out, data_owner));
     return ok_status();
 }
 
 Result<OpenArchive> open_source(const Options& options) {
-    Result<Location> source = parse_location(options.target);
-    if (!source) return std::move(source).error();
-    if (acting_user() == 0) TANIST_TRY(check_owners(*source, options.out));
-    if (source->bucket.empty()) {
-        source->path = real_path(source->path);
-        source->read_as_owner = true;
+    Location source = TANIST_TRY(parse_location(options.target));
+    if (acting_user() == 0) TANIST_TRY(check_owners(source, options.out));
+    if (source.bucket.empty()) {
+        source.path = real_path(source.path);
+        source.read_as_owner = true;
     }
     ArchiveKeys keys;
     for (const std::string& path : options.key_files) {
-        const auto key = load_log_key(path);
-        if (!key) return key.error();
-        keys.push_back(*key);
+        const auto key = TANIST_TRY(load_log_key(path));
+        keys.push_back(key);
     }
-    Result<OpenArchive> archive = open_archive(*source, keys);
+    Result<OpenArchive> archive = open_archive(source, keys);
     if (!archive || !archive->histories.empty()) return archive;
     return Error{
         Errc::not_found,
@@ -108,9 +104,8 @@ void print_history(const Json& history) {
 Exit list_archive(const OpenArchive& archive, bool json) {
     Json histories = Json::array();
     for (const HistorySpan& span : archive.histories) {
-        const Result<Catalog> listed = span.history.list(HistoryFolder::Extent::all);
-        if (!listed) return listed.error();
-        const Catalog catalog = listed->complete();
+        const Catalog listed = TANIST_TRY(span.history.list(HistoryFolder::Extent::all));
+        const Catalog catalog = listed.complete();
         Json bases = Json::array();
         for (const ArchivedFile& base : catalog.bases) bases.push_back(moment_json(base));
         histories.push_back({{"folder", span.history.where()},
@@ -128,13 +123,12 @@ Exit list_archive(const OpenArchive& archive, bool json) {
 
 Status check_integrity(const std::string& copy) {
     const ActingAsOwner owner(directory_of(copy));
-    const Result<std::string> damage = find_damage_in_copy(linked_sqlite(), copy);
-    if (!damage) return damage.error();
-    if (damage->empty()) return ok_status();
-    return Error{Errc::corrupt,
-                 "the primary's database was damaged at that position; try an "
-                 "earlier one. integrity_check: " +
-                     *damage};
+    const std::string damage = TANIST_TRY(find_damage_in_copy(linked_sqlite(), copy));
+    if (damage.empty()) return ok_status();
+    return corrupt(
+        "the primary's database was damaged at that position; try an "
+        "earlier one. integrity_check: " +
+        damage);
 }
 
 Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
@@ -150,9 +144,8 @@ Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
                         : copy(options.out);
     }
     if (!options.out.empty()) TANIST_TRY(refuse_taken_name(options.out));
-    const Result<Catalog> catalog = history.list(HistoryFolder::Extent::all);
-    if (!catalog) return catalog.error();
-    Result<RestorePlan> plan = plan_restore(history, catalog->complete(), target);
+    const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
+    Result<RestorePlan> plan = plan_restore(history, catalog.complete(), target);
     if (plan) TANIST_TRY(history.read_part(plan->base.name()));  // checks the key
     return plan;
 }
@@ -187,21 +180,19 @@ Exit run_restore(const Options& options) {
                            kExitUsage);
     }
     set_note_level(NoteLevel::warning);
-    const Result<OpenArchive> archive = open_source(options);
-    if (!archive) return archive.error();
-    if (options.list) return list_archive(*archive, options.json);
-    const Result<const HistorySpan*> span = history_for(archive->histories, *target);
-    if (!span) return span.error();
-    const Result<RestorePlan> plan = carry_out(options, **span, *target);
+    const OpenArchive archive = TANIST_TRY(open_source(options));
+    if (options.list) return list_archive(archive, options.json);
+    const HistorySpan* const span = TANIST_TRY(history_for(archive.histories, *target));
+    const Result<RestorePlan> plan = carry_out(options, *span, *target);
     const std::string list = "tanist restore --list '" + options.target + "'";
     if (!plan && plan.error().code == Errc::not_found) {
         return Error{Errc::refused, plan.error().message + "; choose a moment from: " + list};
     }
     if (!plan) return plan.error();
-    print_restored(options, **span, *plan);
-    if (options.to_time && plan->target == (*span)->end && !options.json)
+    print_restored(options, *span, *plan);
+    if (options.to_time && plan->target == span->end && !options.json)
         print_line("That is the last commit in this history.");
-    if (archive->histories.size() > 1 && !options.json) {
+    if (archive.histories.size() > 1 && !options.json) {
         print_line("The archive has the histories of other clusters, too: " + list);
     }
     return kExitDone;

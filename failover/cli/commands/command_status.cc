@@ -287,7 +287,7 @@ std::string render_line(const Json& status) {
 Result<Json> parse_status(const std::string& from, const std::string& answer) {
     Json json = parse_outside_json<Json>(answer);
     if (!json.is_object()) {
-        return Error{Errc::corrupt, from + " sent an invalid status"};
+        return corrupt(from + " sent an invalid status");
     }
     return json;
 }
@@ -296,10 +296,9 @@ Result<Json> parse_status(const std::string& from, const std::string& answer) {
 Result<StatusText> ask_target(const Options& options) {
     if (!is_node_address(options.target))
         return ask_status({{}, options.target, {}}, nullptr, kStatusPatience);
-    const Result<NodeAddress> address = parse_node_address(options.target);
-    if (!address) return address.error();
+    const NodeAddress address = TANIST_TRY(parse_node_address(options.target));
     const Result<Identity> self = options.as.empty() ? Identity::create() : identity_of(options.as);
-    return self ? ask_status(*address, &*self, kStatusPatience) : self.error();
+    return self ? ask_status(address, &*self, kStatusPatience) : self.error();
 }
 
 Result<Json> status_of(const Options& options) {
@@ -340,9 +339,8 @@ void redraw_status(const Options& options, StatusHistory& history) {
 
 Exit run_status(const Options& options) {
     if (!options.watch) {
-        const Result<Json> status = status_of(options);
-        if (!status) return status.error();
-        return print_done(*status, options.json ? "" : render(*status), options.json);
+        const Json status = TANIST_TRY(status_of(options));
+        return print_done(status, options.json ? "" : render(status), options.json);
     }
     for (StatusHistory history; std::ferror(stdout) == 0;) {
         terminal() && !options.json ? redraw_status(options, history) : print_status_line(options);

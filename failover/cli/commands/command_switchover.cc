@@ -29,15 +29,14 @@ Result<Json> switch_over(Options options) {
 }  // namespace
 
 Exit run_switchover(const Options& options) {
-    Result<Json> result = switch_over(options);
-    if (!result) return result.error();
-    const std::string to = result->value("to", "");
+    Json result = TANIST_TRY(switch_over(options));
+    const std::string to = result.value("to", "");
     const std::string planned =
-        "It can begin: " + options.target + " at " + result->value("position", "") + ", " + to +
-        " is " + std::to_string(result->value("behind", uint64_t{0})) + " commits behind";
+        "It can begin: " + options.target + " at " + result.value("position", "") + ", " + to +
+        " is " + std::to_string(result.value("behind", uint64_t{0})) + " commits behind";
     const std::string done = to + " is the primary; " + options.target + " follows it. It took " +
-                             say_seconds(result->value("seconds", 0.0)) + ".";
-    return print_done(*result, options.dry_run ? planned : done, options.json);
+                             say_seconds(result.value("seconds", 0.0)) + ".";
+    return print_done(result, options.dry_run ? planned : done, options.json);
 }
 
 }  // namespace tanist

@@ -27,9 +27,8 @@ Result<Token> read_token(const std::string& named) {
                                           " does not exist: no voters have elected a primary in "
                                           "this cluster, or this node never heard of it"};
     }
-    Result<Bytes> bytes = read_unchecked_file(path, failover::kTokenFileBytesMax);
-    if (!bytes) return std::move(bytes).error();
-    Result<Token> token = failover::read_token_file(*bytes);
+    Bytes bytes = TANIST_TRY(read_unchecked_file(path, failover::kTokenFileBytesMax));
+    Result<Token> token = failover::read_token_file(bytes);
     if (!token) return std::move(token).error().in(path);
     return token;
 }
@@ -42,12 +41,10 @@ Result<Config> read_config(const std::string& named) {
                                           "node's database or ballot: --members PATH"};
     }
     const ActingAsOwner owner(path);
-    Result<Bytes> bytes = read_file(path, failover::kHardStateFileBytes);
-    if (!bytes) return std::move(bytes).error();
-    const Result<failover::LoadedHardState> newest = failover::newest_slot(*bytes);
-    if (!newest) return newest.error();
-    if (newest->hard_state) return newest->hard_state->config;
-    return Error{Errc::corrupt, path + " has no valid ballot"};
+    Bytes bytes = TANIST_TRY(read_file(path, failover::kHardStateFileBytes));
+    const failover::LoadedHardState newest = TANIST_TRY(failover::newest_slot(bytes));
+    if (newest.hard_state) return newest.hard_state->config;
+    return corrupt(path + " has no valid ballot");
 }
 
 Json grants_json(const Token& token) {
@@ -95,29 +92,26 @@ void print_token(const Token& token) {
 }  // namespace
 
 Exit run_token_show(const Options& options) {
-    Result<Token> token = read_token(options.target);
-    if (!token) return token.error();
-    options.json ? print_json(token_json(*token)) : print_token(*token);
+    Token token = TANIST_TRY(read_token(options.target));
+    options.json ? print_json(token_json(token)) : print_token(token);
     return kExitDone;
 }
 
 Exit run_token_verify(const Options& options) {
-    Result<Token> token = read_token(options.target);
-    if (!token) return token.error();
-    Result<Config> config = read_config(options.node.empty() ? options.target : options.node);
-    if (!config) return config.error();
+    Token token = TANIST_TRY(read_token(options.target));
+    Config config = TANIST_TRY(read_config(options.node.empty() ? options.target : options.node));
     const Result<Identity> signer = Identity::create();  // it signs nothing
     if (!signer) return signer.error();
-    Status valid = failover::verify(*token, *config, IdentitySigner(*signer));
+    Status valid = failover::verify(token, config, IdentitySigner(*signer));
     if (!valid) return print_error(valid.error(), options.json, kExitRefused);
-    Json json = token_json(*token);
+    Json json = token_json(token);
     json["valid"] = true;
-    json["voters"] = config->voters().size();
+    json["voters"] = config.voters().size();
     return print_done(json,
-                      "Valid: " + std::to_string(token->grants.size()) + " of " +
-                          std::to_string(config->voters().size()) + " voters made " +
-                          to_string(token->leader()) + " the holder of epoch " +
-                          std::to_string(token->epoch().value),
+                      "Valid: " + std::to_string(token.grants.size()) + " of " +
+                          std::to_string(config.voters().size()) + " voters made " +
+                          to_string(token.leader()) + " the holder of epoch " +
+                          std::to_string(token.epoch().value),
                       options.json);
 }
 

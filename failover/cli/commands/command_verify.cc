@@ -88,38 +88,33 @@ Exit run(const Options& options, Kind kind) {
     const Layout layout(options.target);
     Json files;
     if (options.is_here() && layout.is_group()) {
-        const Result<Json> compared = verify_files(layout, options);
-        if (!compared) return compared.error();
-        files = *compared;
+        files = TANIST_TRY(verify_files(layout, options));
         const Result<NodeFile> node = read_node_file(layout.node());
         if (node && node->role == Role::replica && options.node.empty()) {
             if (options.json) print_json({{"database", layout.named()}, {"files", files}});
             return files["differing"].empty() ? kExitDone : kExitDiffers;
         }
     }
-    Result<Json> report = command_node(options, kind, kVerifyPatience);
-    if (!report) return report.error();
+    Json report = TANIST_TRY(command_node(options, kind, kVerifyPatience));
     const std::string db = options.is_here() ? Layout(options.target).db : "";
-    for (Json& replica : (*report)["replicas"]) {
+    for (Json& replica : report["replicas"]) {
         if (!db.empty()) replica["tables"] = tables_of(db, replica["pages"]);
     }
     std::string damage;
     if (options.check) {
-        Result<std::string> found = find_damage(linked_sqlite(), db);
-        if (!found) return found.error();
-        damage = std::move(*found);
-        (*report)["integrity_check"] = damage.empty() ? "ok" : damage;
+        damage = TANIST_TRY(find_damage(linked_sqlite(), db));
+        report["integrity_check"] = damage.empty() ? "ok" : damage;
     }
-    if (!files.is_null()) (*report)["files"] = files;
-    const ExitCode code = files["differing"].empty() ? code_of(*report, damage) : kExitDiffers;
+    if (!files.is_null()) report["files"] = files;
+    const ExitCode code = files["differing"].empty() ? code_of(report, damage) : kExitDiffers;
     if (options.json) {
-        print_json(*report);
+        print_json(report);
         return code;
     }
-    print_line(options.target + ", compared at " + text(*report, "position") + " in " +
-               say_seconds(report->value("seconds", 0.0)));
+    print_line(options.target + ", compared at " + text(report, "position") + " in " +
+               say_seconds(report.value("seconds", 0.0)));
     std::vector<std::vector<std::string>> rows;
-    for (const Json& replica : (*report)["replicas"]) {
+    for (const Json& replica : report["replicas"]) {
         rows.push_back({"  " + text(replica, "endpoint"), say_replica(replica)});
     }
     print_line(table(rows));

@@ -15,12 +15,11 @@ namespace {
 
 // A field that the file lacks keeps its value here. The others are not shown.
 Result<Json> read_facts(const std::string& path, const std::string& name) {
-    const Result<std::vector<TomlEntry>> entries = read_toml(path);
-    if (!entries) return entries.error();
+    const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(path));
     Json facts{{"name", name},       {"common", ""},  {"common_proved", true},
                {"end", ""},          {"commits", 0},  {"bytes", 0},
                {"saved_unix_ns", 0}, {"primary", ""}, {"primary_epoch", 0}};
-    for (const TomlEntry& entry : *entries) {
+    for (const TomlEntry& entry : entries) {
         const Json value = std::visit([](const auto& one) { return Json(one); }, entry.value);
         if (entry.key == "version" && value != 1)
             return Error{Errc::version,
@@ -35,14 +34,12 @@ Result<Json> read_facts(const std::string& path, const std::string& name) {
 Result<std::vector<Json>> read_diverged(const Layout& layout) {
     std::vector<Json> all;
     if (!path_exists(layout.diverged())) return all;
-    const Result<std::vector<std::string>> names = list_directory(layout.diverged());
-    if (!names) return names.error();
-    for (const std::string& name : *names) {
+    const std::vector<std::string> names = TANIST_TRY(list_directory(layout.diverged()));
+    for (const std::string& name : names) {
         const std::string path = layout.diverged() + "/" + name + "/facts";
         if (!path_exists(path)) continue;  // the saving was interrupted and will be repeated
-        const Result<Json> facts = read_facts(path, name);
-        if (!facts) return facts.error();
-        all.push_back(*facts);
+        const Json facts = TANIST_TRY(read_facts(path, name));
+        all.push_back(facts);
     }
     std::ranges::sort(all, {},
                       [](const Json& facts) { return facts["saved_unix_ns"].get<int64_t>(); });
@@ -63,9 +60,8 @@ Result<Json> find(const Options& options) {
             "a group saves whole databases, which SQLite and sqldiff read; see: tanist diverged "
             "list " +
             options.target);
-    Result<std::vector<Json>> all = read_diverged(Layout(options.target));
-    if (!all) return std::move(all).error();
-    for (const Json& facts : *all) {
+    std::vector<Json> all = TANIST_TRY(read_diverged(Layout(options.target)));
+    for (const Json& facts : all) {
         if (facts["name"] == options.name) return facts;
     }
     return Error{Errc::not_found, "nothing is saved under the name " + options.name +
@@ -76,29 +72,26 @@ Result<Json> find(const Options& options) {
 
 Exit run_diverged_list(const Options& options) {
     if (Layout(options.target).is_group()) return list_saved_databases(options);
-    Result<std::vector<Json>> all = read_diverged(Layout(options.target));
-    if (!all) return all.error();
+    std::vector<Json> all = TANIST_TRY(read_diverged(Layout(options.target)));
     std::vector<std::vector<std::string>> rows = {
         {"NAME", "COMMITS", "SIZE", "AFTER", "SAVED", "DISCARDED BY"}};
-    for (const Json& facts : *all) {
+    for (const Json& facts : all) {
         rows.push_back({facts["name"], facts["commits"].dump(), say_bytes(facts["bytes"]),
                         facts["common"], say_age(facts["saved_unix_ns"]), facts["primary"]});
     }
     return print_done(
-        {{"database", Layout(options.target).db}, {"diverged", *all}},
-        all->empty() ? "No commits of this node were discarded by a failover." : table(rows),
+        {{"database", Layout(options.target).db}, {"diverged", all}},
+        all.empty() ? "No commits of this node were discarded by a failover." : table(rows),
         options.json);
 }
 
 Exit run_diverged_show(const Options& options) {
-    Result<Json> facts = find(options);
-    if (!facts) return facts.error();
+    Json facts = TANIST_TRY(find(options));
     Json commits = Json::array();
     std::vector<std::vector<std::string>> rows = {{"POSITION", "PAGES", "WRITTEN"}};
-    auto cipher = log_cipher_of(log_of(options));
-    if (!cipher) return cipher.error();
+    auto cipher = TANIST_TRY(log_cipher_of(log_of(options)));
     Result<LogWalk> walk = walk_log(
-        log_of(options), *cipher, false,
+        log_of(options), cipher, false,
         [&](const std::string&, uint64_t, const RecordHeader& record) {
             if (record.kind == RecordKind::abort && !commits.empty()) {
                 commits.erase(commits.size() - 1);
@@ -113,22 +106,21 @@ Exit run_diverged_show(const Options& options) {
             return true;
         });
     if (!walk) return walk.error();
-    (*facts)["list"] = commits;
+    facts["list"] = commits;
     const char* doubt =
         "\nThe two logs had no record in common, so the whole database was saved. The primary may "
         "have some or all of its commits.";
-    return print_done(*facts, table(rows) + ((*facts)["common_proved"] ? "" : doubt), options.json);
+    return print_done(facts, table(rows) + (facts["common_proved"] ? "" : doubt), options.json);
 }
 
 Exit run_diverged_export(const Options& options) {
-    Result<Json> facts = find(options);
-    if (!facts) return facts.error();
+    Json facts = TANIST_TRY(find(options));
     if (path_exists(options.out))
         return invalid(options.out + " exists already; name another file");
     TANIST_TRY(export_diverged(Layout(options.target), log_of(options), options.out));
-    (*facts)["out"] = options.out;
+    facts["out"] = options.out;
     return print_done(
-        *facts,
+        facts,
         options.out +
             ": tables tanist_commit (what was discarded), tanist_row (each value that "
             "differs, as it was here and as it is now) and tanist_page (the same, page by "

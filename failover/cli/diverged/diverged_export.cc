@@ -31,11 +31,8 @@ struct LastImage {
 using LastImages = std::map<uint32_t, LastImage>;
 
 Status note_pages(LogReader& log, const RecordHeader& record, LastImages& last) {
-    Bytes numbers(size_t{record.page_count} * 4);
-    TANIST_TRY(log.read(record.lsn, kRecordHeaderBytes, numbers));
-    Result<std::vector<Pgno>> pages = decode_page_list(record, numbers);
-    if (!pages) return std::move(pages).error();
-    for (uint32_t i = 0; i < pages->size(); ++i) last[(*pages)[i].value] = {record, i};
+    const std::vector<Pgno> pages = TANIST_TRY(log.page_list(record));
+    for (uint32_t i = 0; i < pages.size(); ++i) last[pages[i].value] = {record, i};
     return ok_status();
 }
 
@@ -43,17 +40,14 @@ Status write_commits(SqliteHandle& out, Log& tail, LastImages& last) {
     const std::unique_ptr<LogReader> log = tail.reader();
     for (Lsn lsn = tail.base().position.lsn.next(); lsn <= tail.end().position.lsn;
          lsn = lsn.next()) {
-        Result<RecordHeader> record = log->header_of(lsn);
-        if (!record) return std::move(record).error();
-        if (record->kind != RecordKind::commit) continue;
-        const Result<bool> aborted = log->is_aborted(*record);
-        if (!aborted) return aborted.error();
-        if (*aborted) continue;
+        const RecordHeader record = TANIST_TRY(log->header_of(lsn));
+        if (record.kind != RecordKind::commit) continue;
+        if (TANIST_TRY(log->is_aborted(record))) continue;
         TANIST_TRY(out.run(
-            "INSERT INTO tanist_commit VALUES(" + std::to_string(record->epoch.value) + "," +
-            std::to_string(lsn.value) + "," + std::to_string(record->commit_time_ns) + "," +
-            std::to_string(record->page_count) + "," + std::to_string(record->db_pages) + ")"));
-        TANIST_TRY(note_pages(*log, *record, last));
+            "INSERT INTO tanist_commit VALUES(" + std::to_string(record.epoch.value) + "," +
+            std::to_string(lsn.value) + "," + std::to_string(record.commit_time_ns) + "," +
+            std::to_string(record.page_count) + "," + std::to_string(record.db_pages) + ")"));
+        TANIST_TRY(note_pages(*log, record, last));
     }
     return ok_status();
 }
@@ -176,8 +170,7 @@ Status write_pages(SqliteHandle& out, const TwoHistories& pages, const LastImage
     for (const auto& [pgno, image] : last) {
         const auto here = pages.here(pgno);
         if (!here) {
-            return Error{Errc::corrupt,
-                         "page " + std::to_string(pgno) + " of the saved log is damaged"};
+            return corrupt("page " + std::to_string(pgno) + " of the saved log is damaged");
         }
         const auto now = pages.now(pgno);
         if (here == now) continue;
@@ -193,35 +186,29 @@ Status write_pages(SqliteHandle& out, const TwoHistories& pages, const LastImage
 
 Status export_diverged(const Layout& layout, const std::string& directory,
                        const std::string& path) {
-    auto cipher = log_cipher_of(directory);
-    if (!cipher) return std::move(cipher).error();
+    auto cipher = TANIST_TRY(log_cipher_of(directory));
     LogOptions log_options;
-    log_options.cipher = *std::move(cipher);
-    Result<std::unique_ptr<Log>> tail = Log::open(directory, GroupId{}, log_options);
-    if (!tail) return std::move(tail).error();
-    Result<std::unique_ptr<SqliteHandle>> database =
-        SqliteHandle::open(linked_sqlite(), layout.db, {});
-    if (!database) return std::move(database).error();
-    Result<PageReader> present = PageReader::open(**database);
-    if (!present) return std::move(present).error();
+    log_options.cipher = std::move(cipher);
+    std::unique_ptr<Log> tail = TANIST_TRY(Log::open(directory, GroupId{}, log_options));
+    std::unique_ptr<SqliteHandle> database =
+        TANIST_TRY(SqliteHandle::open(linked_sqlite(), layout.db, {}));
+    PageReader present = TANIST_TRY(PageReader::open(*database));
     // Mode 0600, whatever the umask: the export holds data of the database.
-    Result<File> made = File::open(path, File::Mode::create_new);
-    if (!made) return std::move(made).error();
-    made->close();
-    Result<std::unique_ptr<SqliteHandle>> out = SqliteHandle::open(
-        linked_sqlite(), path, {.create = true, .switch_to_wal = true, .busy_timeout_ms = 0});
-    if (!out) return std::move(out).error();
+    File made = TANIST_TRY(File::open(path, File::Mode::create_new));
+    made.close();
+    std::unique_ptr<SqliteHandle> out = TANIST_TRY(SqliteHandle::open(
+        linked_sqlite(), path, {.create = true, .switch_to_wal = true, .busy_timeout_ms = 0}));
     LastImages last;
-    TANIST_TRY((*out)->run(kSchema));
-    TANIST_TRY((*out)->run("BEGIN"));
-    TANIST_TRY(write_commits(**out, **tail, last));
-    const TwoHistories pages(**tail, *present, last);
+    TANIST_TRY(out->run(kSchema));
+    TANIST_TRY(out->run("BEGIN"));
+    TANIST_TRY(write_commits(*out, *tail, last));
+    const TwoHistories pages(*tail, present, last);
     std::set<uint32_t> understood;
-    TANIST_TRY(write_rows(**out, pages, last, understood));
-    TANIST_TRY(write_pages(**out, pages, last, understood));
-    TANIST_TRY((*out)->run("COMMIT"));
+    TANIST_TRY(write_rows(*out, pages, last, understood));
+    TANIST_TRY(write_pages(*out, pages, last, understood));
+    TANIST_TRY(out->run("COMMIT"));
     // Leaves a single file, without a WAL.
-    return (*out)->run("PRAGMA journal_mode=DELETE");
+    return out->run("PRAGMA journal_mode=DELETE");
 }
 
 }  // namespace tanist

@@ -84,10 +84,9 @@ void find_authority(const Layout& layout, GroupId group, Findings& findings) {
 
 Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, GroupId group) {
     const Location location = settings.archive.location_for(layout.db);
-    const auto key = find_log_cipher(layout, settings);
-    if (!key) return key.error();
+    const auto key = TANIST_TRY(find_log_cipher(layout, settings));
     const std::unique_ptr<Store> store = open_store(location, -1);
-    const HistoryFolder history(*store, location, group, *key ? ArchiveKeys{*key} : ArchiveKeys{});
+    const HistoryFolder history(*store, location, group, key ? ArchiveKeys{key} : ArchiveKeys{});
     const Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
     return catalog ? plan_restore(history, catalog->complete(), Latest{}) : catalog.error();
 }

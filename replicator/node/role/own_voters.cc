@@ -13,9 +13,8 @@ namespace {
 // lost, a token file proves that the node has voted; any list is then new enough.
 Result<std::optional<failover::Config>> config_voted_under(const Layout& layout,
                                                            const NodeKey& self) {
-    auto store = failover::HardStateStore::open(layout.directory, self, true, Epoch(0));
-    if (!store) return std::move(store).error();
-    const auto& hard_state = store->found().hard_state.hard_state;
+    auto store = TANIST_TRY(failover::HardStateStore::open(layout.directory, self, true, Epoch(0)));
+    const auto& hard_state = store.found().hard_state.hard_state;
     if (hard_state ? hard_state->config.manual() : !path_exists(layout.promise()))
         return std::optional<failover::Config>();
     if (hard_state && hard_state->serial > 1) return std::optional(hard_state->config);
@@ -70,9 +69,9 @@ Status store_voters(const Layout& layout, const failover::Config& config) {
 }
 
 Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self) {
-    const auto store = failover::HardStateStore::open(layout.directory, self, false, Epoch(0));
-    if (!store) return store.error();
-    const failover::LoadedHardState& found = store->found().hard_state;
+    const auto store =
+        TANIST_TRY(failover::HardStateStore::open(layout.directory, self, false, Epoch(0)));
+    const failover::LoadedHardState& found = store.found().hard_state;
     if (found.hard_state && found.hard_state->config.manual()) return found.hard_state->promised;
     if (found.condition != failover::HardStateCondition::fresh)
         TANIST_TRY(remove_hard_state(layout));
@@ -81,13 +80,13 @@ Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self) {
 
 Result<bool> amend_hard_state(const Layout& layout, const NodeKey& self, Epoch log_epoch,
                               const std::function<void(failover::HardState&)>& amend) {
-    auto store = failover::HardStateStore::open(layout.directory, self, true, log_epoch);
-    if (!store) return store.error();
-    std::optional<failover::HardState> hard_state = store->found().hard_state.hard_state;
+    auto store =
+        TANIST_TRY(failover::HardStateStore::open(layout.directory, self, true, log_epoch));
+    std::optional<failover::HardState> hard_state = store.found().hard_state.hard_state;
     if (!hard_state) return false;
     ++hard_state->serial;
     amend(*hard_state);
-    TANIST_TRY(store->write(*hard_state, std::nullopt));
+    TANIST_TRY(store.write(*hard_state, std::nullopt));
     return true;
 }
 

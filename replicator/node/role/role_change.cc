@@ -39,9 +39,9 @@ Status RoleChange::start() {
     // promoted meanwhile.
     if (!site_.host.epoch_guard().votes() && role_.file().superseded_by.value == 0 &&
         !role_.file().boot.empty()) {
-        auto news = find_newer_epoch(site_.layout, site_.settings, role_.file(), &furthest);
-        if (!news) return std::move(news).error();
-        if (*news) return demote(**news);
+        auto news =
+            TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file(), &furthest));
+        if (news) return demote(*news);
     }
     if (role_.file().superseded_by.value != 0) {
         TANIST_TRY(become_replica(std::nullopt));
@@ -67,12 +67,10 @@ void RoleChange::maintain() {
 // held until the engine watches, as in a promotion.
 Status RoleChange::finish_opening() {
     {
-        auto hold = site_.hold_writers(kOpeningPatience);
-        if (!hold) return std::move(hold).error();
-        auto untouched = is_untouched(*hold);
-        if (!untouched) return std::move(untouched).error();
-        TANIST_TRY(hold->set_writable(true));
-        if (*untouched) TANIST_TRY(role_.start_engine(true, false));
+        auto hold = TANIST_TRY(site_.hold_writers(kOpeningPatience));
+        auto untouched = TANIST_TRY(is_untouched(hold));
+        TANIST_TRY(hold.set_writable(true));
+        if (untouched) TANIST_TRY(role_.start_engine(true, false));
     }
     if (!role_.engine()) TANIST_TRY(role_.start_engine(false, false));
     return open_gate();
@@ -88,9 +86,8 @@ Status RoleChange::open_gate() {
 
 Result<bool> RoleChange::is_untouched(WriteHold& hold) const {
     if (!role_.was_cut_short()) return false;
-    auto writable = hold.is_writable();
-    if (!writable) return std::move(writable).error();
-    return !*writable;
+    auto writable = TANIST_TRY(hold.is_writable());
+    return !writable;
 }
 
 // -- fence
@@ -133,20 +130,18 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
 Status RoleChange::unfence(const std::string& who) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
     if (role_.file().role == Role::primary) return ok_status();
-    auto news = find_newer_epoch(site_.layout, site_.settings, role_.file());
-    if (!news) return std::move(news).error();
-    if (*news) {
-        site_.host.superseded(**news);
-        return Error{Errc::refused, (*news)->by + " knows a primary of epoch " +
-                                        std::to_string((*news)->epoch.value) +
+    auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file()));
+    if (news) {
+        site_.host.superseded(*news);
+        return Error{Errc::refused, news->by + " knows a primary of epoch " +
+                                        std::to_string(news->epoch.value) +
                                         "; this node becomes its replica"};
     }
     TANIST_TRY(audit(site_.layout, {who, "unfence", site_.layout.db, "begun"}));
     // The replicas have other records at the next positions of this epoch, so begin a new epoch.
     if (role_.file().behind) TANIST_TRY(remain_primary(role_.file().epoch.next()));
-    auto hold = site_.hold_writers(kRoleChangePatience);
-    if (!hold) return std::move(hold).error();
-    TANIST_TRY(hold->set_writable(true));
+    auto hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
+    TANIST_TRY(hold.set_writable(true));
     NodeFile next = role_.file();
     next.role = Role::primary;
     if (auto written = role_.write(next); !written) {
@@ -252,10 +247,9 @@ Status RoleChange::all_is_captured(WriteHold& hold) {
     for (;;) {
         // The commit of a writer that died while it was held back is taken back here.
         const bool settled = role_.engine()->settle_under_write_lock().ok();
-        const Result<uint32_t> visible = hold.visible_change();
-        if (!visible) return visible.error();
+        const uint32_t visible = TANIST_TRY(hold.visible_change());
         const CapturedPoint captured = site_.control.captured();
-        if (settled && captured.change == *visible &&
+        if (settled && captured.change == visible &&
             role_.engine()->log_end().position == captured.position)
             return ok_status();
         if (boot_now() >= give_up) {
@@ -271,9 +265,8 @@ Status RoleChange::all_is_captured(WriteHold& hold) {
 // After this check there is no way back to the engine, so the next steps must find room on the
 // disk.
 Status RoleChange::has_room() const {
-    auto left = free_bytes(site_.layout.directory);
-    if (!left) return std::move(left).error();
-    if (*left >= kRoomForRole) return ok_status();
+    auto left = TANIST_TRY(free_bytes(site_.layout.directory));
+    if (left >= kRoomForRole) return ok_status();
     return Error{Errc::no_space, "the disk of " + site_.layout.directory + " is full"};
 }
 
@@ -281,20 +274,15 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     if (!role_.engine()) {
         bool untouched = false;
         if (role_.was_cut_short()) {
-            auto before = site_.hold_writers(kRoleChangePatience);
-            if (!before) return std::move(before).error();
-            auto found = is_untouched(*before);
-            if (!found) return std::move(found).error();
-            untouched = *found;
+            auto before = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
+            untouched = TANIST_TRY(is_untouched(before));
         }
         TANIST_TRY(role_.start_engine(untouched, false));
     }
     if (!hold) {
         // The replica saves every file of a group that has more than the pack.
         static_cast<void>(role_.engine()->drain_files(kCapturePatience));
-        auto taken = site_.hold_writers(kRoleChangePatience);
-        if (!taken) return std::move(taken).error();
-        hold = std::move(taken).value();
+        hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
     }
     const std::string what = "epoch " + std::to_string(role_.file().epoch.value) + " ";
     TANIST_TRY(audit(
@@ -311,14 +299,12 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     TANIST_TRY(hold->sync());
     LogPoint end;
     {
-        auto log = open_log();
-        if (!log) return std::move(log).error();
-        end = (*log)->end();
+        auto log = TANIST_TRY(open_log());
+        end = log->end();
     }
-    auto intent = IntentFile::open(site_.layout.intent());
-    if (!intent) return std::move(intent).error();
-    intent->speaks_of(site_.layout.db);
-    TANIST_TRY(intent->write({.done = end, .target = end, .durable = end}, true));
+    auto intent = TANIST_TRY(IntentFile::open(site_.layout.intent()));
+    intent.speaks_of(site_.layout.db);
+    TANIST_TRY(intent.write({.done = end, .target = end, .durable = end}, true));
     NodeFile next = role_.file();
     next.role = Role::replica;
     next.epoch = std::max(next.epoch, next.superseded_by);
@@ -377,15 +363,14 @@ Status RoleChange::nothing_higher_is_kept(Epoch next) {
 }
 
 Status RoleChange::open_as_primary(Epoch next_epoch) {
-    auto hold = site_.hold_writers(kRoleChangePatience);
-    if (!hold) return std::move(hold).error();
+    auto hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
     NodeFile next = role_.file();
     next.role = Role::primary;
     next.epoch = next_epoch;
     next.mark_pending = true;
     next.boot = to_string(boot_id());
     TANIST_TRY(role_.write(next));
-    TANIST_TRY(hold->set_writable(true));
+    TANIST_TRY(hold.set_writable(true));
     TANIST_TRY(role_.start_engine(true, true));
     TANIST_TRY(open_gate());
     note(NoteLevel::warning, "promoted: this node is the primary",
@@ -395,9 +380,8 @@ Status RoleChange::open_as_primary(Epoch next_epoch) {
 
 Status RoleChange::remain_primary(Epoch next_epoch) {
     demotion_due_ = false;
-    auto taken = site_.hold_writers(kRoleChangePatience);
-    if (!taken) return std::move(taken).error();
-    std::optional<WriteHold> hold = std::move(taken).value();
+    auto taken = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
+    std::optional<WriteHold> hold = std::move(taken);
     const bool even = all_is_captured(*hold).ok();
     role_.stop(0s);
     NodeFile next = role_.file();
@@ -433,42 +417,39 @@ void RoleChange::save_diverged(const Divergence& found) {
 }
 
 Result<std::unique_ptr<Log>> RoleChange::open_log() const {
-    auto wanted = log_options(site_.layout, site_.settings);
-    if (!wanted) return std::move(wanted).error();
-    return Log::open(site_.layout.log(), role_.file().group, *wanted);
+    auto wanted = TANIST_TRY(log_options(site_.layout, site_.settings));
+    return Log::open(site_.layout.log(), role_.file().group, wanted);
 }
 
 // The log keeps the records until they are saved. The reset prevents a second save after a crash.
 Status RoleChange::save_tail(const Divergence& found) {
     role_.stop(Nanos(0));
-    auto log = open_log();
-    if (!log) return std::move(log).error();
+    auto log = TANIST_TRY(open_log());
     DivergedTail tail;
     tail.common = found.common;
     tail.proved = found.proved;
     tail.primary_epoch = found.primary_epoch;
     tail.primary = found.primary;
-    auto saved =
-        save_diverged_tail(site_.api, site_.layout, site_.settings, **log, std::move(tail));
-    if (!saved) return std::move(saved).error();
+    auto saved = TANIST_TRY(
+        save_diverged_tail(site_.api, site_.layout, site_.settings, *log, std::move(tail)));
     if (site_.layout.is_group() && check_pack(site_.api, site_.layout.db)) {
         TANIST_TRY(save_changed_files(site_.api, site_.layout,
-                                      saved->has_all_commits ? saved->commits : INT64_MAX));
+                                      saved.has_all_commits ? saved.commits : INT64_MAX));
     }
     note(NoteLevel::warning, "diverged commits were saved; see `tanist diverged list`",
-         {{"name", saved->name},
-          {"commits", std::to_string(saved->commits)},
+         {{"name", saved.name},
+          {"commits", std::to_string(saved.commits)},
           {"common", to_string(found.common.position)}});
-    TANIST_TRY(audit(site_.layout, {"tanistd", "save diverged commits", saved->name,
-                                    std::to_string(saved->commits) + " commits saved"}));
-    const auto own = failover::parts_of((*log)->end().position.epoch);
+    TANIST_TRY(audit(site_.layout, {"tanistd", "save diverged commits", saved.name,
+                                    std::to_string(saved.commits) + " commits saved"}));
+    const auto own = failover::parts_of(log->end().position.epoch);
     const auto theirs = failover::parts_of(found.primary_epoch);
     if (own.generation == theirs.generation && own.forced_nonce != theirs.forced_nonce) {
         raise_alarm(site_.layout, "tanistd",
                     "two promotions did not know of each other, and that of " + found.primary +
                         " counts; see: tanist diverged list");
     }
-    return (*log)->reset(found.common);
+    return log->reset(found.common);
 }
 
 }  // namespace tanist

@@ -23,9 +23,7 @@ void RunningRole::show(Role next) {
 }
 
 Status RunningRole::read_again() {
-    auto now = read_node_file(site_.layout.node());
-    if (!now) return std::move(now).error();
-    file_ = std::move(now).value();
+    file_ = TANIST_TRY(read_node_file(site_.layout.node()));
     epoch_.store(file_.epoch.value);
     role_.store(file_.role);
     return ok_status();
@@ -55,8 +53,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch, 
     start.holds_epoch = holds_epoch || !start.elected;
     start.furthest = furthest;
     start.log = std::move(finished_log_);
-    auto started = Engine::start(site_.api, std::move(start));
-    if (!started) return std::move(started).error();
+    auto started = TANIST_TRY(Engine::start(site_.api, std::move(start)));
     // The engine begins a new epoch after a reboot.
     if (auto now = read_node_file(site_.layout.node())) file_ = *now;
     epoch_.store(file_.epoch.value);
@@ -64,7 +61,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch, 
         keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
     }
     std::lock_guard lock(mutex_);
-    engine_ = std::move(started).value();
+    engine_ = std::move(started);
     log_was_short_ = log_was_short_ || engine_->log_was_short();
     role_.store(file_.role);
     return ok_status();
@@ -77,10 +74,9 @@ Status RunningRole::start_replica(bool log_is_whole) {
     start.settings = site_.settings;
     start.replace = options_.replace;
     start.host = &site_.host;
-    auto started = Replica::start(site_.api, std::move(start));
-    if (!started) return std::move(started).error();
+    auto started = TANIST_TRY(Replica::start(site_.api, std::move(start)));
     std::lock_guard lock(mutex_);
-    replica_ = std::move(started).value();
+    replica_ = std::move(started);
     log_was_short_ = log_was_short_ || (!log_is_whole && replica_->log_was_short());
     role_.store(Role::replica);
     return ok_status();
@@ -111,9 +107,7 @@ Status RunningRole::finish_replica() {
         std::lock_guard lock(mutex_);
         old = std::move(replica_);
     }
-    auto log = old->finish();
-    if (!log) return log.error();
-    finished_log_ = std::move(log).value();
+    finished_log_ = TANIST_TRY(old->finish());
     return ok_status();
 }
 

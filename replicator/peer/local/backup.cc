@@ -31,9 +31,7 @@ struct Moment {
 
     Status begin() {
         TANIST_TRY(database->run("BEGIN; SELECT count(*) FROM sqlite_schema"));
-        Result<PageReader> reader = PageReader::open(*database);
-        if (!reader) return std::move(reader).error();
-        pages = std::move(reader).value();
+        pages = TANIST_TRY(PageReader::open(*database));
         return pages->freeze();
     }
 };
@@ -47,12 +45,11 @@ std::optional<Position> noted_position(const IntentFile& intent) {
 
 // If the replica commits between the two reads of its intent, takes another snapshot.
 Status begin_on_replica(const Layout& layout, Moment& moment) {
-    Result<IntentFile> intent = IntentFile::open(layout.intent());
-    if (!intent) return std::move(intent).error();
+    IntentFile intent = TANIST_TRY(IntentFile::open(layout.intent()));
     for (const Instant give_up = boot_now() + kPositionPatience;;) {
-        const std::optional<Position> before = noted_position(*intent);
+        const std::optional<Position> before = noted_position(intent);
         TANIST_TRY(moment.begin());
-        if (before && before == noted_position(*intent)) moment.position = before;
+        if (before && before == noted_position(intent)) moment.position = before;
         if (moment.position || boot_now() >= give_up) return ok_status();
         TANIST_TRY(moment.database->run("ROLLBACK"));
     }
@@ -83,9 +80,7 @@ Status begin(const SqliteApi& api, const Layout& layout, Moment& moment) {
     const ActingAsOwner owner(layout.db);
     TANIST_TRY(check_directory(layout.db, layout.directory));
     const bool had_wal = path_exists(layout.db + "-wal");
-    Result<std::unique_ptr<SqliteHandle>> database = SqliteHandle::open(api, layout.db, {});
-    if (!database) return std::move(database).error();
-    moment.database = std::move(database).value();
+    moment.database = TANIST_TRY(SqliteHandle::open(api, layout.db, {}));
     if (!had_wal) moment.database->leave_no_wal();
     const Result<NodeFile> node = read_node_file(layout.node());
     if (!node || is_copy(layout, *node)) return moment.begin();
@@ -119,30 +114,27 @@ Result<uint64_t> copy_pages(PageReader& pages, File& out) {
 }
 
 Status check_copy(const SqliteApi& api, const File& copy) {
-    Result<std::string> damage = find_damage_in_copy(api, copy.path());
-    if (!damage) return std::move(damage).error();
-    if (!damage->empty()) return Error{Errc::corrupt, "integrity_check: " + *damage};
+    std::string damage = TANIST_TRY(find_damage_in_copy(api, copy.path()));
+    if (!damage.empty()) return corrupt("integrity_check: " + damage);
     return ok_status();
 }
 
 }  // namespace
 
 Result<Backup> back_up(const SqliteApi& api, const Layout& layout, const BackupAsk& ask) {
-    const Result<std::unique_ptr<UnfinishedFile>> unfinished = UnfinishedFile::create(ask.out);
-    if (!unfinished) return unfinished.error();
-    File& copy = (*unfinished)->file();
+    const std::unique_ptr<UnfinishedFile> unfinished = TANIST_TRY(UnfinishedFile::create(ask.out));
+    File& copy = unfinished->file();
     Moment moment;
     TANIST_TRY(begin(api, layout, moment));
-    const Result<uint64_t> bytes = copy_pages(*moment.pages, copy);
-    if (!bytes) return bytes.error();
-    const Backup done{*bytes, moment.position};
+    const uint64_t bytes = TANIST_TRY(copy_pages(*moment.pages, copy));
+    const Backup done{bytes, moment.position};
     {
         const ActingAsOwner owner(layout.db);
         moment = {};  // SQLite may now restart or remove the WAL
     }
     TANIST_TRY(copy.write_at(kWriteVersionAt, ByteView(&kWal, 1)));
     if (ask.check) TANIST_TRY(check_copy(api, copy));
-    TANIST_TRY((*unfinished)->finish());
+    TANIST_TRY(unfinished->finish());
     return done;
 }
 

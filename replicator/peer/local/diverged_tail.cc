@@ -35,27 +35,21 @@ Result<std::unordered_set<uint32_t>> pages_in(Log& log) {
     const std::unique_ptr<LogReader> reader = log.reader();
     for (Lsn lsn = log.base().position.lsn.next(); lsn <= log.end().position.lsn;
          lsn = lsn.next()) {
-        auto record = reader->header_of(lsn);
-        if (!record) return std::move(record).error();
-        if (record->kind == RecordKind::gap) found.clear();
-        if (record->kind != RecordKind::commit) continue;
-        auto aborted = reader->is_aborted(*record);
-        if (!aborted) return std::move(aborted).error();
-        if (*aborted) continue;
-        Bytes numbers(size_t{record->page_count} * 4);
-        TANIST_TRY(reader->read(lsn, kRecordHeaderBytes, numbers));
-        auto pages = decode_page_list(*record, numbers);
-        if (!pages) return std::move(pages).error();
-        for (const Pgno pgno : *pages) found.insert(pgno.value);
+        auto record = TANIST_TRY(reader->header_of(lsn));
+        if (record.kind == RecordKind::gap) found.clear();
+        if (record.kind != RecordKind::commit) continue;
+        auto aborted = TANIST_TRY(reader->is_aborted(record));
+        if (aborted) continue;
+        auto pages = TANIST_TRY(reader->page_list(record));
+        for (const Pgno pgno : pages) found.insert(pgno.value);
     }
     return found;
 }
 
 // A removed or replaced file has none of this node's commits.
 Result<bool> has_own_database(const Layout& layout) {
-    auto intent = IntentFile::open(layout.intent());
-    if (!intent) return std::move(intent).error();
-    const std::optional<Intent> last = intent->read();
+    auto intent = TANIST_TRY(IntentFile::open(layout.intent()));
+    const std::optional<Intent> last = intent.read();
     return path_exists(layout.db) && last && !last->syncing;
 }
 
@@ -69,19 +63,16 @@ Status has_room_for_pages(const Layout& layout, uint64_t bytes) {
 // Appends the database as one commit. Pages that `to` has are left out: a replica's database may
 // have older images of them.
 Status append_database(const SqliteApi& api, const Layout& layout, Log& to) {
-    auto logged = pages_in(to);
-    if (!logged) return std::move(logged).error();
-    auto handle = SqliteHandle::open(api, layout.db, {});
-    if (!handle) return std::move(handle).error();
-    auto pages = PageReader::open(**handle);
-    if (!pages) return std::move(pages).error();
+    auto logged = TANIST_TRY(pages_in(to));
+    auto handle = TANIST_TRY(SqliteHandle::open(api, layout.db, {}));
+    auto pages = TANIST_TRY(PageReader::open(*handle));
     std::vector<uint32_t> wanted;
-    for (uint32_t pgno = 1; pgno <= pages->db_pages(); ++pgno) {
-        if (!logged->contains(pgno)) wanted.push_back(pgno);
+    for (uint32_t pgno = 1; pgno <= pages.db_pages(); ++pgno) {
+        if (!logged.contains(pgno)) wanted.push_back(pgno);
     }
     if (wanted.empty()) return ok_status();
     const auto count = static_cast<uint32_t>(wanted.size());
-    const uint32_t page_bytes = pages->page_bytes();
+    const uint32_t page_bytes = pages.page_bytes();
     TANIST_TRY(has_room_for_pages(layout, raw_payload_bytes(count, page_bytes)));
     Bytes part;
     ByteWriter numbers(part);
@@ -91,17 +82,16 @@ Status append_database(const SqliteApi& api, const Layout& layout, Log& to) {
     TANIST_TRY(to.write(part));
     part.resize(page_bytes);
     for (const uint32_t pgno : wanted) {
-        TANIST_TRY(pages->read(pgno, part));
+        TANIST_TRY(pages.read(pgno, part));
         TANIST_TRY(to.write(part));
     }
     RecordHeader record;
     record.epoch = to.last() ? to.last()->epoch : to.base().position.epoch;
     record.commit_time_ns = unix_now_ns();
     record.page_bytes = page_bytes;
-    record.db_pages = pages->db_pages();
+    record.db_pages = pages.db_pages();
     record.page_count = count;
-    auto finished = to.finish(record);
-    if (!finished) return std::move(finished).error();
+    TANIST_TRY(to.finish(record));
     return to.publish();
 }
 
@@ -113,17 +103,14 @@ Status write_tail(const SqliteApi& api, const Layout& layout, Log& log, const Di
     bool complete = tail.proved;
     for (Lsn lsn = tail.common.position.lsn.next(); lsn <= tail.end.position.lsn;
          lsn = lsn.next()) {
-        auto record = reader->header_of(lsn);
-        if (!record) return std::move(record).error();
-        if (record->kind == RecordKind::gap) complete = false;
-        TANIST_TRY(copy_record(*reader, *record, to));
+        auto record = TANIST_TRY(reader->header_of(lsn));
+        if (record.kind == RecordKind::gap) complete = false;
+        TANIST_TRY(copy_record(*reader, record, to));
     }
     TANIST_TRY(to.publish());
-    auto own = has_own_database(layout);
-    if (!own) return std::move(own).error();
-    if (!complete && *own) TANIST_TRY(append_database(api, layout, to));
-    auto synced = to.sync();
-    if (!synced) return std::move(synced).error();
+    auto own = TANIST_TRY(has_own_database(layout));
+    if (!complete && own) TANIST_TRY(append_database(api, layout, to));
+    TANIST_TRY(to.sync());
     return ok_status();
 }
 
@@ -186,20 +173,17 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
     const bool saved_before = path_exists(facts);
     TANIST_TRY(make_directory(layout.diverged()));
     TANIST_TRY(make_directory(directory));
-    auto wanted = log_options(layout, settings);
-    if (!wanted) return std::move(wanted).error();
-    auto copy = Log::open(directory + "/log", log.group(), *wanted);
-    if (!copy) return std::move(copy).error();
-    if (!saved_before) TANIST_TRY(write_tail(api, layout, log, tail, **copy));
-    const std::unique_ptr<LogReader> reader = (*copy)->reader();
-    const Lsn end = (*copy)->end().position.lsn;
+    auto wanted = TANIST_TRY(log_options(layout, settings));
+    auto copy = TANIST_TRY(Log::open(directory + "/log", log.group(), wanted));
+    if (!saved_before) TANIST_TRY(write_tail(api, layout, log, tail, *copy));
+    const std::unique_ptr<LogReader> reader = copy->reader();
+    const Lsn end = copy->end().position.lsn;
     for (Lsn lsn = tail.common.position.lsn.next(); lsn <= end; lsn = lsn.next()) {
-        auto record = reader->header_of(lsn);
-        if (!record) return std::move(record).error();
-        tail.commits += record->kind == RecordKind::commit;
-        tail.commits -= record->kind == RecordKind::abort && tail.commits > 0;
-        tail.has_all_commits &= record->kind != RecordKind::gap;
-        tail.bytes += record->record_bytes();
+        auto record = TANIST_TRY(reader->header_of(lsn));
+        tail.commits += record.kind == RecordKind::commit;
+        tail.commits -= record.kind == RecordKind::abort && tail.commits > 0;
+        tail.has_all_commits &= record.kind != RecordKind::gap;
+        tail.bytes += record.record_bytes();
     }
     if (saved_before) return tail;
     TANIST_TRY(replace_file(facts, view_of(facts_text(tail))));

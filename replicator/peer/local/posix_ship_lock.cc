@@ -15,9 +15,7 @@ namespace tanist {
 
 Result<ShipLock> ShipLock::take(const std::string& path) {
     ShipLock lock;
-    auto file = File::open(path, File::Mode::create);
-    if (!file) return std::move(file).error();
-    lock.file_ = std::move(file).value();
+    lock.file_ = TANIST_TRY(File::open(path, File::Mode::create));
     // engine_lives() holds a shared lock for an instant, so retry for 200 ms.
     auto got = lock.file_.try_lock(true);
     for (int i = 0; i < 40 && got && !*got; ++i) {
@@ -58,18 +56,17 @@ void ShipLock::release() {
 }
 
 Result<std::optional<WaiterLock>> WaiterLock::take(const std::string& path) {
-    auto file = File::open(path, File::Mode::create);
-    if (!file) return std::move(file).error();
+    auto file = TANIST_TRY(File::open(path, File::Mode::create));
     struct flock lock = {};
     lock.l_type = F_WRLCK;
     lock.l_whence = SEEK_SET;
     lock.l_len = 1;
-    if (::fcntl(file->fd(), F_OFD_SETLK, &lock) != 0) {
+    if (::fcntl(file.fd(), F_OFD_SETLK, &lock) != 0) {
         if (errno == EAGAIN || errno == EACCES) return std::optional<WaiterLock>();
         return Error{Errc::io, path + ": cannot be locked: " + std::strerror(errno)};
     }
     WaiterLock place;
-    place.file_ = std::move(file).value();
+    place.file_ = std::move(file);
     return std::optional<WaiterLock>(std::move(place));
 }
 

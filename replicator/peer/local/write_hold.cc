@@ -18,17 +18,15 @@ constexpr Nanos kRetryEvery = 1ms;
 Result<WriteHold> WriteHold::take(const SqliteApi& api, const std::string& db, Nanos patience) {
     WriteHold hold;
     for (auto* handle : {&hold.slots_, &hold.sql_}) {
-        auto opened = SqliteHandle::open(api, db, {});
-        if (!opened) return std::move(opened).error();
-        *handle = std::move(opened).value();
+        auto opened = TANIST_TRY(SqliteHandle::open(api, db, {}));
+        *handle = std::move(opened);
     }
     const Instant deadline = boot_now() + patience;
     for (;;) {
         Status locked = hold.slots_->lock(kLockWrite, 1, true);
         if (locked) {
-            auto header = hold.slots_->header();
-            if (!header) return std::move(header).error();
-            if (header->has_value()) return hold;
+            auto header = TANIST_TRY(hold.slots_->header());
+            if (header.has_value()) return hold;
             // A killed writer left an invalid header. SQLite recovers it, which needs the lock.
             hold.slots_->unlock(kLockWrite, 1, true);
             TANIST_TRY(hold.sql_->touch());
@@ -47,32 +45,29 @@ WriteHold::~WriteHold() {
 }
 
 Result<bool> WriteHold::set_writable(bool writable) {
-    Result<PageReader> reader = PageReader::open(*slots_);
-    if (!reader) return std::move(reader).error();
-    Bytes image(reader->page_bytes());
-    TANIST_TRY(reader->read(1, image));
+    PageReader reader = TANIST_TRY(PageReader::open(*slots_));
+    Bytes image(reader.page_bytes());
+    TANIST_TRY(reader.read(1, image));
     set_replica_page_1(image);
     if (!is_replica_page_1(image)) return false;
     if (writable) set_primary_page_1(image);
     WalWriter writer(*slots_, *sql_);
-    FirstPage page(std::move(image), reader->db_pages());
+    FirstPage page(std::move(image), reader.db_pages());
     TANIST_TRY(writer.commit_under_lock(page, true));
     return true;
 }
 
 Result<bool> WriteHold::is_writable() {
-    Result<PageReader> reader = PageReader::open(*slots_);
-    if (!reader) return std::move(reader).error();
-    Bytes image(reader->page_bytes());
-    TANIST_TRY(reader->read_as_stored(1, image));
+    PageReader reader = TANIST_TRY(PageReader::open(*slots_));
+    Bytes image(reader.page_bytes());
+    TANIST_TRY(reader.read_as_stored(1, image));
     return !is_replica_page_1(image);
 }
 
 Result<uint32_t> WriteHold::visible_change() {
-    auto header = slots_->header();
-    if (!header) return std::move(header).error();
-    if (!*header) return Error{Errc::busy, slots_->path() + ": the wal-index does not settle"};
-    return (*header)->change;
+    auto header = TANIST_TRY(slots_->header());
+    if (!header) return Error{Errc::busy, slots_->path() + ": the wal-index does not settle"};
+    return header->change;
 }
 
 Status WriteHold::sync() {
@@ -81,11 +76,9 @@ Status WriteHold::sync() {
 }
 
 Status mark_read_only(const SqliteApi& api, const std::string& db, Nanos patience) {
-    auto hold = WriteHold::take(api, db, patience);
-    if (!hold) return std::move(hold).error();
-    auto marked = hold->set_writable(false);
-    if (!marked) return std::move(marked).error();
-    if (!*marked) {
+    auto hold = TANIST_TRY(WriteHold::take(api, db, patience));
+    auto marked = TANIST_TRY(hold.set_writable(false));
+    if (!marked) {
         note(NoteLevel::warning,
              "the database is encrypted: processes without the extension are not fenced",
              {{"database", db}});
@@ -94,21 +87,18 @@ Status mark_read_only(const SqliteApi& api, const std::string& db, Nanos patienc
 }
 
 Result<bool> is_marked_read_only(const SqliteApi& api, const std::string& db) {
-    auto handle = SqliteHandle::open(api, db, {});
-    if (!handle) return std::move(handle).error();
-    Result<PageReader> reader = PageReader::open(**handle);
-    if (!reader) return std::move(reader).error();
-    Bytes image(reader->page_bytes());
-    TANIST_TRY(reader->read_as_stored(1, image));
+    auto handle = TANIST_TRY(SqliteHandle::open(api, db, {}));
+    PageReader reader = TANIST_TRY(PageReader::open(*handle));
+    Bytes image(reader.page_bytes());
+    TANIST_TRY(reader.read_as_stored(1, image));
     return is_replica_page_1(image);
 }
 
 Result<bool> unmark_read_only(const SqliteApi& api, const std::string& db, Nanos patience) {
     Result<bool> marked = is_marked_read_only(api, db);
     if (!marked || !*marked) return marked;
-    auto hold = WriteHold::take(api, db, patience);
-    if (!hold) return std::move(hold).error();
-    return hold->set_writable(true);
+    auto hold = TANIST_TRY(WriteHold::take(api, db, patience));
+    return hold.set_writable(true);
 }
 
 }  // namespace tanist
