@@ -26,7 +26,7 @@ constexpr int64_t kEngineCheckEveryNs = 100'000'000;
 constexpr int64_t kEngineStartsWithinNs = 1'000'000'000;
 constexpr Nanos kAttachPatience = std::chrono::seconds(2);
 constexpr Nanos kClosePatience = std::chrono::seconds(1);
-constexpr Nanos kRingAgain = std::chrono::milliseconds(20);
+constexpr Nanos kWakeAgain = std::chrono::milliseconds(20);
 
 // Runs a statement. SQLite then locks the database, which turns it to WAL mode, and opens the WAL,
 // which maps region 0. If the database is busy, the open succeeds all the same, as without Tanist:
@@ -109,7 +109,7 @@ void await_last_close(Control& control, uint32_t mine, Nanos patience) {
         const Nanos left = give_up - boot_now();
         if (static_cast<int32_t>(done - mine) >= 0 || left.count() <= 0) return;
         control.wake_engine(true);
-        futex_wait(&control->last_closes_done, done, std::min(left, kRingAgain));
+        futex_wait(&control->last_closes_done, done, std::min(left, kWakeAgain));
     }
 }
 
@@ -321,7 +321,7 @@ void DatabaseFile::wait_for_engine_to_watch() {
         const Nanos left = give_up - boot_now();
         if (left.count() <= 0) return;
         control.wake_engine(true);
-        futex_wait(&control->at_rest, 1, std::min(left, kRingAgain));
+        futex_wait(&control->at_rest, 1, std::min(left, kWakeAgain));
     }
 }
 
@@ -355,7 +355,7 @@ void DatabaseFile::wait_for_packer(bool release) {
     const Result<FileStat> log = stat_path(opened_as + "-wal");
     if (found && log && log->bytes > 0 && found->inode == inode &&
         found->bytes + log->bytes >= limits::kLargeFileBytes)
-        ask_packer(release).await(control, release ? kClosePatience : kRingAgain);
+        ask_packer(release).await(control, release ? kClosePatience : kWakeAgain);
 }
 
 void DatabaseFile::has_closed(const char* vfs_beneath) {

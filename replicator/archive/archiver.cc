@@ -149,10 +149,11 @@ void Archiver::run_log() {
             urgent_ = std::max(urgent_, source.log.end().position.lsn.next());
         }
         const bool waiting = !after_ || after_->lsn < committed();
-        const bool hurry = !after_ || after_->lsn < urgent_ || source.bytes_appended() >= full_at;
+        const bool is_urgent =
+            !after_ || after_->lsn < urgent_ || source.bytes_appended() >= full_at;
         const Instant now = boot_now();
         const bool last_try = std::exchange(drains_, false);
-        if (!waiting || !(now >= due || last_try || (hurry && log_failure_.empty()))) {
+        if (!waiting || !(now >= due || last_try || (is_urgent && log_failure_.empty()))) {
             changed_.wait_for(
                 lock, waiting ? std::min(kPollBusy, due - now) : std::min(kPollIdle, every));
             continue;

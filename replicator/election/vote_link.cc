@@ -144,7 +144,7 @@ bool VoteLink::is_dead(Peer& peer, Instant now) const {
 }
 
 void VoteLink::maintain(Instant now) {
-    if (first_tended_.ns == 0) first_tended_ = now;
+    if (first_maintained_.ns == 0) first_maintained_ = now;
     receive_all(now);
     look_at_keys(now);
     for (auto& [node, peer] : peers_) {
@@ -184,7 +184,7 @@ void VoteLink::hand_list(Peer& peer, Instant now) {
 }
 
 bool VoteLink::data_lacks_list(Instant now) const {
-    if (now - first_tended_ >= kDataFirst) return false;
+    if (now - first_maintained_ >= kDataFirst) return false;
     return std::any_of(peers_.begin(), peers_.end(), [this](const auto& entry) {
         return !entry.second.witness && entry.second.has < list_id_;
     });

@@ -69,7 +69,7 @@ class VoteLink {
     PeerAuth peer_auth_;
     std::unique_ptr<Link> link_;
     failover::ConfigId list_id_;  // zero: failover is manual, and the primary alone sends the list
-    Instant first_tended_{0};
+    Instant first_maintained_{0};
     std::map<NodeKey, Peer> peers_;
     Instant keys_looked_{0};
 };

@@ -13,16 +13,16 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Nanos kNapShortest = 300us;
-constexpr Nanos kNapLongest = 4ms;
+constexpr Nanos kPollShortest = 300us;
+constexpr Nanos kPollLongest = 4ms;
 // If commits are closer together than this, the poll interval grows. Each batch costs the replica a
 // sync, and both nodes several wake-ups. A commit that waits ends the pause.
 constexpr Nanos kBusyCommitEvery = 600us;
 // How many looks in a row must find nothing before the thread sleeps. While programs notify, the
 // ship thread captures, and one look is enough.
 constexpr int kQuietLooks = 3;
-constexpr Nanos kSleepLongest = 1s;      // the engine's heartbeat
-constexpr Nanos kNapBeforeRest = 100ms;  // while nobody uses the database
+constexpr Nanos kSleepLongest = 1s;       // the engine's heartbeat
+constexpr Nanos kPollBeforeRest = 100ms;  // while nobody uses the database
 constexpr Nanos kSleepInTrouble = 50ms;
 // A file watch fires when frames are written. The commit is visible only after its writer's fsync,
 // which no watch reports. So look again after this share of the time since the first sight.
@@ -44,7 +44,7 @@ constexpr Nanos kMaintainEvery = 100ms;
 // No commit waits for this sync. The log's files that are recycled before the next sync never have
 // to reach the disk, which the application needs for its own syncs.
 constexpr Nanos kSyncEvery = 1s;
-constexpr Nanos kSyncEveryInStorm = 5s;
+constexpr Nanos kSyncEveryUnderLoad = 5s;
 constexpr Nanos kQuietFor = 200ms;
 // While commits wait for replicas. A primary that was set back is known by the synced records that
 // it lacks (config/primary_synced.h).
@@ -78,7 +78,7 @@ CaptureLoop::CaptureLoop(const SqliteApi& api, CaptureLoopOptions options, Log& 
       log_(log),
       control_(control),
       log_grew_(std::move(log_grew)),
-      poll_interval_(kNapShortest),
+      poll_interval_(kPollShortest),
       wal_floor_(log),
       syncer_([this](Lsn lsn) { durable_through(lsn); }, [this] { wake(); }) {
     file_use_.reader_has_closed = [this] { wake(); };
@@ -121,7 +121,7 @@ void CaptureLoop::stop() {
     if (!capturer_) return;
     while (look()) {
     }
-    const bool in_use = has_company();
+    const bool in_use = is_in_use();
     if (capturer_->check_file(in_use) == FileChange::restored && !in_use) drop_wal();
     if (!capturer_) return;
     if (keeps_open_.load()) return detach();
@@ -325,18 +325,18 @@ void CaptureLoop::durable_through(Lsn lsn) {
     control_.bump_acks(true);
 }
 
-void CaptureLoop::pace_naps(uint64_t commits) {
+void CaptureLoop::adapt_poll_interval(uint64_t commits) {
     const Instant now = boot_now();
     const Nanos since =
         now - Instant{view_.last_commit_ns.exchange(now.ns, std::memory_order_relaxed)};
     commits_are_rare_ = commits == 1 && since > kQuietLooks * kBusyCommitEvery;
     const bool is_busy = since < static_cast<int64_t>(commits) * kBusyCommitEvery;
-    poll_interval_ = is_busy ? std::min(kNapLongest, poll_interval_ * 5 / 4)
-                             : std::max(kNapShortest, poll_interval_ / 2);
+    poll_interval_ = is_busy ? std::min(kPollLongest, poll_interval_ * 5 / 4)
+                             : std::max(kPollShortest, poll_interval_ / 2);
 }
 
 bool CaptureLoop::look() {
-    if (capturer_->compares_file() && has_company()) capturer_->sees_company();
+    if (capturer_->compares_file() && is_in_use()) capturer_->record_use();
     Lsn before = capturer_->captured();
     Lsn committed = capturer_->committed();
     auto progress = capturer_->poll();
@@ -344,10 +344,10 @@ bool CaptureLoop::look() {
     bool captured = false;
     if (progress) {
         view_.log_bytes.fetch_add(progress->bytes, std::memory_order_relaxed);
-        if (progress->commits > 0 || progress->rebased) {
-            pace_naps(progress->commits);
+        if (progress->commits > 0 || progress->found_gap) {
+            adapt_poll_interval(progress->commits);
         }
-        if (progress->rebased) {
+        if (progress->found_gap) {
             note(NoteLevel::warning, "gap in the captured history, replicas will delta-sync",
                  {{"reason", progress->reason}});
             if (Status fitted = fit_mark_to_role(api_, options_.layout, control_); !fitted) {
@@ -361,8 +361,8 @@ bool CaptureLoop::look() {
     capture_fails_ =
         !progress && (progress.error().code == Errc::io || progress.error().code == Errc::no_space);
     set_failing();
-    if (auto tended = capturer_->maintain_wal(); !tended && problem.empty())
-        problem = tended.error().message;
+    if (auto maintained = capturer_->maintain_wal(); !maintained && problem.empty())
+        problem = maintained.error().message;
     // The next poll() counts what maintain_wal() captured, but it is shipped now.
     captured = capturer_->captured() != before || capturer_->committed() != committed;
     publish_problem(problem);
@@ -387,23 +387,23 @@ void CaptureLoop::set_failing() {
 void CaptureLoop::rest(bool captured) {
     quiet_looks_ = captured ? 0 : quiet_looks_ + 1;
     bool needs_polling, is_rare, is_stock;
-    Nanos nap;
+    Nanos interval;
     {
         const std::lock_guard lock(looking_);
         needs_polling = capturer_->needs_polling();
-        nap = needs_polling ? kNapShortest : poll_interval_;
+        interval = needs_polling ? kPollShortest : poll_interval_;
         is_rare = commits_are_rare_;
         is_stock = !options_.layout.is_group() && control_.nobody_present();
     }
     const int enough = is_rare ? 0 : is_notified_for() ? 1 : kQuietLooks;
     if (quiet_looks_ >= enough && !needs_polling) {
-        sleep_until_rung();
+        sleep_until_woken();
         return;
     }
     // A program without the extension does not tell of its close.
     if (is_stock) watch_.arm_for_any_access(options_.layout.db);
-    control_->wake_mode.store(static_cast<uint32_t>(WakeMode::napping));
-    futex_wait(&control_->wake_word, wake_word_seen_, nap);
+    control_->wake_mode.store(static_cast<uint32_t>(WakeMode::polling));
+    futex_wait(&control_->wake_word, wake_word_seen_, interval);
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::awake));
 }
 
@@ -411,7 +411,7 @@ bool CaptureLoop::is_notified_for() const {
     return boot_now() - Instant{notified_ns_.load(std::memory_order_relaxed)} < kNotifiesFor;
 }
 
-void CaptureLoop::sleep_until_rung() {
+void CaptureLoop::sleep_until_woken() {
     if (is_notified_for()) {
         control_->wake_mode.store(static_cast<uint32_t>(WakeMode::asleep));
         futex_wait(&control_->wake_word, wake_word_seen_, kPollBetweenNotifications);
@@ -420,7 +420,7 @@ void CaptureLoop::sleep_until_rung() {
     }
     {
         const std::lock_guard lock(looking_);
-        if (come_to_rest(false) == Company::none || at_rest_.load()) return;
+        if (come_to_rest(false) == Use::none || at_rest_.load()) return;
     }
     const uint32_t wake_word = control_->wake_word.load();
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::asleep));
@@ -430,7 +430,7 @@ void CaptureLoop::sleep_until_rung() {
     if (look_again(longest)) {
         quiet_looks_ = 0;
     } else if (!stopping_.load()) {
-        if (alone_since_.ns != 0) longest = std::min(longest, kNapBeforeRest);
+        if (alone_since_.ns != 0) longest = std::min(longest, kPollBeforeRest);
         futex_wait(&control_->wake_word, wake_word, longest);
         if (control_->wake_word.load() != wake_word) alone_since_ = {};
     }
@@ -507,7 +507,7 @@ void CaptureLoop::sync_waited_commits(Instant now) {
 void CaptureLoop::sync_now_and_then(Instant now) {
     if (!sync_is_over()) return;
     const bool quiet = now - Instant{view_.last_commit_ns.load()} > kQuietFor;
-    const bool due = now - synced_ >= (quiet ? kSyncEvery : kSyncEveryInStorm) &&
+    const bool due = now - synced_ >= (quiet ? kSyncEvery : kSyncEveryUnderLoad) &&
                      control_->durable_lsn.load() < log_.end().position.lsn.value;
     if (due) {
         begin_sync();

@@ -99,21 +99,21 @@ class CaptureLoop {
     FileUse& file_use() { return file_use_; }
 
   private:
-    enum class Company { none, others, unknown };
+    enum class Use { none, others, unknown };
     void run();
     void capture_once();
     // capture_rest.cc. All but stay_at_rest() require looking_.
     Status attach(const SqliteHandle::Options& open);
     void detach();
-    Company come_to_rest(bool somebody_waits);
-    Company release(bool program_closes);
+    Use come_to_rest(bool somebody_waits);
+    Use release(bool program_closes);
     bool leave_stale_wal();  // true: the file was restored
-    Company drop_wal();
+    Use drop_wal();
     Result<bool> remove_wal();
     bool has_connections();
     void find_stale_wal_at_rest();
     void end_restore_notice();
-    bool has_company();
+    bool is_in_use();
     void publish_attached();
     void answer_last_close();
     void stay_at_rest();
@@ -126,7 +126,7 @@ class CaptureLoop {
     void leave_moved_file();
     void publish_problem(const std::string& sentence);
     bool look();
-    void pace_naps(uint64_t commits);
+    void adapt_poll_interval(uint64_t commits);
     bool look_and_tell();
     void mark_epoch();
     bool note_and_look();
@@ -139,7 +139,7 @@ class CaptureLoop {
     void set_failing();
     void rest(bool captured);
     bool is_notified_for() const;
-    void sleep_until_rung();
+    void sleep_until_woken();
     bool look_again(Nanos& longest);
     Nanos until_next_look();
     void maintain();

@@ -55,7 +55,7 @@ void let_program_build_index(const std::string& db, const SharedLock& file) {
 // stop, and logs a gap if it differs.
 Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const std::string& db = options_.layout.db;
-    if (!options_.database_is_at_log_end && !has_company()) TANIST_TRY(refuse_foreign_writers(db));
+    if (!options_.database_is_at_log_end && !is_in_use()) TANIST_TRY(refuse_foreign_writers(db));
     const bool existed = follow_path();
     const uint64_t inode = file_lock_.inode();
     find_stale_wal_at_rest();
@@ -103,25 +103,25 @@ void CaptureLoop::detach() {
     at_rest_.store(true);
 }
 
-CaptureLoop::Company CaptureLoop::come_to_rest(bool somebody_waits) {
+CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
     leave_moved_file();
-    if (leave_stale_wal() || !capturer_) return Company::unknown;
+    if (leave_stale_wal() || !capturer_) return Use::unknown;
     const Instant now = boot_now();
-    if (keeps_open_.load() || has_company()) {
+    if (keeps_open_.load() || is_in_use()) {
         alone_since_ = {};
-        return Company::others;
+        return Use::others;
     }
     if (alone_since_.ns == 0) alone_since_ = now;
     const Instant left = std::max(alone_since_, Instant{view_.last_commit_ns.load()});
-    if (!somebody_waits && now - left < kMayComeBack) return Company::unknown;
+    if (!somebody_waits && now - left < kMayComeBack) return Use::unknown;
     const bool asked = epoch_record_due_.load() || barriers_asked_.load() != view_.barriers_done;
-    if (asked || !problem_.empty()) return Company::unknown;
-    if (now < rest_not_before_ && capturer_->is_clean()) return Company::unknown;
+    if (asked || !problem_.empty()) return Use::unknown;
+    if (now < rest_not_before_ && capturer_->is_clean()) return Use::unknown;
     rest_not_before_ = now + kRestAgainAfter;
     // A program that opens the database from now on waits until this is settled.
     control_->at_rest.store(1, std::memory_order_seq_cst);
-    const Company found = has_company() ? Company::others : release(somebody_waits);
-    if (found == Company::none) {
+    const Use found = is_in_use() ? Use::others : release(somebody_waits);
+    if (found == Use::none) {
         rest_not_before_ = {};
     } else if (capturer_) {
         publish_attached();
@@ -130,13 +130,13 @@ CaptureLoop::Company CaptureLoop::come_to_rest(bool somebody_waits) {
 }
 
 // A group's pack is open in this process, where no lock shows it.
-bool CaptureLoop::has_company() {
+bool CaptureLoop::is_in_use() {
     return options_.layout.is_group() || file_lock_.others() || !control_.nobody_present();
 }
 
-// Unlike has_company(), this leaves out a program that waits for the engine in its open or close.
+// Unlike is_in_use(), this leaves out a program that waits for the engine in its open or close.
 bool CaptureLoop::has_connections() {
-    return options_.in_application ? has_company() : file_lock_.others();
+    return options_.in_application ? is_in_use() : file_lock_.others();
 }
 
 void CaptureLoop::publish_attached() {
@@ -145,11 +145,11 @@ void CaptureLoop::publish_attached() {
 }
 
 // Unknown: for example, another thread here reads the database, or a program has just opened it.
-CaptureLoop::Company CaptureLoop::release(bool program_closes) {
+CaptureLoop::Use CaptureLoop::release(bool program_closes) {
     const FileChange change = capturer_->check_file(program_closes);
     if (change == FileChange::restored) return drop_wal();
     auto stop = capturer_->close_cleanly(program_closes);
-    if (!stop || !*stop || file_use_.readers.load() != 0) return Company::unknown;
+    if (!stop || !*stop || file_use_.readers.load() != 0) return Use::unknown;
     if (auto synced = log_.sync(); synced) durable_through(log_.end().position.lsn);
     stood_ = {.bytes = (*stop)->db_bytes,
               .inode = (*stop)->db_inode,
@@ -161,10 +161,10 @@ CaptureLoop::Company CaptureLoop::release(bool program_closes) {
     wal_.close();
     watch_.record(options_.layout.db);
     const Status taken = file_lock_.take();
-    if (taken && !path_exists(options_.layout.db + "-wal")) return Company::none;
+    if (taken && !path_exists(options_.layout.db + "-wal")) return Use::none;
     const Status back = attach({.busy_timeout_ms = kBusyTimeoutMs});
     if (!back) detach();
-    return back ? Company::unknown : Company::none;
+    return back ? Use::unknown : Use::none;
 }
 
 // Without the engine, the last close would have removed the WAL. Users may therefore restore the
@@ -175,7 +175,7 @@ bool CaptureLoop::leave_stale_wal() {
     leave_moved_file();
     const bool is_awaited = control_->last_closes.load() != control_->last_closes_done.load();
     // A program with the extension is about to send a request, for its first open or last close.
-    const bool is_present = has_company();
+    const bool is_present = is_in_use();
     if (!capturer_ || (is_present && !is_awaited)) return false;
     if (capturer_->check_file(is_awaited && !is_present) != FileChange::restored) return false;
     drop_wal();
@@ -183,15 +183,15 @@ bool CaptureLoop::leave_stale_wal() {
 }
 
 // While file_lock_ is taken, SQLite does not write the WAL back when our connections close.
-CaptureLoop::Company CaptureLoop::drop_wal() {
+CaptureLoop::Use CaptureLoop::drop_wal() {
     if (file_use_.readers.load() != 0) file_use_.replaced.fetch_add(1);
-    if (!file_lock_.take() || file_use_.readers.load() != 0) return Company::unknown;
+    if (!file_lock_.take() || file_use_.readers.load() != 0) return Use::unknown;
     control_->at_rest.store(1, std::memory_order_seq_cst);
     detach();
     stood_ = {};
     auto removed = remove_wal();
     wal_.close();
-    return removed && *removed ? Company::none : Company::others;
+    return removed && *removed ? Use::none : Use::others;
 }
 
 // A program may have committed and closed before the engine woke. file_lock_ has kept its WAL then.
@@ -252,7 +252,7 @@ void CaptureLoop::answer_last_close() {
     const uint32_t closes = control_->last_closes.load(std::memory_order_seq_cst);
     if (closes == control_->last_closes_done.load()) return;
     rest_not_before_ = {};
-    if (come_to_rest(true) == Company::unknown) return;
+    if (come_to_rest(true) == Use::unknown) return;
     control_->last_closes_done.store(closes, std::memory_order_seq_cst);
     futex_wake_all(&control_->last_closes_done);
 }
@@ -297,7 +297,7 @@ bool CaptureLoop::is_wanted() {
     // With a rollback journal the lock keeps no WAL. It only fails commits and the switch to WAL.
     if (!file_lock_.is_in_wal_mode()) file_lock_.release();
     const uint32_t closes = control_->last_closes.load();
-    const bool in_use = has_company();
+    const bool in_use = is_in_use();
     auto found = stat_path(db);
     if (!found) return false;
     if (in_use) {

@@ -110,10 +110,10 @@ void ShipLoop::run() {
                             told_.fd()};
     if (options_.host != nullptr) fds.push_back(options_.host->answers_fd());
     while (!stopping_.load()) {
-        const uint64_t rung = link_->wait(fds, until_next_deadline());
-        if ((rung & 1) != 0 && wake_pipe_.drain()) ship_what_is_waited_for();
+        const uint64_t readable = link_->wait(fds, until_next_deadline());
+        if ((readable & 1) != 0 && wake_pipe_.drain()) ship_what_is_waited_for();
         wake_.drain();
-        if ((rung & 2) != 0 && capture_.watch().drain()) capture_.wake();
+        if ((readable & 2) != 0 && capture_.watch().drain()) capture_.wake();
         receive_all();
         reload_members();
         ship_what_was_gathered();
@@ -187,8 +187,8 @@ bool ShipLoop::may_take_list() {
 // Sends the member list to members that lack it. A new key of this node restarts every session.
 void ShipLoop::maintain_keys() {
     const Instant now = boot_now();
-    if (now - keys_tended_ < kKeysEvery) return;
-    keys_tended_ = now;
+    if (now - keys_maintained_ < kKeysEvery) return;
+    keys_maintained_ = now;
     std::vector<Member> members;
     std::vector<MemberLink> links;
     for (const auto& peer : peers_) {
@@ -301,7 +301,7 @@ void ShipLoop::reached_by(Peer& peer, const NodeKey& node) {
     peer.answered_as = node;
     if (peer.member.plain && peer.member.key != node) {
         members_file_.reset();
-        members_looked_ = keys_tended_ = Instant{0};
+        members_looked_ = keys_maintained_ = Instant{0};
     }
     for (const auto& other : peers_) {
         if (other.get() == &peer || node.is_zero() || other->progress->view().node != node)

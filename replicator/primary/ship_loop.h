@@ -156,7 +156,7 @@ class ShipLoop {
     bool has_members_ = false;
     Instant members_looked_{0};
     Instant list_looked_{0};
-    Instant keys_tended_{0};
+    Instant keys_maintained_{0};
     Instant news_waits_until_{0};  // see LogView
     Instant members_changing_{0};  // when a command was last changing members
     SyncJob jobs_ = 0;

@@ -229,7 +229,7 @@ Status Verifier::compare_range(Work& work, uint32_t first, uint32_t count) {
     for (int looks = 0; looks < kLooksMax && !asked.empty(); ++looks) {
         asked = TANIST_TRY(look(work, first, count, asked));
     }
-    for (Copy* copy : asked) ++copy->restless;
+    for (Copy* copy : asked) ++copy->changing;
     return ok_status();
 }
 
@@ -328,7 +328,7 @@ std::string Verifier::report_of(const Work& work, Nanos took) const {
                                       {"reason", copy.why_not},
                                       {"differing_pages", copy.differing.size()},
                                       {"pages", shown},
-                                      {"restless_ranges", copy.restless}});
+                                      {"restless_ranges", copy.changing}});
         if (copy.differing.empty()) continue;
         note(NoteLevel::error, "a replica's database differs",
              {{"replica", copy.endpoint}, {"pages", std::to_string(copy.differing.size())}});

@@ -68,7 +68,7 @@ class Verifier {
         Lsn shows;            // its applied LSN when the comparison began
         // Pages that differ, and the record that the replica's database showed then.
         std::map<uint32_t, Lsn> differing;
-        uint64_t restless = 0;  // ranges that changed each time they were compared
+        uint64_t changing = 0;  // ranges that changed each time they were compared
     };
     struct Compared {
         std::string endpoint;

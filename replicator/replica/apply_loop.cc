@@ -254,14 +254,14 @@ void ApplyLoop::run() {
 }
 
 void ApplyLoop::maintain(bool idle) {
-    if (auto tended = idle ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
-        !tended) {
-        if (tended.error().code == Errc::busy) return;
-        shared_.control.set_problem(tended.error().message);
-        untended_ = true;
+    if (auto maintained = idle ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
+        !maintained) {
+        if (maintained.error().code == Errc::busy) return;
+        shared_.control.set_problem(maintained.error().message);
+        maintain_failed_ = true;
         return;
     }
-    if (std::exchange(untended_, false)) shared_.control.set_problem("");
+    if (std::exchange(maintain_failed_, false)) shared_.control.set_problem("");
     shared_.keep_from_lsn.store(applier_->durable().position.lsn.value);
 }
 

@@ -82,10 +82,10 @@ class ApplyLoop {
     SharedLock former_file_;                // was replaced, and has readers
     Instant looked_at_;
     bool syncing_ = false;
-    bool stuck_ = false;     // the net thread was told that a sync is needed
-    bool retry_ = false;     // the last apply failed, but may succeed later
-    bool untended_ = false;  // the last maintain() or settle() failed
-    uint64_t tellings_ = 0;  // calls of tell_applied()
+    bool stuck_ = false;            // the net thread was told that a sync is needed
+    bool retry_ = false;            // the last apply failed, but may succeed later
+    bool maintain_failed_ = false;  // the last maintain() or settle() failed
+    uint64_t tellings_ = 0;         // calls of tell_applied()
     int asks_in_flight_ = 0;
     std::optional<SyncEnd> end_;
     std::unique_ptr<LogReader> sync_reader_;  // of the sync's log, until it is installed

@@ -10,9 +10,9 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Nanos kRetainEvery = 500ms;
 constexpr uint64_t kTellWritten = 1u << 20;  // of a large record, between two reports
-// A batch larger than this means heavy load. The next batch then starts only after kStormNap.
-constexpr uint64_t kStormBytes = 256u << 10;
-constexpr Nanos kStormNap = 8ms;
+// A batch larger than this means heavy load. The next batch then starts only after kPauseUnderLoad.
+constexpr uint64_t kLargeBatchBytes = 256u << 10;
+constexpr Nanos kPauseUnderLoad = 8ms;
 // The net thread answers heartbeats, so neither a slow disk nor heavy load may delay it.
 constexpr uint64_t kHereBytesMax = 64u << 10;
 constexpr Nanos kHereSyncMax = 3ms;
@@ -29,7 +29,7 @@ void LogWriter::stop() {
 void LogWriter::run() {
     give_way(shared_.gives_way);
     while (true) {
-        rest_in_storm();
+        pause_under_load();
         std::deque<StoreCommand> commands = shared_.to_store.wait(1s);
         const std::lock_guard lock(working_);
         for (StoreCommand& command : commands) std::visit([&](auto& c) { handle(c); }, command);
@@ -82,11 +82,11 @@ void LogWriter::sync_here() {
 
 // Small batches are synced at once, because a commit may be waiting for them. Under heavy load, the
 // records of several milliseconds share the fixed cost of one sync.
-void LogWriter::rest_in_storm() {
+void LogWriter::pause_under_load() {
     Nanos left{0};
     {
         const std::lock_guard lock(working_);
-        if (batch_bytes_ >= kStormBytes) left = kStormNap - (boot_now() - synced_);
+        if (batch_bytes_ >= kLargeBatchBytes) left = kPauseUnderLoad - (boot_now() - synced_);
     }
     if (left <= Nanos(0) || shared_.to_store.closed()) return;
     pause_for(left);

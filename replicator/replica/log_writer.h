@@ -45,7 +45,7 @@ class LogWriter {
     void handle(receiver_action::KeepSyncLog& command);
     void handle(receiver_action::Adopt& command);
     void fail(const Error& error);
-    void rest_in_storm();
+    void pause_under_load();
     bool make_durable();
     Status sync_appended();
     void publish_durable();

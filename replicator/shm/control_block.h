@@ -41,10 +41,10 @@ constexpr size_t kArchiveTextBytes = 1024;
 
 enum class EngineState : uint32_t { none = 0, starting = 1, running = 2, draining = 3 };
 
-// awake: no wake-up needed. asleep: every commit wakes the engine. napping: the engine looks again
+// awake: no wake-up needed. asleep: every commit wakes the engine. polling: the engine looks again
 // within 1 ms; only urgent commits wake it. Commits that wait for replicas use the wake pipe
 // instead (hears_wake_pipe, gather).
-enum class WakeMode : uint32_t { awake = 0, asleep = 1, napping = 2 };
+enum class WakeMode : uint32_t { awake = 0, asleep = 1, polling = 2 };
 
 struct ControlPeer {
     std::atomic<uint32_t> sequence;  // guards this entry

@@ -54,7 +54,7 @@ std::string joined(const Json& values, size_t most) {
 std::string say_replica(const Json& replica) {
     if (!replica.value("compared", false)) return "not compared: " + text(replica, "reason");
     const uint64_t differing = replica.value("differing_pages", uint64_t{0});
-    const uint64_t restless = replica.value("restless_ranges", uint64_t{0});
+    const uint64_t changing = replica.value("restless_ranges", uint64_t{0});
     std::string said = "equal";
     if (differing > 0) {
         const Json tables = replica.value("tables", Json::array());
@@ -62,8 +62,8 @@ std::string say_replica(const Json& replica) {
                (differing == 1 ? " page: " : " pages: ") + joined(replica.at("pages"), kPagesNamed);
         if (!tables.empty()) said += "; of " + joined(tables, kPagesNamed);
     }
-    if (restless > 0) {
-        said += "; " + std::to_string(restless) +
+    if (changing > 0) {
+        said += "; " + std::to_string(changing) +
                 " ranges of pages changed whenever they were compared, and are left out";
     }
     return said;

@@ -382,7 +382,7 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
     demotion_due_ = false;
     auto taken = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
     std::optional<WriteHold> hold = std::move(taken);
-    const bool even = all_is_captured(*hold).ok();
+    const bool is_captured = all_is_captured(*hold).ok();
     role_.stop(0s);
     NodeFile next = role_.file();
     if (next.role == Role::primary) {
@@ -395,8 +395,8 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
     next.boot = to_string(boot_id());
     TANIST_TRY(role_.write(next));
     // If not everything was captured, the engine finds its position by itself, as after a crash.
-    if (!even) hold.reset();
-    TANIST_TRY(role_.start_engine(even, true));
+    if (!is_captured) hold.reset();
+    TANIST_TRY(role_.start_engine(is_captured, true));
     role_.show(role_.file().role);
     return ok_status();
 }

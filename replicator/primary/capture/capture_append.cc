@@ -32,7 +32,7 @@ Result<bool> Capturer::State::capture_up_to(const WalIndexHeader& now) {
     }
     // While the pin is held, only the extension restarts the WAL (extension/wal_gate.h).
     if (decision->restarted && pin.held() && known.wal.frame > 0) {
-        shim_restarted_at = boot_now();
+        extension_restarted_at = boot_now();
         others_write_back = true;
     }
     if (decision->first_frame <= now.max_frame) return take_range(now, *decision);
@@ -287,7 +287,7 @@ Status Capturer::State::append_gap(const WalIndexHeader& now, const std::string&
     unpublished = true;
     gap_due.clear();
     forget_change();
-    unreported.rebased = true;
+    unreported.found_gap = true;
     unreported.reason = reason;
     unreported.bytes += sealed.record_bytes();
     control->gaps.fetch_add(1, std::memory_order_relaxed);

@@ -41,9 +41,9 @@ constexpr Nanos kSlowWriteBack = 200ms;
 constexpr Nanos kNextWriterPatience = 50ms;
 constexpr Nanos kFileLookEvery = 1s;
 constexpr Nanos kOthersLookEvery = 10s;
-constexpr auto kShimIsActiveFor = 2s;
+constexpr auto kExtensionIsActiveFor = 2s;
 constexpr auto kPresenceEvery = 100ms;
-constexpr auto kLeaveToShimFor = 5ms;
+constexpr auto kLeaveToExtensionFor = 5ms;
 // A writer is fast if it writes kHoldFrames frames within this time.
 constexpr Nanos kFastWithin = 100ms;
 constexpr Nanos kWaitersAreAboutFor = 2s;
@@ -110,14 +110,15 @@ bool Capturer::State::writer_is_fast(Instant now) const {
 }
 
 // Whether to leave a restart to the extension.
-bool Capturer::State::shim_restarts(Instant now) {
+bool Capturer::State::extension_restarts(Instant now) {
     if (writer_is_fast(now)) return false;
-    if (shim_restarted_at.ns != 0 && now - shim_restarted_at < kShimIsActiveFor) return true;
+    if (extension_restarted_at.ns != 0 && now - extension_restarted_at < kExtensionIsActiveFor)
+        return true;
     if (now - presence_looked_at > kPresenceEvery) {
         presence_looked_at = now;
-        shim_is_present = !handle.path().ends_with(Layout::kPack) && !control.nobody_present();
+        extension_is_present = !handle.path().ends_with(Layout::kPack) && !control.nobody_present();
     }
-    return shim_is_present && known.wal.frame < kLongFrames;
+    return extension_is_present && known.wal.frame < kLongFrames;
 }
 
 Result<bool> Capturer::State::restart_is_due(Instant now) {
@@ -129,7 +130,7 @@ Result<bool> Capturer::State::restart_is_due(Instant now) {
     }
     if (wal_bytes() > options.wal_bytes_max) return true;
     if (wal_file_is_too_long && max_frame < kHoldFrames) return true;
-    if (!shim_restarts(now)) return hold_checkpoint(now, info);
+    if (!extension_restarts(now)) return hold_checkpoint(now, info);
     // With many concurrent writers the WAL is never quite written back.
     const uint32_t left = max_frame - info.backfilled;
     if (left <= kFewFrames && max_frame >= kLongFrames) return true;
@@ -138,7 +139,7 @@ Result<bool> Capturer::State::restart_is_due(Instant now) {
         return false;
     }
     if (restartable_since.ns == 0) restartable_since = now;
-    return now - restartable_since > kLeaveToShimFor;
+    return now - restartable_since > kLeaveToExtensionFor;
 }
 
 // Keeps other programs from checkpointing, once one was seen to checkpoint. Otherwise the WAL is

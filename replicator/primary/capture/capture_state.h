@@ -160,7 +160,7 @@ struct Capturer::State {
     // -- capture_restart.cc
     Status restart_when_due(Instant now);
     Result<bool> restart_is_due(Instant now);
-    bool shim_restarts(Instant now);
+    bool extension_restarts(Instant now);
     void record_pace(Instant now);
     bool writer_is_fast(Instant now) const;
     Result<bool> hold_checkpoint(Instant now, const WalCheckpointInfo& info);
@@ -234,9 +234,9 @@ struct Capturer::State {
 
     // Restarts.
     bool wal_is_let_go = false;  // the log was full for too long
-    Instant shim_restarted_at;
+    Instant extension_restarted_at;
     Instant presence_looked_at;
-    bool shim_is_present = false;
+    bool extension_is_present = false;
     bool others_write_back = false;  // another program was seen writing back
     uint32_t paced_salt2 = 0;        // salt of the WAL to which the next two belong
     Instant wal_began_at;

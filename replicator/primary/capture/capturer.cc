@@ -66,7 +66,7 @@ Result<std::optional<CleanStop>> Capturer::close_cleanly(bool program_closes) {
 }
 bool Capturer::is_clean() const { return state_->stood && state_->nothing_new(); }
 bool Capturer::compares_file() const { return state_->stood.has_value(); }
-void Capturer::sees_company() {
+void Capturer::record_use() {
     if (state_->stands()) state_->stood.reset();
 }
 bool Capturer::stands() { return state_->stands(); }
@@ -329,7 +329,7 @@ bool Capturer::State::nothing_new() const {
 
 Result<CaptureProgress> Capturer::State::poll() {
     const bool nothing = nothing_new();
-    if (nothing && unreported.commits == 0 && !unreported.rebased) return CaptureProgress{};
+    if (nothing && unreported.commits == 0 && !unreported.found_gap) return CaptureProgress{};
     if (!nothing) TANIST_TRY(look());
     return std::exchange(unreported, {});
 }

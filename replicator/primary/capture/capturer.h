@@ -55,8 +55,8 @@ inline constexpr const char* kRestoredInUse =
 struct CaptureProgress {
     uint64_t commits = 0;  // appended by this call
     uint64_t bytes = 0;
-    bool rebased = false;  // a gap was found: a GAP record was appended
-    std::string reason;    // of the gap
+    bool found_gap = false;  // a gap was found: a GAP record was appended
+    std::string reason;      // of the gap
 };
 
 class Capturer {
@@ -89,7 +89,7 @@ class Capturer {
     bool is_clean() const;
     // Call when another program has the database open: write-backs then change the file, so it is
     // no longer compared. Does nothing if the file was replaced.
-    void sees_company();
+    void record_use();
     // True if the file must still be compared with what close_cleanly() noted.
     bool compares_file() const;
     // False: the database file is not the one that close_cleanly() left, or that start() found

@@ -216,8 +216,8 @@ ConnectionLimiter::State ConnectionLimiter::maintain(Instant now) {
         counted_at_ = lowest;
         bar(networks_over_limit(connections(), static_cast<size_t>(most_ / kShare)));
     }
-    const bool crowded = lowest < 0 || lowest > (shut_ ? most_ * 3 / 4 : most_);
-    if (crowded != shut_ && drop_all_new(crowded)) shut_ = crowded;
+    const bool is_full = lowest < 0 || lowest > (shut_ ? most_ * 3 / 4 : most_);
+    if (is_full != shut_ && drop_all_new(is_full)) shut_ = is_full;
     const State state = shut_ ? State::shut : barred_.empty() ? State::open : State::barred;
     report(state, now);
     return state;

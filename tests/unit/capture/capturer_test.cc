@@ -14,8 +14,8 @@ TEST_CASE("capturer: the first record of a log is a rebase") {
     REQUIRE(p.records().size() == 1);
     CHECK(p.records()[0].kind == RecordKind::gap);
     CHECK(p.records()[0].db_pages == p.base.size() / 4096);
-    CHECK(p.poll().rebased);
-    CHECK_FALSE(p.poll().rebased);
+    CHECK(p.poll().found_gap);
+    CHECK_FALSE(p.poll().found_gap);
 }
 
 TEST_CASE("capturer: a commit is one record with its pages") {
@@ -398,7 +398,7 @@ TEST_CASE("capturer: a WAL reset while nobody captured is a gap") {
     app.run(insert(3));
     p.start();
     const CaptureProgress progress = p.poll();
-    CHECK(progress.rebased);
+    CHECK(progress.found_gap);
     CHECK_FALSE(progress.reason.empty());
     CHECK(p.count(RecordKind::gap) == 2);
     CHECK(p.records().back().wal.frame == p.header().max_frame);

@@ -102,7 +102,7 @@ TEST_CASE("control: a commit rings once when the engine sleeps and not when it i
     engine.wake_engine(false);
     engine.wake_engine(false);
     CHECK(engine->wake_word.load() == 1);
-    engine->wake_mode.store(static_cast<uint32_t>(WakeMode::napping));
+    engine->wake_mode.store(static_cast<uint32_t>(WakeMode::polling));
     engine.wake_engine(false);
     CHECK(engine->wake_word.load() == 1);
     engine.wake_engine(true);
