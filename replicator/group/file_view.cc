@@ -433,6 +433,8 @@ void FileView::let_go() {
     unlock(file_, kDatabaseLocks);
 }
 
+// This commit may restart the WAL, and later writers rely on its new header being durable. If a
+// power cut kept the old header and only some old frames, a recovery would undo later commits.
 Status FileView::commit_mark(bool marked) {
     write_back_ = {};
     TANIST_TRY(keep());
@@ -440,7 +442,7 @@ Status FileView::commit_mark(bool marked) {
     TANIST_TRY(read(1, image));
     if (marked) set_replica_page_1(image);
     FirstPage page(std::move(image), pages_);
-    return WalWriter(*connection_, *connection_).commit_under_lock(page, false);
+    return WalWriter(*connection_, *connection_).commit_under_lock(page, !marked);
 }
 
 // A connection without a WAL keeps page 1 in its cache until the change counter moves.
