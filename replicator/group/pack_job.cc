@@ -38,7 +38,8 @@ Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name,
     job.file_ = **packed;
     const int64_t identity = view.place().stamp.identity();
     job.is_damaged_ = has_lost_wal(job.file_, view.place());
-    job.is_other_ = job.is_damaged_ ||
+    // The ledger has another life if the pack has failed to commit a replacement or a rename.
+    job.is_other_ = job.is_damaged_ || (known.tag != 0 && known.life != job.file_.life) ||
                     (identity != job.file_.identity && identity != known.place.stamp.identity());
     job.is_unwritten_ = known.tag == tag_of_earlier_boot(job.file_.tag) &&
                         known.place.stamp == view.place().stamp && view.place().wal.max_frame == 0;

@@ -147,6 +147,12 @@ Packer::Work& Packer::touch(const std::string& name) {
     return work;
 }
 
+void Packer::start_over(const std::string& name) {
+    Work& work = touch(name);
+    drop_job(work);
+    work.view.close();
+}
+
 // True: there was a request. Changes are read last, so they include what preceded the requests.
 bool Packer::listen() {
     const std::vector<PackRequest> requests = take_requests(requests_);
@@ -185,7 +191,7 @@ void Packer::round() {
         answer();
     } else {
         pack_.reset();
-        work_.clear();
+        for (auto& [name, work] : work_) start_over(name);
         backlog_.clear();
         untidy_.clear();
         folded_.reset();

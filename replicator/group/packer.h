@@ -68,6 +68,7 @@ class Packer {
     std::unique_lock<std::mutex> enter();
     Nanos until_due() const;
     Work& touch(const std::string& name);
+    void start_over(const std::string& name);
     bool listen();
     void round();
     Status open_pack();

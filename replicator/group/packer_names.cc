@@ -134,11 +134,8 @@ Status Packer::find_renames() {
     for (const auto& [from, rename] : renames) ledger_.set(from, {});
     for (const auto& [from, rename] : renames) {
         const auto& [to, id, known] = rename;
-        for (const std::string& name : {from, to}) {
-            Work& work = touch(name);
-            drop_job(work);
-            work.view.close();
-        }
+        start_over(from);
+        start_over(to);
         TANIST_TRY(pack_->rename(id, from, to));
         ledger_.set(to, known);
         control_->group.renamed.fetch_add(1);
