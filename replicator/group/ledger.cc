@@ -139,13 +139,15 @@ Status Ledger::save_problems() const {
     return replace_file(layout_.problems(), bytes);
 }
 
-// After a failure the next call tries again.
-void Ledger::save_now_and_then() {
+void Ledger::publish(ControlGroup& shown) {
+    shown.databases.store(files_.size());
+    shown.problems.store(problems_.size());
     const Instant now = boot_now();
     if (now - files_saved_ >= kSaveFilesEvery) save();
     if (!problems_changed_ || now - problems_saved_ < kSaveProblemsEvery) return;
     problems_saved_ = now;
     problems_changed_ = !save_problems();
+    shown.problems_unsaved.store(problems_changed_);
 }
 
 void Ledger::save() {

@@ -10,6 +10,7 @@
 #include <unordered_map>
 
 #include "replicator/group/file_view.h"
+#include "replicator/shm/control_block.h"
 
 namespace tanist {
 
@@ -47,7 +48,8 @@ class Ledger {
     void set_problem(const std::string& name, const Status& outcome);
     const std::map<std::string, std::string>& problems() const { return problems_; }
 
-    void save_now_and_then();
+    // Shows the counts, and saves what is due. After a failure a later call tries again.
+    void publish(ControlGroup& shown);
     void save();
 
   private:

@@ -110,11 +110,11 @@ void Packer::run() {
             if (taken) continue;
             ledger_ = Ledger(layout_);  // the unpacker has written its own problems
             ledger_.set_problem(".", std::move(taken).error().in("the group takes no writes yet"));
-            ledger_.save_now_and_then();
+            ledger_.publish(control_->group);
         } else if (!draining_) {
             listen();
             if (until_due() <= 0ns) round();
-            ledger_.save_now_and_then();
+            ledger_.publish(control_->group);
             wait = std::clamp(until_due(), 0ns, wait);
             fds.push_back({requests_.fd()});
             changes = watch_.fd();
@@ -218,10 +218,8 @@ void Packer::show() {
         if (work.pending_since.ns != 0 && (oldest.ns == 0 || work.pending_since < oldest))
             oldest = work.pending_since;
     }
-    shown.databases.store(ledger_.size());
     shown.pending.store(pending);
     shown.pending_since_ns.store(oldest.ns);
-    shown.problems.store(ledger_.problems().size());
 }
 
 Status Packer::open_pack() {

@@ -107,10 +107,8 @@ void Unpacker::round(Lsn applied, uint64_t bytes_max) {
         watch_.reset();
     }
     ledger_.set_problem(".", done);
-    ledger_.save_now_and_then();
-    control_->group.databases.store(ledger_.size());
+    ledger_.publish(control_->group);
     control_->group.pending.store(behind_.size() + (backlog_shows_ ? backlog_.size() : 0));
-    control_->group.problems.store(ledger_.problems().size());
 }
 
 Status Unpacker::open_pack() {

@@ -175,6 +175,7 @@ struct ControlGroup {
     std::atomic<int64_t> pending_since_ns;     // of the oldest change that the pack lacks; 0: none
     std::atomic<uint64_t> shown_lsn;           // replica: the files' LSN; applied_lsn is the pack's
     std::atomic<uint32_t> tickets;             // VFS: of the next request
+    std::atomic<uint32_t> problems_unsaved;    // 1: Layout::problems() cannot be written
     std::atomic<uint64_t> answers[kAnswers];   // the rest of the ticket, and the LSN
     std::atomic<uint64_t> databases, pending, problems, found, renamed, removed;  // for status
 };

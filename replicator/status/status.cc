@@ -346,6 +346,11 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
             problems.push_back({{"name", name}, {"problem", sentence}});
         if (json["problem"] == "" && name.starts_with('.')) json["problem"] = sentence;
     }
+    if (json["problem"] == "" && group.problems_unsaved.load() != 0) {
+        json["problem"] = layout.root() +
+                          " has problems that cannot be written down, so its disk may be full; "
+                          "make room, and see the daemon's log";
+    }
     for (const Json& peer : json.value("replicas", Json::array())) {
         if (!peer.value("lag", Json()).is_object() || peer["lag"]["seconds"] < kFileLagSeconds ||
             peer["state"] != "streaming" || peer["applied"] >= peer["durable"] ||
