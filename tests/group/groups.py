@@ -1,14 +1,20 @@
 """What the tests of groups share. A node is a directory with a short name: a, b, c."""
 import concurrent.futures
 import contextlib
+import ctypes
+import errno
+import fcntl
 import glob
 import hashlib
 import itertools
+import json
 import os
+import pathlib
 import sqlite3
 import subprocess
 import sys
 import time
+import uuid
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)) + '/../archive')
@@ -17,9 +23,49 @@ from lab import Lab, eventually as wait_until
 PATIENCE = int(os.environ.get('TANIST_TEST_PATIENCE', 60))
 AUTOMATIC = ('--failover', 'automatic')
 UNCONFIRMED = 21770
+CLONE_NEWNS, MS_BIND, MS_REC, MS_SLAVE, MS_SHARED = 0x20000, 0x1000, 0x4000, 0x80000, 0x100000
+EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, (2).to_bytes(4, sys.byteorder)
+LIBC = ctypes.CDLL(None)
 CASES = []
 case = CASES.append
 beside = concurrent.futures.ThreadPoolExecutor(8).submit
+
+
+def own_mounts():
+    """This process goes on seeing new mounts, and nobody sees its own. False: it may not mount."""
+    return LIBC.unshare(CLONE_NEWNS) == 0 and LIBC.mount(None, b'/', None, MS_REC | MS_SLAVE, None) == 0
+
+
+MAY_MOUNT = own_mounts() and LIBC.mount(None, b'/', None, MS_REC | MS_SHARED, None) == 0
+
+
+class Skipped(Exception):
+    pass
+
+
+def enter_machine(node):
+    """From now on this process reads the boot id of the node's machine."""
+    if os.path.exists(node + '.boot'):
+        assert own_mounts()
+        assert LIBC.mount(f'{node}.boot'.encode(), b'/proc/sys/kernel/random/boot_id', None, MS_BIND, None) == 0
+
+
+@contextlib.contextmanager
+def full_disk(node):
+    with open(node + '/filler', 'wb', 0) as filler:
+        try:
+            while True:
+                filler.write(bytes(1 << 20))
+        except OSError as error:
+            assert error.errno == errno.ENOSPC
+    yield
+    os.remove(node + '/filler')
+
+
+def write_back(path, first, count=0):
+    """As the kernel may at any time: these bytes reach the disk before the others. 0: to the end."""
+    with contextlib.suppress(FileNotFoundError), open(path, 'rb') as file:
+        assert LIBC.sync_file_range(file.fileno(), ctypes.c_long(first), ctypes.c_long(count), 7) == 0
 
 
 def insert(db, value):
@@ -108,15 +154,73 @@ class Groups(Lab):
     def __enter__(self):
         super().__enter__()
         os.mkdir('a')
-        self.nodes, self.options = {}, ()
+        self.nodes, self.options, self.disks = {}, (), set()
         return self
+
+    def __exit__(self, *failure):
+        for node in self.disks:
+            subprocess.run(['umount', '--lazy', node])
+        super().__exit__(*failure)
+
+    def mount(self, node, *words):
+        os.makedirs(node, exist_ok=True)
+        if not MAY_MOUNT or subprocess.run(['mount', *words, node]).returncode != 0:
+            assert node not in self.disks
+            raise Skipped('it must mount a file system')
+        self.disks.add(node)
+
+    def small_disk(self, node):
+        self.mount(node, '-t', 'tmpfs', '-o', 'size=96m,mode=700', 'tmpfs')
+
+    def own_machine(self, node):
+        """The node gets an ext4 and a boot id of its own. Only syncs commit its journal."""
+        if node not in self.disks:
+            subprocess.run(['/sbin/mkfs.ext4', '-q', '-b', '4096', node + '.disk', '1G'], stdout=subprocess.DEVNULL)
+        self.mount(node, '-o', 'loop,commit=600,noauto_da_alloc', node + '.disk')
+        pathlib.Path(node + '.boot').write_text(str(uuid.uuid4()))
+
+    def cut_power(self, *nodes):
+        """Ends the machines' processes, and boots them. The kernel drops what their disks lack."""
+        processes = [one for one in self.processes if getattr(one, 'node', None) in nodes]
+        for process in processes:
+            process.kill()
+        for process in processes:
+            process.wait()
+        for node in nodes:
+            self.nodes.pop(node, None)
+            fcntl.ioctl(root := os.open(node, os.O_RDONLY), EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH)
+            os.close(root)
+            subprocess.run(['umount', node], check=True)
+            self.own_machine(node)
+
+    def spawn_on(self, node, words, log):
+        process = self.spawn(words, log, stdout=subprocess.PIPE, preexec_fn=lambda: enter_machine(node))
+        process.node = node
+        return process
+
+    def program(self, path, script):
+        """Runs the script with the extension, in a process that keeps the database open."""
+        process = self.spawn_on(path.split('/')[0], [sys.executable, '-c', f"""if 1:
+            import signal, sqlite3
+            (loader := sqlite3.connect(':memory:')).enable_load_extension(True)
+            loader.load_extension('{self.build}/tanist.so')
+            (db := sqlite3.connect('{path}', timeout={PATIENCE})).executescript({script!r})
+            print(flush=True), signal.pause()"""], 'program.log')
+        assert process.stdout.readline(), open('program.log').read()
+
+    def tanist(self, *words):
+        node = next((word for word in words if word in self.disks), None)
+        if node is None:
+            return super().tanist(*words)
+        return json.loads(subprocess.run([self.build + '/tanist', *words, '--json'], capture_output=True,
+                                         preexec_fn=lambda: enter_machine(node)).stdout)
 
     def endpoint(self, node):
         return f'ipc://{self.folder}/{node}.sock'
 
     def serve(self, node, *words):
-        process = self.spawn([self.build + '/tanistd', '--listen', self.endpoint(node), *words],
-                             node + '.log', stdout=subprocess.PIPE)
+        process = self.spawn_on(node, [self.build + '/tanistd', '--listen', self.endpoint(node), *words],
+                                node + '.log')
         assert ' ready' in process.stdout.readline(), open(node + '.log').read()[-2000:]
         self.nodes[node] = process
 

@@ -1,0 +1,167 @@
+"""Full disks and power cuts. These cases mount file systems, so they need root."""
+from groups import *
+
+WAITS = f"PRAGMA tanist_ack='durable:1'; PRAGMA tanist_ack_timeout='{PATIENCE}s'; PRAGMA synchronous=OFF;"
+
+
+def reports_full_disk(lab, node):
+    eventually(lambda: any(words in lab.must('status', node)['problem'] for words in ('full', 'No space')),
+               node + ' reports its disk')
+
+
+@case
+def a_primary_with_a_full_disk_says_so_confirms_nothing_and_catches_up(lab):
+    lab.small_disk('a')
+    create('a/x.db', 1)
+    lab.cluster()
+    with stock('a/x.db') as db:
+        db.executescript('BEGIN; PRAGMA cache_size=1; INSERT INTO t VALUES(zeroblob(2000000)); ROLLBACK')
+        db = lab.waiting('a/x.db', timeout='200ms')
+        insert(db, 2)
+    with full_disk('a'):  # the file's WAL has room, and the pack's has none
+        assert failure(db, 'INSERT INTO ballast VALUES(randomblob(900000))') == UNCONFIRMED
+        reports_full_disk(lab, 'a')
+        assert lab.must('status', 'a')['data_at_risk']['transactions'] > 0
+    become_equal('a', 'b')
+    eventually(lambda: not lab.must('status', 'a')['problem'])
+
+
+@case
+def a_replica_keeps_a_database_that_is_replaced_while_the_pack_takes_no_write(lab):
+    lab.small_disk('a')
+    for value, name in enumerate('wxyz'):
+        create(f'a/{name}.db', value, megabytes=1)
+    run('a/z.db', 'UPDATE ballast SET b = randomblob(1000000)')
+    create('a/.new', 7, megabytes=1)
+    create('other', 8, megabytes=1)
+    lab.cluster()
+    with full_disk('a'):
+        os.rename('a/.new', 'a/x.db')
+        os.rename('a/z.db', 'a/y.db')
+        with open('a/w.db', 'r+b') as file:
+            file.write(pathlib.Path('other').read_bytes())
+        eventually(lambda: lab.databases('a')['with_problem'])
+    become_equal('a', 'b')
+    assert all(former in removed('b') for former in ([0], [1], [2])), removed('b')
+
+
+@case
+def a_replica_with_a_full_disk_says_so_shows_whole_states_and_catches_up(lab):
+    lab.small_disk('b')
+    create('a/x.db', 1, megabytes=1)
+    lab.cluster()
+    with stock('b/x.db') as reader:
+        assert not failure(reader, 'SELECT * FROM t')
+        with full_disk('b'):
+            run('a/x.db', 'BEGIN; UPDATE t SET v = 2; UPDATE ballast SET b = randomblob(900000); COMMIT')
+            create('a/y.db', 3, megabytes=2)
+            reports_full_disk(lab, 'b')
+            assert reader.execute('SELECT v, length(b) FROM t, ballast').fetchall() == [(1, 1000000)]
+            assert values('b/y.db') is None
+    become_equal('a', 'b')
+    eventually(lambda: not lab.must('status', 'b')['problem'])
+    assert lab.saved('b') == []
+
+
+@case
+def a_replica_with_room_for_its_pack_only_names_the_database_and_is_promoted_with_it(lab):
+    lab.small_disk('b/t')
+    os.mkdir('a/t')
+    create('a/t/x.db', 1)
+    lab.must('init', 'a', '--pattern', 't/*.db')
+    lab.cluster()
+    with full_disk('b/t'):
+        insert(lab.waiting('a/t/x.db'), 2)
+        eventually(lambda: lab.databases('b/t/x.db')['asked']['problem'])
+        lab.fail_over()
+        eventually(lambda: 'takes no writes yet' in lab.databases('b/t/x.db')['asked']['problem'])
+    insert(lab.connect('b/t/x.db'), 3)
+    assert values('b/t/x.db') == [1, 2, 3]
+
+
+@case
+def daemons_that_start_on_full_disks_lose_nothing(lab):
+    for node in 'ab':
+        lab.small_disk(node)
+    create('a/x.db', 1)
+    lab.cluster()
+    lab.kill('a', 'b')
+    run('a/x.db', 'INSERT INTO t VALUES(2)')
+    with full_disk('a'), full_disk('b'):
+        for node in 'ab':
+            lab.nodes[node] = lab.spawn_on(node, [lab.build + '/tanistd', '--db', node + '/', '--listen',
+                                                  lab.endpoint(node)], node + '.log')
+            lab.nodes[node].stdout.readline()  # it is ready, or has ended
+        lab.kill('a', 'b')
+    lab.start('a')
+    lab.start('b')
+    shows('b/x.db', 1, 2)
+    assert lab.saved('a') == lab.saved('b') == removed('b') == []
+
+
+@case
+def a_power_cut_of_all_nodes_loses_no_confirmed_commit(lab):
+    for node in 'ab':
+        lab.own_machine(node)
+    create('a/old.db', 1)
+    subprocess.run('sync -f a'.split())
+    lab.cluster()
+    lab.program('a/old.db', WAITS + 'INSERT INTO t VALUES(2); PRAGMA wal_checkpoint(TRUNCATE); INSERT INTO t VALUES(3)')
+    lab.program('a/new.db', WAITS + 'BEGIN; CREATE TABLE t(v); INSERT INTO t VALUES(4); COMMIT')
+    lab.cut_power('a', 'b')
+    lab.start('a')
+    lab.start('b')
+    lab.streams('a')
+    for node in 'ab':
+        assert (values(node + '/old.db'), values(node + '/new.db')) == ([1, 2, 3], [4])
+
+
+@case
+def a_replica_is_promoted_after_a_power_cut_and_survives_the_next(lab):
+    lab.own_machine('b')
+    for value, name in enumerate('xyz'):
+        create(f'a/{name}.db', value)
+    lab.cluster()
+    insert(lab.waiting('a/x.db', 'applied:1'), 3)
+    insert(lab.waiting('a/y.db'), 4)
+    lab.cut_power('b')
+    assert values('b/x.db') != [0, 3]  # the cut has had an effect
+    lab.kill('a')
+    lab.start('b')
+    lab.fail_over()
+    lab.streams('b', 0)
+    lab.cut_power('b')
+    lab.start('b')
+    lab.streams('b', 0)
+    assert [values(f'b/{name}.db') for name in 'xyz'] == [[0, 3], [1, 4], [2]]
+    assert lab.saved('b') == []
+
+
+@case
+def a_power_cut_does_not_bring_back_the_wal_that_a_new_primary_had_as_a_replica(lab):
+    lab.own_machine('b')
+    create('a/x.db')
+    lab.cluster()
+    lab.program('b/x.db', 'SELECT * FROM t')
+    for value in range(8):
+        insert(lab.waiting('a/x.db', 'applied:1'), value)
+    lab.fail_over()
+    lab.program('b/x.db', 'PRAGMA synchronous=NORMAL;' + 'INSERT INTO ballast VALUES(1);' * 8)
+    write_back('b/x.db-wal', 4 * 4096)
+    lab.cut_power('b')
+    assert values('b/x.db') == list(range(8))
+
+
+@case
+def a_commit_that_a_power_cut_takes_from_its_file_is_saved(lab):
+    lab.own_machine('a')
+    create('a/x.db', 1)
+    create('a/y.db')
+    subprocess.run('sync -f a'.split())
+    lab.cluster()
+    lab.program('a/x.db', 'PRAGMA synchronous=NORMAL; INSERT INTO t VALUES(2); PRAGMA tanist_position')
+    shows('b/x.db', 1, 2)
+    lab.cut_power('a')
+    lab.start('a')
+    shows('b/x.db', 1)
+    assert [1, 2] in lab.saved('a') + lab.saved('b')
