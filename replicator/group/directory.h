@@ -46,8 +46,6 @@ bool is_locked_by_other_process(const File& file, ByteRange range);
 bool try_lock(const File& file, ByteRange range, LockKind kind);
 void unlock(const File& file, ByteRange range);
 
-// False also if that cannot be found out.
-bool is_open_for_writing(const File& read_only);
 bool is_write_protected(const std::string& path);
 void let_owner_write(const std::string& path);
 Status copy_permissions(const std::string& from, const File& to);

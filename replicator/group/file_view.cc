@@ -7,6 +7,7 @@
 #include "replicator/base/limits.h"
 #include "replicator/os/clock.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/shared_lock.h"
 
 namespace tanist {
 namespace {
@@ -34,7 +35,7 @@ bool is_hot(const std::string& path) {
 
 bool is_being_written(const std::string& path) {
     const Result<File> file = File::open_unchecked(path, File::Mode::read);
-    return file && is_open_for_writing(*file);
+    return file && is_open_for_writing(file->fd());
 }
 
 Status open_once(File& file, const std::string& path, File::Mode mode) {
@@ -204,7 +205,7 @@ Status FileView::look_at_file(LockKind users) {
         // A recovery would take the part that has arrived for the whole.
         const bool is_short = uint64_t{load_be32(header + 28)} * page_bytes_ > place_.stamp.bytes;
         if (is_being_written(path_ + "-wal") || is_being_written(path_ + "-journal") ||
-            (is_short && is_open_for_writing(file_)))
+            (is_short && is_open_for_writing(file_.fd())))
             return Error{Errc::refused, path_ + " is still being copied here"};
         is_left_over_ = true;
         return Error{Errc::busy, path_ + " has a WAL or journal that is not recovered yet"};

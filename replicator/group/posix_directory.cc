@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <csignal>
 #include <cstring>
 
 #include "replicator/config/trust.h"
@@ -82,14 +81,6 @@ bool try_lock(const File& file, ByteRange range, LockKind kind) {
 }
 
 void unlock(const File& file, ByteRange range) { control_lock(file, F_OFD_SETLK, F_UNLCK, range); }
-
-// If somebody opens the file during the lease, the kernel sends a signal. SIGURG is ignored.
-bool is_open_for_writing(const File& read_only) {
-    if (::fcntl(read_only.fd(), F_SETSIG, SIGURG) != 0) return false;
-    if (::fcntl(read_only.fd(), F_SETLEASE, F_RDLCK) != 0) return errno == EAGAIN;
-    ::fcntl(read_only.fd(), F_SETLEASE, F_UNLCK);
-    return false;
-}
 
 bool is_write_protected(const std::string& path) {
     const Result<FileStat> found = stat_path(path);

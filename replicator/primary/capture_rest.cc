@@ -377,7 +377,7 @@ bool CaptureLoop::has_settled(const FileStat& found) {
         changed_at_ = now;
         return false;
     }
-    if (now - changed_at_ < kFileSettles || file_lock_.is_open_for_writing()) return false;
+    if (now - changed_at_ < kFileSettles || is_open_for_writing(file_lock_.fd())) return false;
     changed_at_ = {};
     return true;
 }

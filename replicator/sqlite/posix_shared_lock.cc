@@ -112,12 +112,11 @@ bool SharedLock::others() const {
 
 // The kernel grants a read lease only if no process has the file open for writing. A process that
 // opens it now waits for the lease to end, and this one gets a signal that it ignores.
-bool SharedLock::is_open_for_writing() const {
-    ::fcntl(fd_, F_SETSIG, SIGURG);
-    const bool refused = ::fcntl(fd_, F_SETLEASE, F_RDLCK) != 0;
-    const bool is_open = refused && (errno == EAGAIN || errno == EWOULDBLOCK);
-    if (!refused) ::fcntl(fd_, F_SETLEASE, F_UNLCK);
-    return is_open;
+bool is_open_for_writing(int read_only_fd) {
+    if (::fcntl(read_only_fd, F_SETSIG, SIGURG) != 0) return false;
+    if (::fcntl(read_only_fd, F_SETLEASE, F_RDLCK) != 0) return errno == EAGAIN;
+    ::fcntl(read_only_fd, F_SETLEASE, F_UNLCK);
+    return false;
 }
 
 bool SharedLock::is_in_wal_mode() const {

@@ -19,6 +19,10 @@
 
 namespace tanist {
 
+// True if any process, including this one, has the file open for writing. False also if the file
+// system cannot tell.
+bool is_open_for_writing(int read_only_fd);
+
 class SharedLock {
   public:
     // Errors: not_found, io.
@@ -33,9 +37,6 @@ class SharedLock {
     uint64_t inode() const { return inode_; }
     // True if another process has a connection that has read the database.
     bool others() const;
-    // True if any process, including this one, has the file open for writing. False also if the
-    // file system cannot tell.
-    bool is_open_for_writing() const;
     bool is_in_wal_mode() const;  // by the file's header
     // While the lock is taken, SQLite does not treat a closing connection as the last one.
     Status take();
