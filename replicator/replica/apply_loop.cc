@@ -309,7 +309,7 @@ void ApplyLoop::apply_what_is_due() {
     if (!applier_ || stuck_) return;
     const Lsn target = due();
     if (target <= applier_->applied().position.lsn) {
-        retry_ = false;
+        if (std::exchange(retry_, false)) shared_.control.set_problem("");
         return;
     }
     // Catching up may take minutes. Commits that wait, and an operator's hold, cannot wait for its
