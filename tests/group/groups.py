@@ -53,13 +53,16 @@ def enter_machine(node):
 @contextlib.contextmanager
 def full_disk(node):
     with open(node + '/filler', 'wb', 0) as filler:
-        try:
-            while True:
-                filler.write(bytes(1 << 20))
-        except OSError as error:
-            assert error.errno == errno.ENOSPC
+        for step in 1 << 24, 1 << 18, 1 << 12:
+            try:
+                while True:
+                    os.posix_fallocate(filler.fileno(), filler.seek(0, os.SEEK_END), step)
+            except OSError as error:
+                assert error.errno == errno.ENOSPC
     yield
     os.remove(node + '/filler')
+    os.fsync(directory := os.open(node, os.O_RDONLY))  # or a power cut brings it back
+    os.close(directory)
 
 
 def write_back(path, first, count=0):
