@@ -160,10 +160,10 @@ class Groups(Lab):
         self.nodes, self.options, self.disks = {}, (), set()
         return self
 
-    def __exit__(self, *failure):
+    def __exit__(self, failure, *_):
         for node in self.disks:
             subprocess.run(['umount', '--lazy', node])
-        super().__exit__(*failure)
+        super().__exit__(failure is not Skipped and failure)
 
     def mount(self, node, *words):
         os.makedirs(node, exist_ok=True)
