@@ -82,10 +82,9 @@ Status write_new_file(const std::string& path, bool synced,
                       const std::function<Status(File&)>& fill) {
     const std::string unfinished = unfinished_path(path);
     TANIST_TRY(remove_path(unfinished));
-    Result<File> file = File::open(unfinished, File::Mode::create_new);
-    if (!file) return file.error();
-    Status done = fill(*file);
-    if (done && synced) done = file->sync_data();
+    File file = TANIST_TRY(File::open(unfinished, File::Mode::create_new));
+    Status done = fill(file);
+    if (done && synced) done = file.sync_data();
     if (done) done = remove_wal_of(path);
     if (done) done = rename_path(unfinished, path);
     if (!done) TANIST_TRY(remove_path(unfinished));
@@ -138,25 +137,23 @@ Result<bool> FileCopy::update(Pack& pack, uint64_t bytes_max) {
 }
 
 Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
-    const auto found = pack.find(name_);
-    if (!found) return found.error();
-    if (*found && known_.tag != 0 && known_.life == (*found)->life && is_untouched()) {
-        const PackedFile& packed = **found;
+    const auto found = TANIST_TRY(pack.find(name_));
+    if (found && known_.tag != 0 && known_.life == found->life && is_untouched()) {
+        const PackedFile& packed = *found;
         if (packed.tag == known_.tag) return true;
-        auto pages = pack.changed_since(packed, known_.tag);
-        if (!pages) return pages.error();
-        if (*pages) {
-            if ((*pages)->size() > bytes_max / packed.page_bytes) return false;
-            TANIST_TRY(write(pack, packed, std::move(**pages)));
+        auto pages = TANIST_TRY(pack.changed_since(packed, known_.tag));
+        if (pages) {
+            if (pages->size() > bytes_max / packed.page_bytes) return false;
+            TANIST_TRY(write(pack, packed, std::move(*pages)));
             return true;
         }
     }
     close();
     TANIST_TRY(make_parents(layout_.root(), name_));
     if (const Status alone = refuse_own_node(path_); !alone)
-        return *found ? alone.error() : Result<bool>(true);
-    if (*found && known_.tag == 0) TANIST_TRY(check_unknown_file());
-    if (*found) return repair(pack, **found, bytes_max);
+        return found ? alone.error() : Result<bool>(true);
+    if (found && known_.tag == 0) TANIST_TRY(check_unknown_file());
+    if (found) return repair(pack, *found, bytes_max);
     TANIST_TRY(remove(pack));
     return true;
 }
@@ -202,14 +199,12 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
         TANIST_TRY(create(pack, packed));
         return true;
     }
-    const Result<PageList> suspects = suspect_pages(view, pack, packed, known_, packed.pages);
-    if (!suspects) return suspects.error();
+    const PageList suspects = TANIST_TRY(suspect_pages(view, pack, packed, known_, packed.pages));
     const bool saves = doubted_ || known_.life != packed.life;
-    if (suspects->size() > bytes_max / packed.page_bytes || (saves && view.bytes() > bytes_max))
+    if (suspects.size() > bytes_max / packed.page_bytes || (saves && view.bytes() > bytes_max))
         return false;
-    Result<PageList> differing = differing_pages(view, pack, packed, *suspects);
-    if (!differing) return differing.error();
-    const bool is_equal = differing->empty() && view.pages() == packed.pages;
+    PageList differing = TANIST_TRY(differing_pages(view, pack, packed, suspects));
+    const bool is_equal = differing.empty() && view.pages() == packed.pages;
     if (saves && !is_equal)
         TANIST_TRY(save(view, doubted_ ? layout_.diverged_files() : layout_.removed()));
     // Another database lay here, whose mode says nothing about this one.
@@ -229,18 +224,17 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
              {{"name", name_}});
     }
     view.close();
-    TANIST_TRY(write(pack, packed, std::move(*differing)));
+    TANIST_TRY(write(pack, packed, std::move(differing)));
     return true;
 }
 
 Status FileCopy::save(FileView& view, const std::string& folder) {
-    const Result<std::string> path = dated_path(folder, name_);
-    if (!path) return path.error();
+    const std::string path = TANIST_TRY(dated_path(folder, name_));
     PageList all;
     add_range(all, 0, view.pages());
-    TANIST_TRY(write_new_file(*path, true, [&](File& out) { return view.copy_to(out, all); }));
+    TANIST_TRY(write_new_file(path, true, [&](File& out) { return view.copy_to(out, all); }));
     doubted_ = false;
-    note(NoteLevel::warning, "a database was saved before it is overwritten", {{"as", *path}});
+    note(NoteLevel::warning, "a database was saved before it is overwritten", {{"as", path}});
     return ok_status();
 }
 
@@ -249,11 +243,10 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages) {
         auto opened = connect_to(api_, path_);
         if (!opened) return is_no_database(opened.error()) ? create(pack, packed) : opened.error();
         TANIST_TRY((*opened)->run("PRAGMA synchronous=OFF"));
-        const Result<FileStamp> stamp = stamp_of(path_);
-        if (!stamp) return stamp.error();
+        const FileStamp stamp = TANIST_TRY(stamp_of(path_));
         handle_ = std::move(*opened);
-        if (*stamp != known_.place.stamp) known_ = {.place = {}, .life = packed.life};
-        known_.place.stamp = *stamp;
+        if (stamp != known_.place.stamp) known_ = {.place = {}, .life = packed.life};
+        known_.place.stamp = stamp;
     }
     if (pages.empty()) pages = {1};  // only a frame can change the size
     PackedPages source(pack, packed, std::move(pages));
@@ -318,10 +311,9 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
     } else {
         TANIST_TRY(extract(pack, packed, {.path = path_, .marked = true}));
     }
-    const Result<FileStamp> stamp = age(path_);
-    if (!stamp) return stamp.error();
+    const FileStamp stamp = TANIST_TRY(age(path_));
     known_.tag = packed.tag;
-    known_.place.stamp = *stamp;
+    known_.place.stamp = stamp;
     known_.marked = known_.place.stamp_counts = true;
     return ok_status();
 }
@@ -333,10 +325,9 @@ Status FileCopy::remove(Pack& pack) {
     view.close();
     if (marked) {
         // A user's copy of a database has the mark, too.
-        const Result<int64_t> was_ours = known_.tag != 0 ? 1 : pack.count_changes(name_);
-        if (!was_ours) return was_ours.error();
+        const int64_t was_ours = TANIST_TRY(known_.tag != 0 ? 1 : pack.count_changes(name_));
         TANIST_TRY(
-            set_aside(doubted_ || *was_ours == 0 ? layout_.diverged_files() : layout_.removed()));
+            set_aside(doubted_ || was_ours == 0 ? layout_.diverged_files() : layout_.removed()));
     } else if (marked.error().code != Errc::not_found && !is_no_database(marked.error()) &&
                !(marked.error().code == Errc::io && known_.tag == 0)) {
         return marked.error();
@@ -346,12 +337,11 @@ Status FileCopy::remove(Pack& pack) {
 }
 
 Status FileCopy::set_aside(const std::string& folder) {
-    const Result<std::string> to = dated_path(folder, name_);
-    if (!to) return to.error();
-    TANIST_TRY(move_file(path_, *to));
-    TANIST_TRY(move_file(path_ + "-wal", *to + "-wal"));
+    const std::string to = TANIST_TRY(dated_path(folder, name_));
+    TANIST_TRY(move_file(path_, to));
+    TANIST_TRY(move_file(path_ + "-wal", to + "-wal"));
     note(folder == layout_.removed() ? NoteLevel::info : NoteLevel::warning, "database set aside",
-         {{"name", name_}, {"as", *to}});
+         {{"name", name_}, {"as", to}});
     return remove_wal_of(path_);
 }
 

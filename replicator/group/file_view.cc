@@ -48,15 +48,14 @@ Status open_once(File& file, const std::string& path, File::Mode mode) {
 // If a writer restarts the WAL while a checkpoint begins, SQLite before 3.51.3 loses commits. No
 // writer can do that while we hold CHECKPOINT and some frame is not written back.
 Status write_back_safely(const SqliteApi& api, SqliteHandle& owner) {
-    const auto second = SqliteHandle::open(api, owner.path(), {.busy_timeout_ms = 0});
-    if (!second) return second.error();
-    (*second)->share_exclusive_locks_of(owner);
+    const auto second = TANIST_TRY(SqliteHandle::open(api, owner.path(), {.busy_timeout_ms = 0}));
+    second->share_exclusive_locks_of(owner);
     TANIST_TRY(owner.lock(kLockCheckpoint, 1, true));
     const auto header = owner.header();
     const Result<WalCheckpointInfo> info = owner.checkpoint_info();
     Result<SqliteHandle::Checkpointed> done = SqliteHandle::Checkpointed{};
     if (header && *header && info && info->backfilled < (*header)->max_frame)
-        done = (*second)->checkpoint_passive();
+        done = second->checkpoint_passive();
     owner.unlock(kLockCheckpoint, 1, true);
     return done ? ok_status() : done.error();
 }
@@ -218,7 +217,7 @@ Status FileView::look_at_file(LockKind users) {
     if (pages_ != 0 && bytes() <= place_.stamp.bytes) return ok_status();
     if (const auto now = stamp_of(path_); is_wal_mode_ && now && now->bytes >= bytes())
         return changed();  // a checkpoint has made it longer
-    return Error{Errc::corrupt, path_ + " is shorter than its header says; restore or remove it"};
+    return corrupt(path_ + " is shorter than its header says; restore or remove it");
 }
 
 bool FileView::has_other_users() const { return is_locked_by_other_process(file_, kDatabaseLocks); }
@@ -298,14 +297,12 @@ Status FileView::read_stored(uint32_t pgno, MutableBytes image) {
     if (!frames_.contains(pgno)) TANIST_TRY(index_after(0));
     if (const auto found = frames_.find(pgno); found != frames_.end()) {
         const uint64_t at = wal_frame_offset(found->second, page_bytes_) + kWalFrameHeaderBytes;
-        const Result<size_t> bytes = wal_.read_at(at, image);
-        if (!bytes) return bytes.error();
-        return *bytes == image.size() ? ok_status() : changed();
+        const size_t bytes = TANIST_TRY(wal_.read_at(at, image));
+        return bytes == image.size() ? ok_status() : changed();
     }
     file_was_read_ = true;
-    const Result<size_t> bytes = file_.read_at(uint64_t{pgno - 1} * page_bytes_, image);
-    if (!bytes) return bytes.error();
-    std::ranges::fill(image.subspan(*bytes), 0);
+    const size_t bytes = TANIST_TRY(file_.read_at(uint64_t{pgno - 1} * page_bytes_, image));
+    std::ranges::fill(image.subspan(bytes), 0);
     return ok_status();
 }
 

@@ -123,10 +123,9 @@ Status Ledger::save_files() const {
         for_each_field(known, [&](auto field) { out.u64(static_cast<uint64_t>(field)); });
     }
     out.u64(hash64(bytes));
-    Result<File> file = File::open(layout_.ledger(), File::Mode::create);
-    if (!file) return file.error();
-    TANIST_TRY(file->write_at(0, bytes));
-    return file->truncate(bytes.size());
+    File file = TANIST_TRY(File::open(layout_.ledger(), File::Mode::create));
+    TANIST_TRY(file.write_at(0, bytes));
+    return file.truncate(bytes.size());
 }
 
 Status Ledger::save_problems() const {

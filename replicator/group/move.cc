@@ -81,9 +81,8 @@ struct MoveSide {
     }
     // Waits as a commit to the file would.
     Status await(Nanos patience) const {
-        const Result<FileStamp> stamp = stamp_of(path);
-        if (!stamp) return stamp.error();
-        PackQuestion question(file.group, control, {file.name, stamp->inode});
+        const FileStamp stamp = TANIST_TRY(stamp_of(path));
+        PackQuestion question(file.group, control, {file.name, stamp.inode});
         std::optional<Lsn> lsn;
         for (const Instant give_up = boot_now() + patience; boot_now() < give_up;
              pause_for(500us)) {
@@ -152,9 +151,7 @@ Status Move::follow(Nanos patience) {
 }
 
 Status Move::catch_up_and_hold() {
-    auto opened = SqliteHandle::open(api, to.path, {});
-    if (!opened) return opened.error();
-    target = std::move(*opened);
+    target = TANIST_TRY(SqliteHandle::open(api, to.path, {}));
     target->leave_no_wal();
     TANIST_TRY(target->lock(kLockWrite, 1, true));
     for (int rounds = 0; rounds < kMoveRoundsMax; ++rounds) {
@@ -186,9 +183,8 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     std::vector<File> locks;
     for (const std::string& directory : std::set{from.group.directory, to.group.directory}) {
         Result<File> file = File::open(directory + "/move.lock", File::Mode::create);
-        const Result<bool> locked = file ? file->try_lock(true) : file.error();
-        if (!locked) return locked.error();
-        if (!*locked) return Error{Errc::busy, "another move uses " + directory + "; try again"};
+        if (!TANIST_TRY(file ? file->try_lock(true) : file.error()))
+            return Error{Errc::busy, "another move uses " + directory + "; try again"};
         locks.push_back(std::move(*file));
     }
     TANIST_TRY(move.create());

@@ -72,24 +72,22 @@ void add_range(PageList& list, uint32_t after, uint32_t last) {
 
 Status Pack::create(const SqliteApi& api, const std::string& path) {
     TANIST_TRY(File::open(path, File::Mode::create_new));  // private, as any of the files may be
-    auto handle = SqliteHandle::open(api, path, {.switch_to_wal = true});
-    if (!handle) return handle.error();
-    (*handle)->leave_no_wal();
-    return (*handle)->run("BEGIN;" + std::string(kPackSchema) +
-                          "INSERT INTO tanist_group_1 VALUES(NULL); COMMIT");
+    auto handle = TANIST_TRY(SqliteHandle::open(api, path, {.switch_to_wal = true}));
+    handle->leave_no_wal();
+    return handle->run("BEGIN;" + std::string(kPackSchema) +
+                       "INSERT INTO tanist_group_1 VALUES(NULL); COMMIT");
 }
 
 Result<std::unique_ptr<Pack>> Pack::open(const SqliteApi& api, const std::string& path) {
     const bool had_wal = path_exists(path + "-wal");
-    auto handle = SqliteHandle::open(api, path, {});
-    if (!handle) return handle.error();
-    if (!had_wal) (*handle)->leave_no_wal();
+    auto handle = TANIST_TRY(SqliteHandle::open(api, path, {}));
+    if (!had_wal) handle->leave_no_wal();
     // The engine takes the checkpoints over once it has seen one (capture_restart.cc).
-    TANIST_TRY((*handle)->run(
+    TANIST_TRY(handle->run(
         "PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=1000; PRAGMA busy_timeout=50;"
         "PRAGMA cache_size=-16384; PRAGMA temp_store=MEMORY; PRAGMA cell_size_check=ON;"
         "PRAGMA secure_delete=ON"));
-    return std::unique_ptr<Pack>(new Pack(api, std::move(*handle)));
+    return std::unique_ptr<Pack>(new Pack(api, std::move(handle)));
 }
 
 // A view or trigger of another node's choice must never run here.
@@ -167,14 +165,13 @@ Result<std::optional<PackedFile>> Pack::find(const std::string& name) {
                              .wal_end = row.integer(9)};
                  }));
     if (!file) return file;
-    const Result<int64_t> own_bytes =
+    const int64_t own_bytes = TANIST_TRY(
         uint64_t{file->pages} * file->page_bytes <= limits::kLargeFileBytes
             ? Result<int64_t>(INT64_MAX)
-            : integer("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size");
-    if (!own_bytes) return own_bytes.error();
+            : integer("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"));
     if (file->id <= 0 || file->id > INT32_MAX || !std::has_single_bit(file->page_bytes) ||
         file->page_bytes < limits::kPageBytesMin || file->page_bytes > limits::kPageBytesMax ||
-        file->pages == 0 || file->pages > *own_bytes / file->page_bytes)
+        file->pages == 0 || file->pages > own_bytes / file->page_bytes)
         return damaged();
     return file;
 }
@@ -319,9 +316,7 @@ Status Pack::publish(const std::string& name, PackedFile& file, const PageList& 
     const bool is_listed = file.tag != 0 && changed.size() <= kListedPagesMax;
     Bytes list;
     for (size_t i = 0; is_listed && i < changed.size(); ++i) ByteWriter(list).u32(changed[i]);
-    const Result<int64_t> number = add_change({0, name, ""}, is_listed ? file : PackedFile{}, list);
-    if (!number) return number.error();
-    file.change = *number;
+    file.change = TANIST_TRY(add_change({0, name, ""}, is_listed ? file : PackedFile{}, list));
     file.tag = static_cast<int64_t>(random_u64() | 1);
     return sql_.run(
         "UPDATE files SET pages = ?, tag = ?, change = ?, txn = ?, merging = ?, life = ?, identity "

@@ -23,19 +23,18 @@ bool has_lost_wal(const PackedFile& packed, const FilePlace& now) {
 
 Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name,
                                const KnownFile& known) {
-    const auto packed = pack.find(name);
-    if (!packed) return packed.error();
+    const auto packed = TANIST_TRY(pack.find(name));
     PackJob job;
     job.name_ = std::move(name);
-    job.is_new_ = !*packed || (*packed)->page_bytes != view.page_bytes();
+    job.is_new_ = !packed || packed->page_bytes != view.page_bytes();
     if (job.is_new_) {
-        job.replaced_ = *packed ? (*packed)->id : 0;
+        job.replaced_ = packed ? packed->id : 0;
         job.file_.page_bytes = view.page_bytes();
         job.is_tidy_ = true;
         add_range(job.suspects_, 0, view.pages());
         return job;
     }
-    job.file_ = **packed;
+    job.file_ = *packed;
     const int64_t identity = view.place().stamp.identity();
     job.is_damaged_ = has_lost_wal(job.file_, view.place());
     // The ledger has another life if the pack has failed to commit a replacement or a rename.
@@ -43,9 +42,7 @@ Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name,
                     (identity != job.file_.identity && identity != known.place.stamp.identity());
     job.is_unwritten_ = known.tag == tag_of_earlier_boot(job.file_.tag) &&
                         known.place.stamp == view.place().stamp && view.place().wal.max_frame == 0;
-    Result<PageList> suspects = suspect_pages(view, pack, job.file_, known, view.pages());
-    if (!suspects) return suspects.error();
-    job.suspects_ = std::move(*suspects);
+    job.suspects_ = TANIST_TRY(suspect_pages(view, pack, job.file_, known, view.pages()));
     job.is_tidy_ = !job.is_damaged_ && job.suspects_.empty() &&
                    job.file_.pages == view.pages();  // nothing is written
     return job;
@@ -77,9 +74,7 @@ Status PackJob::compare(Pack& pack, FileView& view) {
 
 Status PackJob::store(Pack& pack, bool is_last) {
     if (file_.id == 0) {
-        const Result<PackedFile> added = pack.add(file_.page_bytes);
-        if (!added) return added.error();
-        file_ = *added;
+        file_ = TANIST_TRY(pack.add(file_.page_bytes));
     }
     const bool stages = !is_new_ && !is_last;
     const size_t count = images_.size() / file_.page_bytes;

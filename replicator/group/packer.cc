@@ -53,9 +53,7 @@ Packer::~Packer() {
 }
 
 Status Packer::start(bool writable) {
-    Result<WakePipe> requests = WakePipe::make(layout_.requests());
-    if (!requests) return requests.error();
-    requests_ = std::move(*requests);
+    requests_ = TANIST_TRY(WakePipe::make(layout_.requests()));
     control_->group.pending.store(1);
     control_->group.writers_wait.store(0);
     writable_ = writable;
@@ -224,13 +222,10 @@ void Packer::show() {
 
 Status Packer::open_pack() {
     if (pack_) return pack_->begin_write();
-    auto opened = Pack::open(api_, layout_.db);
-    if (!opened) return opened.error();
-    pack_ = std::move(*opened);
+    pack_ = TANIST_TRY(Pack::open(api_, layout_.db));
     TANIST_TRY(pack_->begin_write());
-    const Result<std::vector<int64_t>> untidy = pack_->untidy();
-    if (!untidy) return untidy.error();
-    untidy_ = {untidy->begin(), untidy->end()};
+    const std::vector<int64_t> untidy = TANIST_TRY(pack_->untidy());
+    untidy_ = {untidy.begin(), untidy.end()};
     return pack_->set_patterns(watch_.patterns());
 }
 
@@ -266,9 +261,7 @@ Status Packer::pack_what_is_due() {
         stepped = true;
     }
     if (folded_ && !draining_) {
-        const auto next = pack_->fold(*folded_, due.empty() ? kFoldsWhenIdle : 1);
-        if (!next) return next.error();
-        folded_ = *next;
+        folded_ = TANIST_TRY(pack_->fold(*folded_, due.empty() ? kFoldsWhenIdle : 1));
     }
     TANIST_TRY(pack_->commit());
     if (const std::optional<Lsn> lsn = stepped ? capture_() : std::nullopt) {
@@ -283,9 +276,8 @@ Status Packer::tidy() {
     const auto has_it = [&](const auto& one) {
         return one.second.job && one.second.job->file().id == id;
     };
-    const Result<bool> tidied = std::ranges::any_of(work_, has_it) ? false : pack_->tidy(id);
-    if (!tidied) return tidied.error();
-    if (!*tidied) untidy_.erase(id);
+    if (!TANIST_TRY(std::ranges::any_of(work_, has_it) ? false : pack_->tidy(id)))
+        untidy_.erase(id);
     return ok_status();
 }
 

@@ -40,17 +40,15 @@ Status Packer::advance(const std::string& name, Work& work) {
         if (!work.job || work.job->is_long()) return ok_status();
     }
     if (work.job->is_damaged()) TANIST_TRY(save_lost(name, work, work.job->file()));
-    const Result<bool> done = work.job->step(*pack_, work.view);
-    if (!done) return done.error();
+    const bool done = TANIST_TRY(work.job->step(*pack_, work.view));
     work.due = boot_now();
-    return *done ? finish_job(name, work) : ok_status();
+    return done ? finish_job(name, work) : ok_status();
 }
 
 // The promotion could not make this file equal to the pack, so it has taken no write since.
 Status Packer::catch_up(const std::string& name) {
-    Result<NameSet> doubted = read_names(layout_.doubted());
-    if (!doubted) return doubted.error();
-    FileCopy copy(api_, layout_, name, ledger_.get(name), doubted->erase(name) != 0);
+    NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
+    FileCopy copy(api_, layout_, name, ledger_.get(name), doubted.erase(name) != 0);
     Result<bool> updated = copy.update(*pack_, UINT64_MAX);
     copy.close();
     ledger_.set(name, copy.known());
@@ -58,7 +56,7 @@ Status Packer::catch_up(const std::string& name) {
         return std::move(updated).error().in(name + " lacks commits, and takes no writes yet");
     TANIST_TRY(sync_database(layout_.path_of(name)));
     TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
-    TANIST_TRY(write_names(layout_.doubted(), *doubted));
+    TANIST_TRY(write_names(layout_.doubted(), doubted));
     NameSet rest = behind_;
     rest.erase(name);
     TANIST_TRY(write_names(layout_.behind(), rest));
@@ -99,9 +97,8 @@ Status Packer::look(const std::string& name, Work& work) {
 // The file is the truth, so the replicas will go back, too. Some of the commits may be confirmed.
 Status Packer::save_lost(const std::string& name, Work& work, const PackedFile& packed) {
     if (work.saved_tag == packed.tag) return ok_status();
-    const Result<std::string> path = dated_path(layout_.diverged_files(), name);
-    if (!path) return path.error();
-    TANIST_TRY(extract(*pack_, packed, {.path = *path, .synced = true}));
+    const std::string path = TANIST_TRY(dated_path(layout_.diverged_files(), name));
+    TANIST_TRY(extract(*pack_, packed, {.path = path, .synced = true}));
     work.saved_tag = packed.tag;
     const std::string sentence = name +
                                  " has lost commits with its WAL, or was damaged; for its state "
@@ -192,11 +189,10 @@ void Packer::drop_job(Work& work) {
 }
 
 Status Packer::forget(const std::string& name, Work& work) {
-    const auto packed = pack_->find(name);
-    if (!packed) return packed.error();
-    if (*packed) {
+    const auto packed = TANIST_TRY(pack_->find(name));
+    if (packed) {
         if (watch_.patterns().match(name) && path_exists(layout_.path_of(name)))
-            return Error{Errc::corrupt, layout_.path_of(name) + " is empty; restore or remove it"};
+            return corrupt(layout_.path_of(name) + " is empty; restore or remove it");
         if (watch_.patterns().match(name)) TANIST_TRY(check_directory(directory_part(name)));
         // It may have been copied first. Its commits must not leave the pack before they return.
         const auto may_be_it = [&](const auto& one) {
@@ -208,7 +204,7 @@ Status Packer::forget(const std::string& name, Work& work) {
             return ok_status();
         }
         TANIST_TRY(pack_->remove(name));
-        untidy_.insert((*packed)->id);
+        untidy_.insert(packed->id);
         control_->group.removed.fetch_add(1);
         note(NoteLevel::info, "database removed", {{"name", name}});
     }
@@ -248,9 +244,8 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
             code != Errc::not_found && code != Errc::invalid && code != Errc::corrupt;
         return is_database ? looked : ok_status();
     }
-    const Result<bool> is_marked = view.is_marked();
-    if (!is_marked) return is_marked.error();
-    if (*is_marked != marked && !view.is_moved()) TANIST_TRY(view.set_mark(marked, known.place));
+    const bool is_marked = TANIST_TRY(view.is_marked());
+    if (is_marked != marked && !view.is_moved()) TANIST_TRY(view.set_mark(marked, known.place));
     if (!draining_) view.let_go();
     known.marked = marked;
     ledger_.set(name, known);

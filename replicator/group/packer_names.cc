@@ -20,18 +20,17 @@ constexpr const char* kAccept = ".group-accept";
 }  // namespace
 
 Status Packer::scan() {
-    Result<std::vector<std::string>> names = pack_->names();
-    if (!names) return names.error();
-    const std::vector<std::string> packed = *names;
+    std::vector<std::string> names = TANIST_TRY(pack_->names());
+    const std::vector<std::string> packed = names;
     const bool is_routine = std::exchange(scan_due_, boot_now() + kScanEvery).ns != 0;
     for (const std::string& directory : watch_.patterns().directories()) {
-        Status listed = watch_.list(directory, "", *names);
+        Status listed = watch_.list(directory, "", names);
         if (const Status accepted = accept_directory(directory, packed); listed) listed = accepted;
         ledger_.set_problem("./" + directory, listed);
         if (!listed) scan_due_ = boot_now() + kScanInTrouble;
     }
     // Files that still wait keep their turn, or frequent scans would never reach the last ones.
-    NameSet more(names->begin(), names->end());
+    NameSet more(names.begin(), names.end());
     if (!is_routine) arrivals_ = more;
     control_->group.name_changes.fetch_add(1);
     if (is_routine && !folded_) folded_ = 0;
@@ -112,13 +111,12 @@ Status Packer::find_renames() {
             strangers[name] = *stamp;
     }
     if (strangers.empty()) return ok_status();
-    auto owners = pack_->names_by_identity();
-    if (!owners) return owners.error();
+    auto owners = TANIST_TRY(pack_->names_by_identity());
     for (const auto& [name, known] : ledger_.files())
-        owners->emplace(known.place.stamp.identity(), name);
+        owners.emplace(known.place.stamp.identity(), name);
     std::map<std::string, std::tuple<std::string, int64_t, KnownFile>> renames;
     for (const auto& [name, stamp] : strangers) {
-        const std::string& from = (*owners)[stamp.identity()];
+        const std::string& from = owners[stamp.identity()];
         if (!check_name(from) || behind_.contains(from)) continue;
         const KnownFile known = ledger_.get(from);
         const Result<FileStamp> left = stamp_of(layout_.path_of(from));

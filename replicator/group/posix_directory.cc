@@ -92,17 +92,15 @@ void let_owner_write(const std::string& path) {
 }
 
 Status copy_permissions(const std::string& from, const File& to) {
-    const Result<FileStat> model = stat_path(from);
-    if (!model) return model.error();
-    if (::fchown(to.fd(), static_cast<uid_t>(-1), model->group) != 0)
+    const FileStat model = TANIST_TRY(stat_path(from));
+    if (::fchown(to.fd(), static_cast<uid_t>(-1), model.group) != 0)
         return ok_status();  // it stays private
-    return ::fchmod(to.fd(), model->mode & 0666) == 0 ? ok_status() : system_error(to.path());
+    return ::fchmod(to.fd(), model.mode & 0666) == 0 ? ok_status() : system_error(to.path());
 }
 
 Status sync_file_system(const std::string& path) {
-    const Result<File> file = File::open_unchecked(path, File::Mode::read);
-    if (!file) return file.error();
-    return ::syncfs(file->fd()) == 0 ? ok_status() : system_error(path);
+    const File file = TANIST_TRY(File::open_unchecked(path, File::Mode::read));
+    return ::syncfs(file.fd()) == 0 ? ok_status() : system_error(path);
 }
 
 uint64_t allow_many_descriptors() {
@@ -157,9 +155,8 @@ Status DirectoryWatch::list(const std::string& directory, const std::string& suf
                             IN_MOVE_SELF | (commits_ ? IN_MODIFY : 0);
     const int watch = ::inotify_add_watch(fd_, path.c_str(), events);
     if (watch >= 0) watched_[watch] = directory;
-    const Result<std::vector<std::string>> found = list_directory(path);
-    if (!found) return found.error();
-    for (const std::string& file : *found) {
+    const std::vector<std::string> found = TANIST_TRY(list_directory(path));
+    for (const std::string& file : found) {
         if (is_journal(file)) journals_.insert(directory + file);
         if (!file.ends_with(suffix)) continue;
         std::string name = directory + file.substr(0, file.size() - suffix.size());

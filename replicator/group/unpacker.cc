@@ -118,9 +118,7 @@ Status Unpacker::open_pack() {
     doubts_saved_ = *doubted;
     doubted_.insert(doubted->begin(), doubted->end());
     trusted_ = *behind;
-    auto opened = Pack::open(api_, layout_.db);
-    if (!opened) return opened.error();
-    pack_ = std::move(*opened);
+    pack_ = TANIST_TRY(Pack::open(api_, layout_.db));
     return ok_status();
 }
 
@@ -172,18 +170,16 @@ Unpacker::Behind& Unpacker::touch(const std::string& name) {
 }
 
 Status Unpacker::find_changes() {
-    Result<Patterns> patterns = pack_->patterns();
-    if (!patterns) return patterns.error();
-    if (!watch_ || watch_->patterns() != *patterns) {
-        TANIST_TRY(patterns->write(layout_));  // the extension must know a file before it exists
-        watch_.emplace(layout_.root(), std::move(*patterns), false);
+    Patterns patterns = TANIST_TRY(pack_->patterns());
+    if (!watch_ || watch_->patterns() != patterns) {
+        TANIST_TRY(patterns.write(layout_));  // the extension must know a file before it exists
+        watch_.emplace(layout_.root(), std::move(patterns), false);
         return scan(false);
     }
     std::vector<DirectoryWatch::Change> local;
     const bool is_complete = watch_->take(local);
-    const Result<std::vector<Pack::Change>> changes = pack_->changes_after(last_change_);
-    if (!changes) return changes.error();
-    for (const Pack::Change& change : *changes) {
+    const std::vector<Pack::Change> changes = TANIST_TRY(pack_->changes_after(last_change_));
+    for (const Pack::Change& change : changes) {
         if (change.number - 1 != last_change_) return scan(false);
         last_change_ = change.number;
         if (!change.old_name.empty()) rename(change);
@@ -269,10 +265,9 @@ void Unpacker::begin_long_work(const std::string& name) {
     long_name_ = name;
     long_began_ = seen_;
     long_work_ = std::async(std::launch::async, [this, &copy = copy_of(name)]() -> Result<bool> {
-        const auto pack = Pack::open(api_, layout_.db);
-        if (!pack) return pack.error();
-        TANIST_TRY((*pack)->begin_read());
-        return copy.update(**pack, UINT64_MAX);
+        const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
+        TANIST_TRY(pack->begin_read());
+        return copy.update(*pack, UINT64_MAX);
     });
 }
 

@@ -34,15 +34,13 @@ Result<Patterns> patterns_in(const SqliteApi& api, const std::string& pack) {
 }
 
 Result<std::vector<std::string>> list_files(const Layout& layout) {
-    const Result<Patterns> patterns = Patterns::read(layout);
-    if (!patterns) return patterns.error();
+    const Patterns patterns = TANIST_TRY(Patterns::read(layout));
     std::vector<std::string> names;
-    for (const std::string& directory : patterns->directories()) {
+    for (const std::string& directory : patterns.directories()) {
         TANIST_TRY(check_group_directory(real_path(layout.path_of(directory))));
-        const auto files = list_directory(layout.path_of(directory));
-        if (!files) return files.error();
-        for (const std::string& file : *files) {
-            if (patterns->match(directory + file)) names.push_back(directory + file);
+        const auto files = TANIST_TRY(list_directory(layout.path_of(directory)));
+        for (const std::string& file : files) {
+            if (patterns.match(directory + file)) names.push_back(directory + file);
         }
     }
     return names;
@@ -52,17 +50,15 @@ Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
                             Instant& committed) {
     TANIST_TRY(view.look_steadily());
     const Result<bool> marked = view.is_marked();
-    Result<PackJob> job = marked ? PackJob::begin(pack, view, name, {}) : marked.error();
-    if (!job) return job.error();
+    PackJob job = TANIST_TRY(marked ? PackJob::begin(pack, view, name, {}) : marked.error());
     for (;;) {
         if (boot_now() - committed >= kCommitEvery) {
             TANIST_TRY(pack.commit());
             TANIST_TRY(pack.begin_write());
             committed = boot_now();
         }
-        const Result<bool> done = job->step(pack, view);
-        if (!done) return done.error();
-        if (*done) return KnownFile{job->file().tag, view.place(), *marked, job->file().life};
+        if (TANIST_TRY(job.step(pack, view)))
+            return KnownFile{job.file().tag, view.place(), *marked, job.file().life};
     }
 }
 
@@ -101,10 +97,9 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
 }
 
 Status extract_named(Pack& pack, const std::string& name, const Extraction& how) {
-    const auto packed = pack.find(name);
-    if (!packed) return packed.error();
-    if (!*packed) return invalid("the group has no database " + name + " at that position");
-    return extract(pack, **packed, how);
+    const auto packed = TANIST_TRY(pack.find(name));
+    if (!packed) return invalid("the group has no database " + name + " at that position");
+    return extract(pack, *packed, how);
 }
 
 // The pages in which one file has differed from the pack at every look.
@@ -116,29 +111,25 @@ struct Difference {
 // A page that the pack has got since the last look was only on its way.
 Status narrow(const SqliteApi& api, const Layout& layout, Pack& pack, const std::string& name,
               Difference& difference) {
-    const auto packed = pack.find(name);
-    if (!packed) return packed.error();
+    const auto packed = TANIST_TRY(pack.find(name));
     FileView view(api, layout.path_of(name));
     Status looked = view.look();
     if (looked && view.bytes() >= limits::kLargeFileBytes) looked = view.look_steadily();
-    if (!looked) return looked.error().code == Errc::not_found && !*packed ? ok_status() : looked;
-    if (!*packed || (*packed)->page_bytes != view.page_bytes())
-        return Error{Errc::corrupt, "the pack does not have this database"};
+    if (!looked) return looked.error().code == Errc::not_found && !packed ? ok_status() : looked;
+    if (!packed || packed->page_bytes != view.page_bytes())
+        return corrupt("the pack does not have this database");
     PageList pages = difference.pages;
-    const auto arrived = pack.changed_since(**packed, difference.tag);
-    if (!arrived) return arrived.error();
-    if (*arrived) {
-        std::erase_if(pages, [&](uint32_t n) { return std::ranges::binary_search(**arrived, n); });
+    const auto arrived = TANIST_TRY(pack.changed_since(*packed, difference.tag));
+    if (arrived) {
+        std::erase_if(pages, [&](uint32_t n) { return std::ranges::binary_search(*arrived, n); });
     } else {
-        add_range(pages, 0, (*packed)->pages);
+        add_range(pages, 0, packed->pages);
     }
-    normalize(pages, (*packed)->pages);
-    const Result<PageList> differing = differing_pages(view, pack, **packed, pages);
-    if (!differing) return differing.error();
-    difference = {(*packed)->tag, *differing};
-    if (differing->empty()) return ok_status();
-    return Error{Errc::corrupt,
-                 "pages that differ from the pack: " + std::to_string(differing->size())};
+    normalize(pages, packed->pages);
+    const PageList differing = TANIST_TRY(differing_pages(view, pack, *packed, pages));
+    difference = {packed->tag, differing};
+    if (differing.empty()) return ok_status();
+    return corrupt("pages that differ from the pack: " + std::to_string(differing.size()));
 }
 
 }  // namespace
@@ -150,9 +141,8 @@ Status make_pack(const SqliteApi& api, const Layout& layout) {
     TANIST_TRY(remove_wal_of(unfinished));
     TANIST_TRY(Pack::create(api, unfinished));
     {
-        const auto pack = Pack::open(api, unfinished);
-        if (!pack) return pack.error();
-        TANIST_TRY(fill_pack(api, layout, **pack));
+        const auto pack = TANIST_TRY(Pack::open(api, unfinished));
+        TANIST_TRY(fill_pack(api, layout, *pack));
     }
     if (path_exists(unfinished + "-wal"))
         return Error{Errc::no_space, unfinished + " could not be completed; make room on its disk"};
@@ -186,9 +176,8 @@ Status change_patterns(const SqliteApi& api, const Layout& layout, const Pattern
     const Result<Patterns> before = Patterns::read(layout);
     if (!path_exists(layout.db) || (before && *before == patterns)) return patterns.write(layout);
     const auto pack = open_to_read(api, layout.db);
-    const auto names = pack ? (*pack)->names() : pack.error();
-    if (!names) return names.error();
-    for (const std::string& name : *names) {
+    const auto names = TANIST_TRY(pack ? (*pack)->names() : pack.error());
+    for (const std::string& name : names) {
         if (patterns.match(name) || (before && !before->match(name))) continue;
         return Error{Errc::refused, "the new patterns leave out " + layout.path_of(name) +
                                         ", so the replicas would delete it; add its pattern, or "
@@ -199,10 +188,9 @@ Status change_patterns(const SqliteApi& api, const Layout& layout, const Pattern
 
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name) {
     const auto pack = open_to_read(api, layout.db);
-    const auto packed = pack ? (*pack)->find(name) : pack.error();
-    if (!packed) return packed.error();
-    if (!*packed) return Error{Errc::not_found, "the group has no such database, or not yet"};
-    return uint64_t{(*packed)->pages} * (*packed)->page_bytes;
+    const auto packed = TANIST_TRY(pack ? (*pack)->find(name) : pack.error());
+    if (!packed) return Error{Errc::not_found, "the group has no such database, or not yet"};
+    return uint64_t{packed->pages} * packed->page_bytes;
 }
 
 Status refuse_databases(const Layout& layout) {
@@ -216,23 +204,21 @@ Status refuse_databases(const Layout& layout) {
 Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::string& pack,
                                              const std::string& directory,
                                              const std::string& only) {
-    const auto opened = open_to_read(api, pack);
-    if (!opened) return opened.error();
-    const auto names = only.empty() ? (*opened)->names() : std::vector{only};
+    const auto opened = TANIST_TRY(open_to_read(api, pack));
+    const auto names = only.empty() ? opened->names() : std::vector{only};
     if (!names) return names;
     for (const std::string& name : *names) {
         const std::string path = directory + "/" + name;
         TANIST_TRY(check_name(name));
         TANIST_TRY(make_parents(directory, name));
         if (path_exists(path)) return Error{Errc::refused, path + " exists already; move it away"};
-        TANIST_TRY(extract_named(**opened, name, {path}));
+        TANIST_TRY(extract_named(*opened, name, {path}));
     }
-    const Result<Patterns> patterns = (*opened)->patterns();
-    if (!patterns) return patterns.error();
-    for (const std::string& below : patterns->directories())
+    const Patterns patterns = TANIST_TRY(opened->patterns());
+    for (const std::string& below : patterns.directories())
         TANIST_TRY(make_parents(directory, below));
     TANIST_TRY(write_new_file(directory + Patterns::kOfCopy, false, [&](File& file) {
-        return file.write_at(0, view_of(patterns->lines()));
+        return file.write_at(0, view_of(patterns.lines()));
     }));
     TANIST_TRY(sync_file_system(directory));
     return names;
@@ -245,24 +231,21 @@ Status extract_restored(const SqliteApi& api, const std::string& pack, const Lay
 }
 
 Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions) {
-    const auto pack = open_to_read(api, layout.db);
-    if (!pack) return pack.error();
-    const auto names = (*pack)->names_changed_by(transactions);
+    const auto pack = TANIST_TRY(open_to_read(api, layout.db));
+    const auto names = pack->names_changed_by(transactions);
     if (!names || names->empty()) return names ? ok_status() : names.error();
     for (const std::string& name : *names) {
-        const Result<std::string> path = dated_path(layout.diverged_files(), name);
-        if (!path) return path.error();
-        TANIST_TRY(extract_named(**pack, name, {*path}));
+        const std::string path = TANIST_TRY(dated_path(layout.diverged_files(), name));
+        TANIST_TRY(extract_named(*pack, name, {path}));
     }
     return sync_file_system(layout.diverged_files());
 }
 
 Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
                                     const std::string& only) {
-    const auto pack = open_to_read(api, layout.db);
-    if (!pack) return pack.error();
+    const auto pack = TANIST_TRY(open_to_read(api, layout.db));
     std::map<std::string, Difference> open;
-    for (const auto& names : {(*pack)->names(), list_files(layout)}) {
+    for (const auto& names : {pack->names(), list_files(layout)}) {
         if (!names) return names.error();
         for (const std::string& name : *names) {
             if (only.empty() || name == only) open[name];
@@ -275,9 +258,9 @@ Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
     for (Instant give_up; !open.empty(); pause_for(10 * kBetweenLooks)) {
         result.differing.clear();
         for (auto& [name, difference] : open) {
-            TANIST_TRY((*pack)->commit());
-            TANIST_TRY((*pack)->begin_read());
-            const Status equal = narrow(api, layout, **pack, name, difference);
+            TANIST_TRY(pack->commit());
+            TANIST_TRY(pack->begin_read());
+            const Status equal = narrow(api, layout, *pack, name, difference);
             if (!equal) result.differing[name] = equal.error().message;
         }
         std::erase_if(open, [&](const auto& one) { return !result.differing.contains(one.first); });
