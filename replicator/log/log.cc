@@ -474,7 +474,12 @@ bool Log::was_removed() const {
     const State& s = *state_;
     const Result<FileStat> open = s.tail.stat();
     const Result<FileStat> named = stat_path(s.segment_path(s.segments.back().first()));
-    return named ? open && open->inode != named->inode : named.error().code == Errc::not_found;
+    if (!named) return named.error().code == Errc::not_found;
+    if (open && open->inode != named->inode) return true;
+    std::array<uint8_t, kRecordsAt> head{};
+    if (!s.tail.read_at(0, head)) return false;
+    const std::optional<FoundMark> found = newest_mark(head, s.boot);
+    return !found || found->mark.durable < s.marked;
 }
 
 Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes) {

@@ -152,8 +152,8 @@ class Log {
     // also drops segments below `needed` as long as `keep_bytes` remain. Keeps the last segment and
     // unpublished records. Returns the new first LSN; zero if the log has no records.
     Result<Lsn> retain(Lsn needed, uint64_t keep_bytes);
-    // Whether another program has removed or replaced the file that records are appended to. Then
-    // nothing is durable until the log is opened again.
+    // Whether another program has removed or replaced the file that records are appended to, or has
+    // copied an older one over it. Then nothing is durable until the log is opened again.
     bool was_removed() const;
     void set_bytes_max(uint64_t bytes);
 

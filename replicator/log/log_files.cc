@@ -51,6 +51,7 @@ Result<File> Log::State::make_segment(const std::string& name, const LogPoint& p
     } else {
         TANIST_TRY(remove_path(fresh));
     }
+    const Lsn known = name == kResetName ? previous.position.lsn : durable;
     auto fill = [&]() -> Result<File> {
         Result<File> file = File::open(fresh, File::Mode::create);
         if (!file.ok()) return file;
@@ -58,7 +59,6 @@ Result<File> Log::State::make_segment(const std::string& name, const LogPoint& p
         std::array<uint8_t, kRecordsAt> head{};
         SegmentHeader header{group, previous, new_form().key_id(), has_deltas};
         seal_segment(header, std::span(head).first<kSegmentHeaderBytes>());
-        const Lsn known = name == kResetName ? previous.position.lsn : durable;
         seal_mark({boot, known}, std::span(head).subspan<kMarkAt, kMarkBytes>());
         const bool later = options.sync_later && name != kResetName && !segments.empty();
         TANIST_TRY(later ? file->write_at(0, head) : file->write_at_durably(0, head));
@@ -74,6 +74,7 @@ Result<File> Log::State::make_segment(const std::string& name, const LogPoint& p
         return file;
     }
     deltas = has_deltas ? std::optional(StoredDeltas()) : std::nullopt;
+    marked = known;
     mark_place = 1;
     synced_at = kRecordsAt;
     // Deltas may have used only the start of a spare.
@@ -138,7 +139,7 @@ Status Log::State::adopt(FoundLog&& found) {
     // A killed process may have left records only in memory. Later records build on them, so they
     // are synced first. The new mark then has the id of this boot.
     if (found.mark) mark_place = (found.mark->place + 1) % kMarks;
-    durable = published.position.lsn;
+    marked = durable = published.position.lsn;
     head_durable = end.first();
     if (!found.mark || found.mark->mark.boot != boot || found.mark->mark.durable != durable) {
         TANIST_TRY(sync_found(found));
@@ -212,6 +213,7 @@ Status Log::State::write_mark(const BootId& of, Lsn synced) {
     std::array<uint8_t, kMarkBytes> bytes{};
     seal_mark({of, synced}, bytes);
     TANIST_TRY(tail.write_at(kMarkAt + mark_place * kMarkBytes, bytes));
+    marked = synced;
     mark_place = (mark_place + 1) % kMarks;
     return ok_status();
 }

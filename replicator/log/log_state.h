@@ -81,6 +81,7 @@ struct Log::State {
     Bytes unsealed;
     uint64_t chunks_done = 0;
 
+    Lsn marked;                      // by the newest mark in `tail`
     size_t mark_place = 0;           // place of the next mark; the newest is in the other place
     bool dirty = false;              // the tail was written since the last fdatasync
     std::optional<Error> sync_lost;  // the failed fdatasync after which nothing may be appended

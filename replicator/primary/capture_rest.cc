@@ -61,6 +61,11 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     find_stale_wal_at_rest();
     const Error replaced{Errc::busy, db + " was replaced just now"};
     if (existed && !wal_is_of_file()) return replaced;
+    // A restore of the whole folder has set the log back, too. The engine starts again on that log.
+    if (log_.was_removed()) {
+        view_.lost_sync.store(true);
+        return replaced;
+    }
     handle_ = TANIST_TRY(SqliteHandle::open(api_, db, open));
     report_switch();
     checkpoints_ = TANIST_TRY(SqliteHandle::open(api_, db, {}));

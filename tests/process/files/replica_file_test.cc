@@ -375,6 +375,16 @@ TEST_CASE_FIXTURE(Restored, "restored primary: a replica that cannot save replac
     CHECK(saved() == "kept;");
 }
 
+TEST_CASE_FIXTURE(Restored, "restored primary: it asks also if the copy overwrites a live log") {
+    commit_by_log("t", "kept");
+    REQUIRE(eventually([&] { return !path_exists(primary + "-wal"); }));
+    ::kill(engine.pid(), SIGSTOP);  // it would die if it touched `control` during the copy
+    shell(dir, "cp -a backup/. .");
+    ::kill(engine.pid(), SIGCONT);
+    CHECK(eventually([&] { return shell(dir, kTanist + " status app.db").says("aside"); }));
+    CHECK(ask_replica("SELECT x FROM t") == "kept");
+}
+
 TEST_CASE_FIXTURE(Restored, "restored primary: it asks before it replaces what a replica has") {
     commit_by_log("t", "kept");
     start_from_backup();
