@@ -167,7 +167,7 @@ Result<ApplyOutcome> Applier::apply(LogReader& log, Lsn up_to,
         outcome.sync_reason = "an earlier sync was interrupted";
     }
     // The database may be at `cover` already, after an interrupted commit. Readers must not see an
-    // older
+    // older state.
     const bool enough = up_to >= cover_;
     while (enough && !outcome.needs_sync && applied_.position.lsn < up_to) {
         lend_memory(up_to);
