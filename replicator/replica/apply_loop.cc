@@ -123,7 +123,6 @@ void ApplyLoop::look_after_database(bool idle) {
     const Instant now = boot_now();
     if (stuck_ || (!idle && now - looked_at_ < kLookEvery)) return;
     looked_at_ = now;
-    look_after_former_readers();
     const Result<FileStat> found = stat_path(shared_.layout.db);
     const bool untouched =
         found && found->inode == database_.inode && found->modified_ns == database_.modified_ns;
@@ -135,15 +134,17 @@ void ApplyLoop::look_after_database(bool idle) {
     }
     if (happened.ok() && happened->empty()) {
         if (found) database_ = *found;
-        happened = look_after_wal();
+        wal_is_lost_ = wal_inodes(shared_.layout.db) != wal_inodes_;
+        if (wal_is_lost_) happened = std::string("has lost its -wal or -shm");
     }
     if (!happened.ok() || happened->empty()) return;
     // The applier's connections may have the former file open.
     unpacker_.reset();
     applier_.reset();
+    if (!found) follow_file();
     if (Status anew = begin_anew(*happened); !anew) {
         shared_.control.set_problem(anew.error().message);
-    } else if (found) {
+    } else if (found && !wal_is_lost_) {
         static_cast<void>(open_applier());  // the sync replaces what cannot be opened
     }
     need_sync(not_ours_);
@@ -165,16 +166,12 @@ void ApplyLoop::look_after_former_readers() {
                                        : "");
 }
 
-// New readers find other files by these names than the applier writes, and may write them back.
-// Earlier readers would mix the old files with new ones, so the applier changes over without them.
-std::string ApplyLoop::look_after_wal() {
-    const std::string& db = shared_.layout.db;
-    if (wal_inodes(db) == wal_inodes_) return "";
-    if (!file_.others()) return "has lost its -wal or -shm";
-    shared_.control.set_problem(
-        db +
-        " has lost its -wal or -shm, so reads may be wrong; close its readers for two seconds");
-    return "";
+// Closes the descriptor of a file that has left the path, unless it has readers. A deleted file
+// would keep the space that its sync needs.
+void ApplyLoop::follow_file() {
+    Result<SharedLock> file = SharedLock::open(shared_.layout.db);
+    SharedLock former = std::exchange(file_, file ? std::move(*file) : SharedLock());
+    if (former.is_open() && former.others()) former_file_ = std::move(former);
 }
 
 std::string ApplyLoop::why_log_does_not_fit(const LogPoint& at) {
@@ -192,11 +189,7 @@ Status ApplyLoop::open_applier() {
     has_database_.store(true);
     if (auto file = stat_path(shared_.layout.db)) database_ = *file;
     wal_inodes_ = wal_inodes(shared_.layout.db);
-    if (file_.inode() != database_.inode) {
-        Result<SharedLock> file = SharedLock::open(shared_.layout.db);
-        SharedLock former = std::exchange(file_, file ? std::move(*file) : SharedLock());
-        if (former.is_open() && former.others()) former_file_ = std::move(former);
-    }
+    if (file_.inode() != database_.inode) follow_file();
     if (const std::optional<RecordHeader> last = applier_->waits_for()) {
         // If may_be_at() cannot exclude the record, the replay waits for the primary.
         Result<bool> there = may_be_at(applier_->handle(), *reader_, *last);
@@ -235,6 +228,7 @@ void ApplyLoop::run() {
             apply_what_is_due();
         if (unpacker_ && applier_ && !syncing_ && told == tellings_) tell_applied();
         const bool idle = commands.empty() && for_files >= kIdle / 2;
+        look_after_former_readers();
         if (applier_ && !syncing_) look_after_database(idle);
         if (applier_ && !syncing_) maintain(idle);
         const bool nobody_waits = !syncing_ && boot_now() < shared_.net_looks_at.load();
@@ -335,6 +329,11 @@ void ApplyLoop::apply_what_is_due() {
 // place.
 void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     if (!syncing_) apply_what_is_due();
+    // Readers that have the lost files open would mix them with the new ones.
+    if (wal_is_lost_ && file_.others())
+        return sync_failed(
+            {Errc::refused, not_ours_ + "; close its readers until the sync is done"});
+    if (std::exchange(wal_is_lost_, false)) static_cast<void>(open_applier());
     syncing_ = true;
     asks_in_flight_ = 0;
     end_.reset();

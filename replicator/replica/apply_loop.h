@@ -57,7 +57,7 @@ class ApplyLoop {
     Status open_applier();
     Status compare_with_note(const Intent& last);
     void look_after_database(bool idle);
-    std::string look_after_wal();  // what happened, if the applier can be opened anew; else ""
+    void follow_file();
     void look_after_former_readers();
     int64_t intent_written_ns() const;
     Status begin_anew(const std::string& happened);
@@ -78,6 +78,7 @@ class ApplyLoop {
     std::string not_ours_;  // why only a sync can continue: the database is another one
     FileStat database_;     // as of the last check
     std::array<uint64_t, 2> wal_inodes_{};  // of the applier's -wal and -shm
+    bool wal_is_lost_ = false;              // they were removed, and no sync has begun since
     SharedLock file_;                       // of the applier; it shows readers, and is never taken
     SharedLock former_file_;                // was replaced, and has readers
     Instant looked_at_;

@@ -178,6 +178,7 @@ TEST_CASE("replica file: a -wal or -shm that is removed is made again when its r
         CHECK(eventually([&] {
             return shell(pair.dir, kTanist + " status replica.db").says("close its readers");
         }));
+        CHECK(shell(pair.dir, kTanist + " promote replica.db --yes").code != 0);
     }
     CHECK(eventually([&] { return pair.told("replica.db has lost its -wal or -shm"); }));
     pair.touch_one_row();
@@ -198,6 +199,15 @@ TEST_CASE("replica file: the status tells of a reader that a new page size has l
         CHECK(eventually(warns));
     }
     CHECK(eventually([&] { return !warns(); }));
+}
+
+TEST_CASE("replica file: one that was removed takes no space, also before its sync") {
+    WithBackup pair;
+    pair.engine.kill();
+    fs::remove(pair.replica);
+    const std::string open_files =
+        "ls -l /proc/" + std::to_string(pair.replica_daemon.pid()) + "/fd";
+    CHECK(eventually([&] { return !shell(pair.dir, open_files).says("replica.db (deleted)"); }));
 }
 
 TEST_CASE("replica file: one that was removed is made again") {
