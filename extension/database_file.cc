@@ -366,11 +366,8 @@ void DatabaseFile::has_closed(const char* vfs_beneath) {
     if (!control.nobody_present()) return;
     const uint32_t mine = control->last_closes.fetch_add(1, std::memory_order_seq_cst) + 1;
     if (ensure_engine()) return await_last_close(control, mine, kClosePatience);
-    const Result<FileStat> left = stat_path(layout.db + "-wal");
-    if (!left || left->bytes == 0) return;
-    // Only a service can run a voter. If it is being restarted, it spares the replicas a sync.
-    if (elects) await_last_close(control, mine, kClosePatience);
-    remove_wal(*this, vfs_beneath);
+    // After a failover a voter needs its WAL. With a gap it would have to save the whole database.
+    if (!elects) remove_wal(*this, vfs_beneath);
 }
 
 // The control block names the file that the engine finds at the path. The file system is asked only

@@ -81,6 +81,11 @@ int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath)
 // stay until that is done. Afterwards the synced file has every commit, and needs no such search.
 void remove_wal(DatabaseFile& file, const char* vfs_beneath) {
     const ActingAsOwner owner(file.layout.db);
+    const Result<FileStat> wal = stat_path(file.opened_as + "-wal");
+    const Result<FileStat> found = stat_path(file.opened_as);
+    if (!wal || wal->bytes == 0) return;
+    // The WAL must not be written into a file that has taken the database's place.
+    if (!found || found->inode != file.inode || path_exists(file.layout.changed())) return;
     const bool is_compared = static_cast<Role>(file.control->role.load()) != Role::unknown;
     if (!file.writable || (!is_compared && path_exists(file.layout.waited()))) return;
     OwnConnection own(file.opened_as, vfs_beneath);

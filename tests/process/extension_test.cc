@@ -180,6 +180,18 @@ TEST_CASE("extension: without an engine the WAL stays until the last close") {
     CHECK(stat_path(dir.path("app.db"))->bytes == 8192);
 }
 
+TEST_CASE("extension: a last close writes no WAL into a file that took the database's place") {
+    TempDir dir;
+    Connection(dir.path("new.db"), "").run("PRAGMA journal_mode=WAL; CREATE TABLE other(x)");
+    const Bytes moved = *read_file(dir.path("new.db"), 8192);
+    {
+        Connection app(dir.path("app.db"), kReplicas);
+        REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
+        REQUIRE(rename_path(dir.path("new.db"), dir.path("app.db")).ok());
+    }
+    CHECK(*read_file(dir.path("app.db"), 8192) == moved);
+}
+
 TEST_CASE("extension: a last close keeps the WAL that the first engine of a boot must compare") {
     TempDir dir;
     {
