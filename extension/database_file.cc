@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <atomic>
+#include <climits>
+#include <cstdio>
 #include <memory>
 #include <utility>
 
@@ -150,13 +152,16 @@ Status refuse_inherited_engine(const std::string& path) {
                      "threads of its parent; a program that forks needs ship = \"daemon\""};
 }
 
-// SQLite resolves links before it opens a file. This is the name that the program gave last.
-thread_local std::string given_name;
+// SQLite resolves links before it opens a file. This is the name that the program gave last. It
+// has no destructor: a program may open a database in an exit handler, after those have run.
+thread_local char last_given_name[PATH_MAX];
 
 // A database may have been moved, and a link put in its place. Requires: `layout` has no node file.
 Status refuse_directory_left_behind(const Layout& layout) {
+    const std::string given_name = last_given_name;
     const std::string left = given_name + "-tanist";
-    if (!path_exists(left + "/node") || real_path(given_name) != layout.db ||
+    if (!path_exists(left + "/node") || real_path(left) == real_path(layout.directory) ||
+        real_path(given_name) != layout.db ||
         judge_directory(given_name, left).trust == DirectoryTrust::foreign)
         return ok_status();
     return Error{Errc::refused, given_name + " is replicated, and is now a link to " + layout.db +
@@ -166,7 +171,7 @@ Status refuse_directory_left_behind(const Layout& layout) {
 
 }  // namespace
 
-void note_given_name(const char* name) { given_name = name; }
+void note_given_name(const char* name) { std::snprintf(last_given_name, PATH_MAX, "%s", name); }
 
 void log_line(DatabaseFile& file, const std::string& sentence) {
     sqlite3_log(SQLITE_NOTICE, "tanist: %s", sentence.c_str());

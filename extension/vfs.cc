@@ -46,13 +46,21 @@ int guarded(int failed, Body body) noexcept {
 }
 
 // The database that this thread locked last. A connection locks its database right before it opens
-// the WAL, so a WAL finds its database here.
-thread_local std::weak_ptr<DatabaseFile*> last_locked;
+// the WAL, so a WAL finds its database here. An exit handler may use SQLite after the thread's
+// destructors have run, so the pointer is only emptied then.
+std::weak_ptr<DatabaseFile*>& last_locked() {
+    using Weak = std::weak_ptr<DatabaseFile*>;
+    alignas(Weak) thread_local char room[sizeof(Weak)];
+    thread_local Weak* const weak = new (room) Weak;
+    thread_local const std::unique_ptr<Weak, void (*)(Weak*)> emptied(
+        weak, [](Weak* at) { at->reset(); });
+    return *weak;
+}
 
 // Null: the database of this WAL is not replicated. SQLite's own function for this reads memory
 // before the name, which is not there if a VFS above this one made the name.
 DatabaseFile* database_of_wal(std::string_view name) {
-    const auto found = last_locked.lock();
+    const auto found = last_locked().lock();
     if (found == nullptr || name != (*found)->opened_as + "-wal") return nullptr;
     const DatabaseFile& db = **found;
     const bool is_another = db.lock_level == SQLITE_LOCK_NONE || db.wal != nullptr;
@@ -162,7 +170,7 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     } else if (level == SQLITE_LOCK_RESERVED) {
         return guarded(kUnreplicated, [&] { return begin_without_wal(db, real_of(file)); });
     }
-    last_locked = db.self;
+    last_locked() = db.self;
     const int rc = real_of(file)->pMethods->xLock(real_of(file), level);
     if (rc == SQLITE_OK) db.lock_level = level;
     let_packer_look(db, false);

@@ -42,8 +42,8 @@ void Event::drain() {
 }
 
 void wait_readable(std::vector<Readable>& fds, Nanos timeout) {
-    thread_local std::vector<pollfd> polled;
-    polled.clear();
+    std::vector<pollfd> polled;
+    polled.reserve(fds.size());
     for (const Readable& one : fds) polled.push_back({one.fd, POLLIN, 0});
     const timespec limit = as_timespec(timeout);
     const int some = ::ppoll(polled.data(), polled.size(), &limit, nullptr);
