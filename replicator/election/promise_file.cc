@@ -2,7 +2,6 @@
 
 #include <array>
 
-
 namespace tanist {
 namespace {
 
