@@ -119,6 +119,7 @@ class CaptureLoop {
     void stay_at_rest();
     void attach_if_wanted();
     bool is_wanted();
+    bool readers_have_left();
     bool follow_path();
     bool wal_is_ours() const;
     bool wal_is_of_file();
@@ -174,6 +175,7 @@ class CaptureLoop {
     Instant rest_not_before_;
     Instant alone_since_;  // zero: another program has or just had the database open
     FileUse file_use_;
+    FileStat read_file_;           // at rest: the file that present readers have opened
     bool leaves_readers_ = false;  // readers of the former file must close first
     std::atomic<bool> at_rest_{false};
     std::atomic<bool> keeps_open_{false};

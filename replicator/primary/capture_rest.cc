@@ -56,10 +56,11 @@ void let_program_build_index(const std::string& db, const SharedLock& file) {
 Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const std::string& db = options_.layout.db;
     if (!options_.database_is_at_log_end && !is_in_use()) TANIST_TRY(refuse_foreign_writers(db));
+    const Error replaced{Errc::busy, db + " was replaced just now"};
+    if (!readers_have_left()) return replaced;
     const bool existed = follow_path();
     const uint64_t inode = file_lock_.inode();
     find_stale_wal_at_rest();
-    const Error replaced{Errc::busy, db + " was replaced just now"};
     if (existed && !wal_is_of_file()) return replaced;
     // A restore of the whole folder has set the log back, too. The engine starts again on that log.
     if (log_.was_removed()) {
@@ -159,6 +160,7 @@ CaptureLoop::Use CaptureLoop::release(bool program_closes) {
     stood_ = {.bytes = (*stop)->db_bytes,
               .inode = (*stop)->db_inode,
               .modified_ns = (*stop)->db_modified_ns};
+    read_file_ = stood_;
     if (change == FileChange::unknown) stood_ = {};  // the next attach logs the gap
     stood_sample_ = overwrites_->sample();
     stood_at_ns_ = file_clock_ns();
@@ -293,10 +295,7 @@ void CaptureLoop::attach_if_wanted() {
 // file_lock_ keeps its WAL from being deleted.
 bool CaptureLoop::is_wanted() {
     const std::string& db = options_.layout.db;
-    // In one process, SQLite connections share the wal-index, even one whose file was removed.
-    if (file_use_.readers.load() != 0 && leaves_readers_) return false;
-    leaves_readers_ = false;
-    if (!follow_path()) return false;
+    if (!readers_have_left() || !follow_path()) return false;
     find_stale_wal_at_rest();
     if (!wal_is_of_file()) return false;
     // With a rollback journal the lock keeps no WAL. It only fails commits and the switch to WAL.
@@ -323,6 +322,20 @@ bool CaptureLoop::is_wanted() {
     changed_at_ = {};
     return epoch_record_due_.load() || barriers_asked_.load() != view_.barriers_done ||
            path_exists(db + "-wal");
+}
+
+// Another thread may open the database at rest. If the file has changed since, that thread would
+// give a sync the pages of the former file. It would also share its wal-index with the engine.
+// False: such a reader has been told to close, and has not closed yet.
+bool CaptureLoop::readers_have_left() {
+    const Result<FileStat> found = stat_path(options_.layout.db);
+    if (found && !same_file_state(*found, read_file_)) {
+        read_file_ = *found;
+        file_use_.replaced.fetch_add(1);
+        leaves_readers_ = true;
+    }
+    if (file_use_.readers.load() == 0) leaves_readers_ = false;
+    return !leaves_readers_;
 }
 
 // False: no file is at the path, or it cannot be opened. A file that has left the path is unlocked:

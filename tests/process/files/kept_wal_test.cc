@@ -133,6 +133,19 @@ TEST_CASE("file: one that was moved away keeps no WAL under its new name") {
     }));
 }
 
+TEST_CASE("file: a sync that has just opened the former file gives the replica the new one") {
+    Cluster cluster;
+    cluster.shell("CREATE TABLE t AS SELECT zeroblob(30000000) x",
+                  "&ack=applied:1&ack_timeout=60s");
+    stock(cluster.path("backup.db"), "PRAGMA journal_mode=WAL; CREATE TABLE u AS SELECT 'new' x");
+    REQUIRE(is_one_file(cluster.primary()));
+    std::filesystem::remove(cluster.replica());
+    REQUIRE(eventually(
+        [&] { return path_exists(cluster.primary() + "-wal") || path_exists(cluster.replica()); }));
+    std::filesystem::rename(cluster.path("backup.db"), cluster.primary());
+    CHECK(cluster.replica_answers("SELECT x FROM u", "new"));
+}
+
 TEST_CASE("file: a backup keeps its WAL, also if that is copied first") {
     Cluster cluster;
     back_up_and_go_on(cluster);
