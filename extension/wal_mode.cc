@@ -91,8 +91,13 @@ void remove_wal(DatabaseFile& file, const char* vfs_beneath) {
     OwnConnection own(file.opened_as, vfs_beneath);
     // The empty transaction takes a lock that keeps other connections out until the close.
     own.mode("PRAGMA synchronous=FULL; PRAGMA locking_mode=EXCLUSIVE; BEGIN IMMEDIATE; COMMIT");
-    if (own.mode("PRAGMA wal_checkpoint") == "0" && remove_path(file.layout.waited()))
-        static_cast<void>(sync_directory(file.layout.directory));
+    const std::string answer = own.mode("PRAGMA wal_checkpoint");
+    if ((own.rc & 0xff) == SQLITE_BUSY) return;  // the other connection closes last
+    Status done = answer == "0" ? remove_path(file.layout.waited()) : Error{Errc::io, answer};
+    if (done) done = sync_directory(file.layout.directory);
+    if (done) return;
+    log_line(file, file.opened_as + " was not closed cleanly: " + done.error().message +
+                       "; start tanistd before you copy or restore the file");
 }
 
 int begin_without_wal(DatabaseFile& file, sqlite3_file* real) {
