@@ -18,7 +18,7 @@ Status enter_place(const std::string& place);
 
 // `node`: the command uses or changes the directory, so that must be no copy.
 enum class Enter { nothing, place, node };
-// What happens if the target is one database of a group.
+// A command's behaviour if its target is one database of a group.
 enum class FileOfGroup { refused, selected, means_all, taken };
 struct TargetRules {
     Enter enter = Enter::node;
