@@ -81,6 +81,7 @@ CaptureLoop::CaptureLoop(const SqliteApi& api, CaptureLoopOptions options, Log& 
       poll_interval_(kPollShortest),
       wal_floor_(log),
       syncer_([this](Lsn lsn) { durable_through(lsn); }, [this] { wake(); }) {
+    file_use_.admit_reader = [this] { return admit_reader(); };
     file_use_.reader_has_closed = [this] { wake(); };
 }
 
@@ -113,6 +114,7 @@ void CaptureLoop::stop() {
     wake();
     thread_.join();
     const std::lock_guard lock(looking_);
+    attached_.notify_all();
     // A program may have opened and closed the database just now.
     if (!capturer_ && is_wanted()) {
         const Status attached = attach({.busy_timeout_ms = 500});

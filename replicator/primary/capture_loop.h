@@ -13,6 +13,7 @@
 #pragma once
 
 #include <atomic>
+#include <condition_variable>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -102,7 +103,7 @@ class CaptureLoop {
     enum class Use { none, others, unknown };
     void run();
     void capture_once();
-    // capture_rest.cc. All but stay_at_rest() require looking_.
+    // capture_rest.cc. All but stay_at_rest() and admit_reader() require looking_.
     Status attach(const SqliteHandle::Options& open);
     void detach();
     Use come_to_rest(bool somebody_waits);
@@ -119,7 +120,8 @@ class CaptureLoop {
     void stay_at_rest();
     void attach_if_wanted();
     bool is_wanted();
-    bool readers_have_left();
+    bool is_asked_for() const;
+    Result<uint32_t> admit_reader();  // see FileUse
     bool follow_path();
     bool wal_is_ours() const;
     bool wal_is_of_file();
@@ -175,8 +177,8 @@ class CaptureLoop {
     Instant rest_not_before_;
     Instant alone_since_;  // zero: another program has or just had the database open
     FileUse file_use_;
-    FileStat read_file_;           // at rest: the file that present readers have opened
-    bool leaves_readers_ = false;  // readers of the former file must close first
+    int readers_waiting_ = 0;
+    std::condition_variable attached_;  // also notified at the stop
     std::atomic<bool> at_rest_{false};
     std::atomic<bool> keeps_open_{false};
     std::atomic<bool> stopping_{false};

@@ -19,6 +19,7 @@ constexpr Nanos kMayComeBack = 300ms;
 // A file that is being copied into place changes all the time.
 constexpr Nanos kFileSettles = 200ms;
 constexpr Nanos kIndexPatience = 100ms;
+constexpr Nanos kReaderPatience = 2s;
 constexpr int kBusyTimeoutMs = 500;
 
 bool same_file_state(const FileStat& a, const FileStat& b) {
@@ -57,9 +58,10 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const std::string& db = options_.layout.db;
     if (!options_.database_is_at_log_end && !is_in_use()) TANIST_TRY(refuse_foreign_writers(db));
     const Error replaced{Errc::busy, db + " was replaced just now"};
-    if (!readers_have_left()) return replaced;
+    if (file_use_.readers.load() != 0) return replaced;
     const bool existed = follow_path();
     const uint64_t inode = file_lock_.inode();
+    const Result<FileStat> judged = stat_path(db);
     find_stale_wal_at_rest();
     if (existed && !wal_is_of_file()) return replaced;
     // A restore of the whole folder has set the log back, too. The engine starts again on that log.
@@ -72,7 +74,11 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     checkpoints_ = TANIST_TRY(SqliteHandle::open(api_, db, {}));
     wal_ = TANIST_TRY(File::open_unchecked(db + "-wal", File::Mode::read));
     // The connections may have either file. The lock keeps their close from writing the WAL back.
-    if (!follow_path() || (existed && inode != file_lock_.inode())) {
+    // If the file was written meanwhile, the WAL must be judged again.
+    const Result<FileStat> opened = stat_path(db);
+    const bool was_written = stood_at_ns_ != 0 && judged && opened &&
+                             !same_file_state(*judged, *opened) && !keeps_open_.load();
+    if (!follow_path() || (existed && inode != file_lock_.inode()) || was_written) {
         static_cast<void>(file_lock_.take());
         return replaced;
     }
@@ -120,8 +126,7 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
     if (alone_since_.ns == 0) alone_since_ = now;
     const Instant left = std::max(alone_since_, Instant{view_.last_commit_ns.load()});
     if (!somebody_waits && now - left < kMayComeBack) return Use::unknown;
-    const bool asked = epoch_record_due_.load() || barriers_asked_.load() != view_.barriers_done;
-    if (asked || !problem_.empty()) return Use::unknown;
+    if (is_asked_for() || !problem_.empty()) return Use::unknown;
     if (now < rest_not_before_ && capturer_->is_clean()) return Use::unknown;
     rest_not_before_ = now + kRestAgainAfter;
     // A program that opens the database from now on waits until this is settled.
@@ -148,6 +153,7 @@ bool CaptureLoop::has_connections() {
 void CaptureLoop::publish_attached() {
     control_->at_rest.store(0, std::memory_order_seq_cst);
     futex_wake_all(&control_->at_rest);
+    attached_.notify_all();
 }
 
 // Unknown: for example, another thread here reads the database, or a program has just opened it.
@@ -160,7 +166,6 @@ CaptureLoop::Use CaptureLoop::release(bool program_closes) {
     stood_ = {.bytes = (*stop)->db_bytes,
               .inode = (*stop)->db_inode,
               .modified_ns = (*stop)->db_modified_ns};
-    read_file_ = stood_;
     if (change == FileChange::unknown) stood_ = {};  // the next attach logs the gap
     stood_sample_ = overwrites_->sample();
     stood_at_ns_ = file_clock_ns();
@@ -217,9 +222,8 @@ void CaptureLoop::find_stale_wal_at_rest() {
                                                : !wal_is_newer(db, stood_at_ns_, false));
     // A checkpoint writes in place, too. If the WAL was restarted after it, a commit came later.
     const auto is_rewritten = [&] {
-        const bool may_open_index = !options_.in_application && file_use_.readers.load() == 0;
         return (history == "CW" || history == "CWC") && !wal_is_newer(db, stood_at_ns_, true) &&
-               may_open_index && overwrites_->differs_from(stood_sample_) &&
+               !options_.in_application && overwrites_->differs_from(stood_sample_) &&
                is_never_checkpointed(db);
     };
     if (is_older && !is_moved && !was_truncated && !is_rewritten()) return;  // no proof yet
@@ -295,7 +299,8 @@ void CaptureLoop::attach_if_wanted() {
 // file_lock_ keeps its WAL from being deleted.
 bool CaptureLoop::is_wanted() {
     const std::string& db = options_.layout.db;
-    if (!readers_have_left() || !follow_path()) return false;
+    // Readers of a former file would share their wal-index with the engine.
+    if (file_use_.readers.load() != 0 || !follow_path()) return false;
     find_stale_wal_at_rest();
     if (!wal_is_of_file()) return false;
     // With a rollback journal the lock keeps no WAL. It only fails commits and the switch to WAL.
@@ -320,22 +325,28 @@ bool CaptureLoop::is_wanted() {
     }
     if (!same_file_state(*found, stood_)) return has_settled(*found);
     changed_at_ = {};
-    return epoch_record_due_.load() || barriers_asked_.load() != view_.barriers_done ||
-           path_exists(db + "-wal");
+    return is_asked_for() || path_exists(db + "-wal");
 }
 
-// Another thread may open the database at rest. If the file has changed since, that thread would
-// give a sync the pages of the former file. It would also share its wal-index with the engine.
-// False: such a reader has been told to close, and has not closed yet.
-bool CaptureLoop::readers_have_left() {
-    const Result<FileStat> found = stat_path(options_.layout.db);
-    if (found && !same_file_state(*found, read_file_)) {
-        read_file_ = *found;
-        file_use_.replaced.fetch_add(1);
-        leaves_readers_ = true;
+bool CaptureLoop::is_asked_for() const {
+    return epoch_record_due_.load() || barriers_asked_.load() != view_.barriers_done ||
+           readers_waiting_ != 0;
+}
+
+// A reader at rest would open a file that nobody has checked, and hide who closed it last.
+Result<uint32_t> CaptureLoop::admit_reader() {
+    std::unique_lock lock(looking_);
+    const auto may_read = [&] { return capturer_ || view_.barriers_done.load() == UINT64_MAX; };
+    ++readers_waiting_;
+    if (!may_read()) wake();
+    attached_.wait_for(lock, kReaderPatience, [&] { return may_read() || stopping_.load(); });
+    --readers_waiting_;
+    if (!may_read()) {
+        const std::string why = options_.layout.db + " is missing, or is being replaced";
+        return Error{Errc::busy, problem_.empty() ? why : problem_};
     }
-    if (file_use_.readers.load() == 0) leaves_readers_ = false;
-    return !leaves_readers_;
+    file_use_.readers.fetch_add(1);
+    return file_use_.replaced.load();
 }
 
 // False: no file is at the path, or it cannot be opened. A file that has left the path is unlocked:
@@ -415,7 +426,6 @@ void CaptureLoop::leave_moved_file() {
          {{"database", options_.layout.db}});
     if (options_.layout.is_group()) view_.lost_sync.store(true);  // the packer has the former file
     file_use_.replaced.fetch_add(1);
-    leaves_readers_ = true;
     control_->at_rest.store(1, std::memory_order_seq_cst);
     detach();
     if (is_other) stood_ = {};

@@ -8,6 +8,8 @@
 
 #include <chrono>
 #include <cstdio>
+#include <filesystem>
+#include <fstream>
 #include <functional>
 #include <optional>
 #include <string>
@@ -38,6 +40,20 @@ inline void load_extension() {
     sqlite3_free(sentence);
     REQUIRE_MESSAGE(rc == SQLITE_OK, why);
     sqlite3_close(db);
+}
+
+// A signal is sent before it arrives. True: every thread of the process stands still.
+inline bool has_stopped(pid_t process) {
+    const std::string tasks = "/proc/" + std::to_string(process) + "/task";
+    return eventually([&] {
+        for (const auto& task : std::filesystem::directory_iterator(tasks)) {
+            std::ifstream file(task.path() / "stat");
+            const std::string text(std::istreambuf_iterator<char>(file), {});
+            const size_t name_ends = text.rfind(") ");
+            if (name_ends == std::string::npos || text[name_ends + 2] != 'T') return false;
+        }
+        return true;
+    });
 }
 
 // One connection of an application of this process.
@@ -117,6 +133,11 @@ class Cluster {
         REQUIRE(eventually([&] { return engine_pid() != pid; }));
     }
     void signal_engine(int number) const { ::kill(wait_engine(), number); }
+    // Every thread has stopped when this returns.
+    void freeze_engine() const {
+        signal_engine(SIGSTOP);
+        REQUIRE(has_stopped(wait_engine()));
+    }
 
     // The answer of a stock connection that opens the replica anew.
     std::string on_replica(const std::string& sql) const {

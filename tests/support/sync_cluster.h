@@ -68,7 +68,7 @@ class SyncCluster {
     void signal_engine(int number) const {
         REQUIRE(eventually([&] { return engine_pid() > 0; }));
         ::kill(engine_pid(), number);
-        if (number == SIGSTOP) wait_until_stopped(engine_pid());
+        if (number == SIGSTOP) REQUIRE(has_stopped(engine_pid()));
     }
     void kill_engine() const {
         const pid_t pid = engine_pid();
@@ -188,22 +188,10 @@ class SyncCluster {
     }
 
   private:
-    // A signal is sent before it arrives: until every thread stands still, one may yet acknowledge.
+    // Until every thread stands still, one may yet acknowledge.
     static void stop(const Child& child) {
         child.signal(SIGSTOP);
-        wait_until_stopped(child.pid());
-    }
-    static void wait_until_stopped(pid_t process) {
-        const std::string tasks = "/proc/" + std::to_string(process) + "/task";
-        REQUIRE(eventually([&] {
-            for (const auto& task : std::filesystem::directory_iterator(tasks)) {
-                std::ifstream file(task.path() / "stat");
-                const std::string text(std::istreambuf_iterator<char>(file), {});
-                const size_t name_ends = text.rfind(") ");
-                if (name_ends == std::string::npos || text[name_ends + 2] != 'T') return false;
-            }
-            return true;
-        }));
+        REQUIRE(has_stopped(child.pid()));
     }
     std::string endpoint(const std::string& name) const {
         return "ipc://" + dir_.path(name + ".sock");

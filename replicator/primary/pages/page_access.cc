@@ -9,8 +9,7 @@ Result<SyncPageSource*> PageAccess::open() {
 }
 
 Status PageAccess::open_source() {
-    file_ = use_.replaced.load();
-    use_.readers.fetch_add(1);
+    file_ = TANIST_TRY(use_.admit_reader());
     const auto open = [&]() -> Status {
         auto handle = TANIST_TRY(SqliteHandle::open(api_, db_path_, {}));
         source_ = TANIST_TRY(SyncPageSource::open(std::move(handle)));

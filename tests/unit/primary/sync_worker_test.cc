@@ -31,7 +31,7 @@ TEST_CASE("sync_worker: a sync begins with the size that the database has then")
     TempDir dir;
     StockSqlite app(dir.path("app.db"));
     app.must("PRAGMA journal_mode=WAL; CREATE TABLE t(x)");
-    FileUse use;
+    FileUse use{.admit_reader = [] { return Result<uint32_t>(0); }};
     SyncWorker worker(linked_sqlite(), dir.path("app.db"), use);
     worker.ask(beginning_of(1, Lsn(1)));
     CHECK(next_answer(worker).begin->db_pages == 2);
@@ -46,7 +46,7 @@ TEST_CASE("sync_worker: a sync begins with the size that the database has then")
 
 TEST_CASE("sync_worker: a database that cannot be read is said to be so") {
     TempDir dir;
-    FileUse use;
+    FileUse use{.admit_reader = [] { return Result<uint32_t>(0); }};
     SyncWorker worker(linked_sqlite(), dir.path("app.db"), use);
     worker.ask(beginning_of(1, Lsn(1)));
     const SyncWorkerAnswer answer = next_answer(worker);
