@@ -21,6 +21,7 @@ Result<CaptureDecision> Capturer::State::decide(const WalIndexHeader& now) {
 }
 
 Result<bool> Capturer::State::capture_up_to(const WalIndexHeader& now) {
+    follow_first_commit(now.salt, now.max_frame);
     Result<CaptureDecision> decision = decide(now);
     if (!decision) {
         if (decision.error().code == Errc::busy) return false;

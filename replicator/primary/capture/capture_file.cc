@@ -54,8 +54,16 @@ void Capturer::State::recall_written_pages(LogReader& reader, Lsn last) {
     }
 }
 
+// The first commit may give an empty WAL new salts, as a restart does. But the pin allows no
+// restart before that commit is captured, so the file is still as it was seen.
+void Capturer::State::follow_first_commit(const WalSalt& salt, uint32_t frame_count) {
+    if (file_seen && file_seen->wal.frames == 0 && frame_count > 0 && pin.held())
+        file_seen->wal = {salt, frame_count, 0};
+}
+
 void Capturer::State::see_file() {
     const std::optional<WalExtent> now = wal_extent();
+    if (now) follow_first_commit(now->salt, now->frames);
     if (!now || (file_seen && file_seen->wal.same_checkpoint(*now))) return;
     file_seen.reset();
     if (!file_is_as_of(*now)) return;
@@ -118,6 +126,7 @@ FileChange Capturer::State::check_file(bool in_use) {
     const int64_t checked_ns = file_clock_ns();
     const std::optional<WalExtent> end = wal_extent();
     if (!end) return file_change;
+    follow_first_commit(end->salt, end->frames);
     const FileChange found = compare_file();
     if (found == FileChange::restored) {
         const bool is_joined =

@@ -59,6 +59,7 @@ Status Capturer::State::take_pin_again() {
     Status taken = pin.take();
     if (!taken && taken.error().code == Errc::busy) return ok_status();
     TANIST_TRY(std::move(taken));
+    if (file_seen && file_seen->wal.frames == 0) file_seen.reset();  // see follow_first_commit()
     // Commits made without the pin are safe from now on. look() finds out whether all are there.
     caught_up = false;
     return look();

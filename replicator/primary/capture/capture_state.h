@@ -88,6 +88,7 @@ struct Capturer::State {
     FileChange compare_file();
     void rule_out_checkpoint(const CleanStop& stop);
     void recall_written_pages(LogReader& reader, Lsn last);
+    void follow_first_commit(const WalSalt& salt, uint32_t frame_count);
     void see_file();
     void record_change(FileChange change, const WalExtent& at);
     void resume_from_change();

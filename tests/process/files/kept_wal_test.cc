@@ -42,14 +42,31 @@ std::jthread wake_engine_when_asked(const Cluster& cluster) {
     });
 }
 
-// The engine holds no lock but the one that keeps a WAL, and waits.
+// The engine holds no lock but the one that keeps a WAL, and waits. A sync may wake it just before
+// the signal, so the state is checked again.
 void freeze_engine_at_rest(const Cluster& cluster) {
     auto control = Control::open(Layout(cluster.primary()).control(), false, false);
-    REQUIRE(eventually([&] {
+    const auto sleeps_at_rest = [&] {
         return (*control)->at_rest &&
                (*control)->wake_mode == static_cast<uint32_t>(WakeMode::asleep);
+    };
+    REQUIRE(eventually([&] {
+        if (!sleeps_at_rest()) return false;
+        cluster.freeze_engine();
+        if (sleeps_at_rest()) return true;
+        cluster.signal_engine(SIGCONT);
+        return false;
     }));
-    cluster.signal_engine(SIGSTOP);
+}
+
+// The replica is deleted, so that a sync reads the file.
+void freeze_engine_in_sync(const Cluster& cluster) {
+    REQUIRE(cluster.replica_answers("SELECT x FROM t", "replaced"));
+    REQUIRE(is_one_file(cluster.primary()));
+    std::filesystem::remove(cluster.replica());
+    auto control = Control::open(Layout(cluster.primary()).control(), false, false);
+    REQUIRE(eventually([&] { return !(*control)->at_rest; }));
+    cluster.freeze_engine();
 }
 
 }  // namespace
@@ -60,6 +77,19 @@ TEST_CASE("file: a restore is whole although the engine has slept through the co
         Cluster cluster;
         back_up_and_go_on(cluster);
         freeze_engine_at_rest(cluster);
+        stock(cluster.primary(), "INSERT INTO u VALUES('later')");
+        restore_backup(cluster, command);
+        cluster.signal_engine(SIGCONT);
+        CHECK(cluster.replica_answers(kShowBoth, "restored"));
+    }
+}
+
+TEST_CASE("file: a restore is whole although a sync had the file open") {
+    for (const std::string& command : kRestores) {
+        CAPTURE(command);
+        Cluster cluster;
+        back_up_and_go_on(cluster);
+        freeze_engine_in_sync(cluster);
         stock(cluster.primary(), "INSERT INTO u VALUES('later')");
         restore_backup(cluster, command);
         cluster.signal_engine(SIGCONT);
