@@ -247,15 +247,15 @@ Status SqliteHandle::lock(int first, int count, bool exclusive) {
     const int rc = db_file_->pMethods->xShmLock(db_file_, first, count, flags);
     if (rc != SQLITE_OK) return error_of(rc, path_ + ": lock slot " + std::to_string(first));
     const uint32_t mask = ((1u << count) - 1) << first;
-    (exclusive ? held_exclusive_ : held_shared_) |= mask;
+    exclusive ? held_exclusive_ |= mask : held_shared_ |= mask;
     return ok_status();
 }
 
 void SqliteHandle::unlock(int first, int count, bool exclusive) {
     const int flags = SQLITE_SHM_UNLOCK | (exclusive ? SQLITE_SHM_EXCLUSIVE : SQLITE_SHM_SHARED);
-    db_file_->pMethods->xShmLock(db_file_, first, count, flags);
     const uint32_t mask = ((1u << count) - 1) << first;
-    (exclusive ? held_exclusive_ : held_shared_) &= ~mask;
+    exclusive ? held_exclusive_ &= ~mask : held_shared_ &= ~mask;
+    db_file_->pMethods->xShmLock(db_file_, first, count, flags);
 }
 
 void SqliteHandle::barrier() { db_file_->pMethods->xShmBarrier(db_file_); }

@@ -10,6 +10,7 @@
 // Thread rule: one thread at a time. The destructor releases all locks that are still held.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <string>
 
@@ -60,8 +61,8 @@ class SqliteHandle {
     bool take_cut();
 
     // Treats slots that `owner` holds exclusively as free on this handle, so that a checkpoint here
-    // can run under those locks. `owner` must belong to the same thread and database, and outlive
-    // this handle.
+    // can run under those locks. `owner` must belong to the same database, and outlive this handle.
+    // During a checkpoint, another thread may unlock slots of `owner` that it does not need.
     void share_exclusive_locks_of(const SqliteHandle& owner);
 
     // Locks slots first..first+count-1. busy: another connection has one.
@@ -102,7 +103,7 @@ class SqliteHandle {
     std::string path_;
     std::string switched_from_;
     uint32_t held_shared_ = 0;
-    uint32_t held_exclusive_ = 0;
+    std::atomic<uint32_t> held_exclusive_ = 0;
     std::unique_ptr<SharedLocks> shared_locks_;
 };
 

@@ -13,8 +13,12 @@
 //
 // Usually the engine then finds the WAL written back whole, and restarts it within microseconds. A
 // writer that never pauses also commits during the engine's fsyncs. That writer waits once for the
-// small rest, as it would for a checkpoint of its own.
+// small rest, as it would for a checkpoint of its own. Readers wait with it, so that wait has a
+// limit that does not depend on the disk.
 #include <algorithm>
+#include <future>
+#include <system_error>
+#include <thread>
 
 #include "replicator/os/file.h"
 #include "replicator/os/layout.h"
@@ -73,6 +77,31 @@ class ReaderSlots {
             Result<bool> taken = take();
             if (!taken || *taken || boot_now() >= deadline) return taken;
         }
+    }
+
+    // Runs a checkpoint up to `frame`. If that takes longer than `limit`, another thread releases
+    // the slots, and the answer is false. The marks are set first, as the checkpoint would set
+    // them, so that it needs none of the slots.
+    Result<bool> hold_for(Nanos limit, volatile void* index, uint32_t frame,
+                          const std::function<Result<bool>()>& checkpoint) {
+        for (int mark = 1; mark < kReadMarks; ++mark)
+            if (mark != pin_slot_)
+                store_read_mark(index, mark, mark == 1 ? frame : kReadMarkNotUsed);
+        std::jthread timer;
+        std::promise<void> ended;
+        try {
+            timer = std::jthread([&, end = ended.get_future()] {
+                if (end.wait_for(limit) == std::future_status::ready) return;
+                below_.release();
+                above_.release();
+            });
+        } catch (const std::system_error&) {
+            return false;
+        }
+        Result<bool> done = checkpoint();
+        ended.set_value();
+        timer.join();
+        return done && !below_.held() ? Result<bool>(false) : done;
     }
 
   private:
@@ -197,7 +226,6 @@ Result<bool> Capturer::State::restart(Nanos patience) {
     // If the file has another program's WAL, its frames would be written back as ours.
     Result<bool> ready = wal_file_is_known();
     if (!ready || !*ready) return ready;
-    write_back_is_timed = false;
     ready = write_back_all();
     if (!ready) return ready;
     if (!*ready) wal_file_is_too_long = false;  // a cut file would be as long again at once
@@ -249,10 +277,7 @@ Result<bool> Capturer::State::write_back(uint32_t target) {
     Result<SqliteHandle::Checkpointed> done = checkpoints.checkpoint_passive();
     if (!done && done.error().code != Errc::busy) return std::move(done).error();
     const uint32_t after = read_checkpoint_info(index).backfilled;
-    if (after > before) {  // otherwise nothing was synced
-        write_back_took = boot_now() - begun;
-        write_back_is_timed = true;
-    }
+    if (after > before) write_back_took = boot_now() - begun;  // otherwise nothing was synced
     return after >= target;
 }
 
@@ -270,15 +295,16 @@ Result<bool> Capturer::State::restart_between_transactions(bool cut, Nanos patie
     if (!locked) return locked;
     if (!*locked && spare) return false;
     TANIST_TRY(look_until_caught_up());
-    const bool is_written_back = read_checkpoint_info(index).backfilled >= known.wal.frame;
     // Writers that never pause keep the disk busy, and may add most of the bound until the next
     // try.
     const Nanos bearable =
         wal_bytes() <= options.wal_bytes_max / 2 ? kQuickWriteBack : kSlowWriteBack;
-    const bool may_be_slow = !write_back_is_timed || (write_back_took > bearable && spare);
-    if (!is_written_back && may_be_slow) return false;
-    locked = write_back(known.wal.frame);  // what writers added during the write-back
-    if (!locked || !*locked) return locked;
+    if (const uint32_t end = known.wal.frame; read_checkpoint_info(index).backfilled < end) {
+        if (write_back_took > bearable && spare) return false;
+        // Writers have added these frames during the write-back.
+        locked = readers.hold_for(bearable, index, end, [&] { return write_back(end); });
+        if (!locked || !*locked) return locked;
+    }
     EngineWrites told(control);
     SlotLock write(handle);
     locked = write.take_before(boot_now() + kLockPatience, kLockWrite, 1);

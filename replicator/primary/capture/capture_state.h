@@ -253,7 +253,6 @@ struct Capturer::State {
     Instant restartable_since;
     // Duration of the last write-back. The initial value counts as neither quick nor slow.
     Nanos write_back_took = std::chrono::milliseconds(50);
-    bool write_back_is_timed = false;  // in this attempt at a restart; a disk may turn slow
     Instant restart_not_before;
     Nanos restart_backoff{0};
     Instant mark_not_before;

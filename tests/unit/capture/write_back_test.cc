@@ -69,17 +69,31 @@ TEST_CASE("write_back: the application reads and writes meanwhile, without a bus
     CHECK(p.count(RecordKind::gap) == 1);
 }
 
-TEST_CASE("write_back: readers never wait for a disk whose speed is not known") {
+TEST_CASE("write_back: readers and writers go on if the disk stalls in the last pass") {
     SlowDisk p;
     Stock app(p.path);
-    app.run("PRAGMA wal_autocheckpoint=0");
+    app.run("PRAGMA busy_timeout=0; PRAGMA wal_autocheckpoint=0");
     for (int k = 0; k < 20; ++k) app.run("INSERT INTO t VALUES(NULL, zeroblob(3000))");
     app.run("PRAGMA wal_checkpoint");
     (void)p.poll();
+    int rc = -1;
     before_read_slots = [&] { app.run("INSERT INTO t VALUES(NULL, 1)"); };
-    during_checkpoint = [] { FAIL("it writes back while it holds the read slots"); };
+    during_checkpoint = [&] { rc = app.try_run("INSERT INTO t SELECT NULL, count(*) FROM t"); };
     p.maintain();
-    CHECK(before_read_slots == nullptr);
+    CHECK(rc == SQLITE_OK);
+    CHECK(app.number("SELECT count(*) FROM t") == 22);
+}
+
+// A writer syncs its frames before it shows them, and the file watch does not fire again then.
+TEST_CASE("capture: frames that are written and not yet visible make the engine look again soon") {
+    SlowDisk p;
+    Stock app(p.path);
+    app.run("INSERT INTO t VALUES(NULL, 1)");
+    (void)p.poll();
+    CHECK_FALSE(p.capturer->commit_has_begun());
+    app.run("BEGIN; INSERT INTO t VALUES(NULL, 2)");
+    REQUIRE(sqlite3_db_cacheflush(app.db()) == SQLITE_OK);
+    CHECK(p.capturer->commit_has_begun());
 }
 
 }  // namespace
