@@ -370,8 +370,9 @@ void DatabaseFile::has_closed(const char* vfs_beneath) {
     if (!active || !control || role() != Role::primary || own_process() != opened_by) return;
     if (!control.nobody_present()) return;
     const uint32_t mine = control->last_closes.fetch_add(1, std::memory_order_seq_cst) + 1;
+    engine_started_ns = {};  // there is no later chance to start one
     if (ensure_engine()) return await_last_close(control, mine, kClosePatience);
-    // After a failover a voter needs its WAL. With a gap it would have to save the whole database.
+    // With a gap, a voter would have to save the whole database after a failover.
     if (!elects) remove_wal(*this, vfs_beneath);
 }
 

@@ -29,6 +29,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/local/ship_lock.h"
+#include "replicator/primary/last_close.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_api.h"
@@ -381,6 +382,15 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
     return start_when_disk_allows(linked_sqlite(), options, false, stop_fd);
 }
 
+int end_without_engine(const Layout& layout, const Settings& settings) {
+    if (!has_voters(layout) || layout.is_group()) return kExitDone;
+    if (const Status closed = finish_last_close(linked_sqlite(), layout, settings); !closed) {
+        note(NoteLevel::warning, "the WAL stays; start tanistd before you copy or restore the file",
+             {{"database", layout.db}, {"reason", closed.error().message}});
+    }
+    return kExitDone;
+}
+
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
                int stop_fd, std::optional<WaiterLock> place) {
     // A replica takes the patterns of its primary.
@@ -398,8 +408,10 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
     Result<std::unique_ptr<Node>> node = arguments.engine ? start_in_turn(layout, options, stop_fd)
                                                           : start_service(layout, options, stop_fd);
     if (!node) return fail(node.error());
-    if (*node == nullptr) return kExitDone;
+    // A program that closes from now on finds nobody in line, and starts another process.
     place.reset();
+    if (*node == nullptr)
+        return arguments.engine ? end_without_engine(layout, settings) : kExitDone;
     Result<std::unique_ptr<HttpServer>> http = serve_http(layout, settings);
     if (!http) return fail(http.error());
     const std::string endpoints = plain_text((*node)->endpoints());
