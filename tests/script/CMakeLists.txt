@@ -17,7 +17,7 @@ if(TARGET manual)
   script_test(install)
   script_test(readme)
   script_test(demoted_open)
-  foreach(name page terminal package portable upgrade witness)
+  foreach(name neighbours page terminal package portable upgrade witness)
     script_test(${name})
   endforeach()
   set_tests_properties(script_portable script_upgrade PROPERTIES TIMEOUT 3600)  # compile everything again
