@@ -1,6 +1,7 @@
 #include "extension/pragmas.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "extension/database_file.h"
 #include "extension/host.h"
@@ -29,6 +30,22 @@ int answer(char** words, int rc, const std::string& text) {
 // as it does if a mode cannot change. A replicated database must stay in WAL mode and share its
 // locks with the engine. So programs that set other modes at each open go on. Requires: a value.
 void make_question(char* value) { *value = '?'; }
+
+// Once page 1 exists, SQLite ignores page_size and auto_vacuum without a word. A new database has
+// that page only because it is replicated.
+void report_if_ignored(DatabaseFile& file, const char* name, const char* value) {
+    constexpr int kNewPageBytes = 4096;
+    const bool changes = same(name, "page_size")
+                             ? std::atoi(value) != kNewPageBytes
+                             : same(name, "auto_vacuum") && !same(value, "none") && *value != '0';
+    if (!changes || file.in_group() || file.gate.region() == nullptr) return;
+    const Result<FileStat> found = stat_path(file.opened_as);
+    const std::optional<WalIndexHeader> wal = read_wal_index_header(file.gate.region());
+    if (!found || found->bytes != kNewPageBytes || !wal || wal->max_frame != 0) return;
+    log_line(file, std::string("PRAGMA ") + name + " has no effect on " + file.opened_as +
+                       ", which is in WAL mode since it was opened; if you need it, create the "
+                       "database without the extension, and set it up afterwards");
+}
 
 bool covers(const CapturedPoint& point, const WalIndexHeader& header) {
     if (point.change != header.change) return false;
@@ -168,6 +185,7 @@ int run_pragma(DatabaseFile& file, char** words) {
     if (same(name, "tanist_primary")) return answer(words, SQLITE_OK, primary_text(file));
     if (same(name, "tanist_status")) return answer(words, SQLITE_OK, status_text(file));
     if (value == nullptr) return SQLITE_NOTFOUND;
+    report_if_ignored(file, name, value);
     if (same(name, "locking_mode") && same(value, "exclusive")) make_question(words[2]);
     if (same(name, "journal_mode")) {
         if (*value == 0) return answer(words, SQLITE_OK, "wal");  // SQLite would take "" for DELETE

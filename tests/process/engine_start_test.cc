@@ -151,3 +151,12 @@ TEST_CASE("engine: what the extension tells the operator is in its log and in th
     CHECK(cluster.engine_log().find("/nowhere/tanistd") != std::string::npos);
     CHECK(cluster.status_of("app.db").find("/nowhere/tanistd") != std::string::npos);
 }
+
+TEST_CASE("engine: the status says that a new database has ignored its page size") {
+    const SyncCluster cluster;
+    App app(cluster.uri());
+    REQUIRE(app.run("PRAGMA page_size=4096; PRAGMA auto_vacuum=NONE") == SQLITE_OK);
+    CHECK(cluster.status_of("app.db").find("has no effect") == std::string::npos);
+    REQUIRE(app.run("PRAGMA page_size=8192") == SQLITE_OK);
+    CHECK(cluster.status_of("app.db").find("page_size has no effect") != std::string::npos);
+}
