@@ -420,7 +420,7 @@ CommitWait::End CommitWait::await_grant(DatabaseFile& file, Instant deadline) {
         }
         if (logged &&
             (!local || control->durable_lsn.load(std::memory_order_acquire) >= lsn_.value) &&
-            met(control, rule, lsn_)) {
+            met(file, rule, lsn_)) {
             return decide_slot(control, PreparePhase::granted) ? End::confirmed : End::refused;
         }
         const Nanos left = deadline - boot_now();
@@ -494,7 +494,8 @@ std::optional<Lsn> CommitWait::lsn_of(const Control& control, Unconfirmed& commi
     return now.position.lsn;
 }
 
-bool CommitWait::met(const Control& control, AckRule rule, Lsn lsn) const {
+bool CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const {
+    const Control& control = file.control;
     const uint32_t replicas = control->peers.load(std::memory_order_acquire);
     // For `degrade`, the number of confirmations that a majority of the voters stored is enough.
     if (policy_.on_timeout == OnTimeout::degrade && voters_decide(control)) {
@@ -503,7 +504,7 @@ bool CommitWait::met(const Control& control, AckRule rule, Lsn lsn) const {
         rule.replicas = static_cast<uint16_t>(std::min(enough, replicas_needed(rule, replicas)));
         rule.majority = false;
     }
-    const AckPoints points = control.acks();
+    const AckPoints points = control.acks(file.name_in_group);
     return satisfied(rule, points.all(), replicas, lsn);
 }
 
@@ -542,7 +543,7 @@ bool CommitWait::await_rule(DatabaseFile& file) {
         const uint32_t tick = control->ack_tick.load(std::memory_order_seq_cst);
         // An old commit gets the log's present end as its LSN, which must not move with each look.
         commit.lsn = lsn_of(control, commit).value_or(Lsn(0));
-        const bool is_met = commit.lsn.value != 0 && met(control, policy_.rule, commit.lsn);
+        const bool is_met = commit.lsn.value != 0 && met(file, policy_.rule, commit.lsn);
         // An engine of a later epoch may answer for a file that has lost the commit.
         if (commit.question && control->epoch.load() != commit.epoch) return false;
         if (is_met) {

@@ -103,8 +103,8 @@ Result<std::string> position_text(DatabaseFile& file) {
         // A diverged replica hears of a new epoch while it still shows the old history.
         const uint64_t applied = file.control->applied_epoch.load();
         const Epoch epoch{applied != 0 ? applied : file.control->epoch.load()};
-        const Lsn lsn{file.in_group() ? file.control->group.shown_lsn.load()
-                                      : file.control->applied_lsn.load()};
+        const Lsn lsn = file.in_group() ? file.control.shown_by(file.name_in_group)
+                                        : Lsn(file.control->applied_lsn.load());
         if (file.has_left_group()) return Error{Errc::refused, file.why_replaced()};
         return to_string(Position{epoch, lsn});
     }

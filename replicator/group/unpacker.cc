@@ -41,7 +41,7 @@ Unpacker::~Unpacker() {
     ledger_.save();
 }
 
-Lsn Unpacker::catch_up(Lsn applied) {
+Lsn Unpacker::catch_up(Lsn applied, LateFiles& late) {
     if (long_work_.valid() && long_work_.wait_for(0s) == std::future_status::ready) end_long_work();
     round(applied, follows_ ? limits::kLargeFileBytes : UINT64_MAX);
     if (boot_now() >= close_due_) close_idle();
@@ -50,7 +50,15 @@ Lsn Unpacker::catch_up(Lsn applied) {
         ledger_.set_problem(".removed", delete_removed());
     }
     Lsn shown = backlog_shows_.value_or(seen_);
-    for (const auto& [name, behind] : behind_) shown = std::min(shown, behind.shown);
+    late = {.others = shown, .names = {}};
+    for (const auto& [name, behind] : behind_) {
+        shown = std::min(shown, behind.shown);
+        const bool stays = behind.is_long || behind.failing_since.ns != 0;
+        if (stays && late.names.size() < LateFiles::kNamesMax)
+            late.names.push_back(LateFiles::hash_of(name));
+        else
+            late.others = std::min(late.others, behind.shown);
+    }
     return shown;
 }
 

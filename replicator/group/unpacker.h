@@ -16,9 +16,9 @@ class Unpacker {
     Unpacker(const SqliteApi& api, const Layout& layout, Control& control, Nanos keep_removed);
     ~Unpacker();
 
-    // The pack is at `applied`. Returns the LSN that all files have reached. On a former primary
-    // the first call compares every file, so make it before the pack changes.
-    Lsn catch_up(Lsn applied);
+    // The pack is at `applied`. Returns the LSN that all files have reached, and fills `late`. On a
+    // former primary the first call compares every file, so make it before the pack changes.
+    Lsn catch_up(Lsn applied, LateFiles& late);
     Nanos until_due() const;  // then call catch_up() again
     // The same, but does long work at once. An error names a file that is not equal to the pack.
     Status finish(Lsn applied);

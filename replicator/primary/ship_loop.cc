@@ -496,7 +496,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Acknowledged& action) {
     const AckPoint point{action.received, action.durable, action.applied};
     const auto count = [&] {
         const Lsn was_durable = control_.acks().point[peer.slot].durable;
-        control_.set_ack(peer.slot, point);
+        control_.set_ack(peer.slot, point, action.late);
         control_.bump_acks(action.durable != was_durable);
         gathering_.confirmed(receipts_are_wanted() ? point.received : point.durable);
     };

@@ -41,7 +41,7 @@ std::array<uint64_t, 2> wal_inodes(const std::string& db) {
 }  // namespace
 
 Status ApplyLoop::open(std::string* sync_reason) {
-    shared_.control->group.shown_lsn.store(0);  // until the files are checked
+    shared_.control.set_shown(Lsn(0));  // until the files are checked
     if (shared_.staged_form.sealed()) {
         // Pages of a sync that was interrupted before encryption was switched on.
         Staging left(shared_.layout.base(), shared_.layout.db, shared_.staged_form);
@@ -273,12 +273,13 @@ void ApplyLoop::applied_to(const LogPoint& point) {
 void ApplyLoop::tell_applied() {
     ++tellings_;
     Lsn shown = applier_->applied().position.lsn;
+    LateFiles late;
     if (shared_.layout.is_group()) {
-        shown = unpacker_ ? unpacker_->catch_up(shown) : Lsn(0);
-        shared_.control->group.shown_lsn.store(shown.value);
+        shown = unpacker_ ? unpacker_->catch_up(shown, late) : Lsn(0);
+        shared_.control.set_shown(shown, late);
     }
     applied_to(applier_->applied());
-    shared_.to_net.put_quietly(receiver_event::Applied{shown});
+    shared_.to_net.put_quietly(receiver_event::Applied{shown, std::move(late)});
     if (boot_now() >= shared_.net_looks_at.load()) shared_.to_net.wake();
 }
 
@@ -407,7 +408,7 @@ void ApplyLoop::try_install() {
     Lsn durable{shared_.sync_durable_lsn.load()};
     if (durable < end_->end.lsn) return;
     unpacker_.reset();
-    shared_.control->group.shown_lsn.store(0);
+    shared_.control.set_shown(Lsn(0));
     shared_.installing.store(true);
     shared_.leave_database_version();
     auto installed = sink_->install(*sync_reader_, end_->end.lsn, intent_, applier_.get());

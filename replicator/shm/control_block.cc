@@ -75,6 +75,25 @@ void store_load_barrier(std::atomic<uint32_t>& word) {
 #endif
 }
 
+void write_late(ControlLateFiles& entry, const LateFiles& late) {
+    if (late.names.empty() && get(entry.count) == 0) return;
+    SequenceWriter writer(entry.sequence);
+    const size_t count = std::min(late.names.size(), LateFiles::kNamesMax);
+    put(entry.count, static_cast<uint32_t>(count));
+    put(entry.others, late.others.value);
+    for (size_t i = 0; i < count; ++i) put(entry.names[i], late.names[i]);
+}
+
+LateFiles read_late(const ControlLateFiles& entry) {
+    LateFiles late;
+    const auto read = [&] {
+        late.others = Lsn(get(entry.others));
+        late.names.resize(std::min<size_t>(get(entry.count), LateFiles::kNamesMax));
+        for (size_t i = 0; i < late.names.size(); ++i) late.names[i] = get(entry.names[i]);
+    };
+    return read_consistently(entry.sequence, read) ? late : LateFiles();
+}
+
 }  // namespace
 
 CapturedPoint Control::captured() const {
@@ -151,20 +170,33 @@ void Control::wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable) con
     block_->ack_waiters.fetch_sub(1, std::memory_order_seq_cst);
 }
 
-void Control::set_ack(size_t index, const AckPoint& point) {
+void Control::set_shown(Lsn all, const LateFiles& late) {
+    write_late(block_->group.late_here, late);
+    put(block_->group.shown_lsn, all.value);
+}
+
+Lsn Control::shown_by(std::string_view name) const {
+    return read_late(block_->group.late_here).shown_by(name, Lsn(get(block_->group.shown_lsn)));
+}
+
+void Control::set_ack(size_t index, const AckPoint& point, const LateFiles& late) {
+    if (index < ControlGroup::kLateSlots) write_late(block_->group.late_on[index], late);
     ControlAck& entry = block_->ack[index];
     put(entry.received_lsn, point.received.value);
     put(entry.durable_lsn, point.durable.value);
     put(entry.applied_lsn, point.applied.value);
 }
 
-AckPoints Control::acks() const {
+AckPoints Control::acks(std::string_view name) const {
     AckPoints points;
     points.count = std::min<uint32_t>(get(block_->acks), limits::kMembersMax);
     for (uint32_t i = 0; i < points.count; ++i) {
         const ControlAck& entry = block_->ack[i];
         points.point[i] = {Lsn{get(entry.received_lsn)}, Lsn{get(entry.durable_lsn)},
                            Lsn{get(entry.applied_lsn)}};
+        Lsn& applied = points.point[i].applied;
+        if (!name.empty() && i < ControlGroup::kLateSlots)
+            applied = read_late(block_->group.late_on[i]).shown_by(name, applied);
     }
     return points;
 }

@@ -24,6 +24,7 @@
 
 #include "replicator/base/ack_rule.h"
 #include "replicator/base/ids.h"
+#include "replicator/base/late_files.h"
 #include "replicator/base/limits.h"
 #include "replicator/base/peer_state.h"
 #include "replicator/base/result.h"
@@ -165,9 +166,18 @@ struct ControlArchive {
     std::atomic<uint8_t> failing[kArchiveTextBytes];
 };
 
+// A LateFiles, under a sequence word.
+struct ControlLateFiles {
+    std::atomic<uint32_t> sequence;
+    std::atomic<uint32_t> count;
+    std::atomic<uint64_t> others;
+    std::atomic<uint64_t> names[LateFiles::kNamesMax];
+};
+
 // Only for a group. See pack_request.h and group/packer.h.
 struct ControlGroup {
     static constexpr uint32_t kAnswers = 256;
+    static constexpr size_t kLateSlots = 16;  // the block has no room for one for each member
     alignas(64) std::atomic<uint32_t> writers_wait;  // 1 while the engine drains the databases
     std::atomic<uint32_t> files_lead;                // 1: Layout::follows() and behind() are absent
     std::atomic<uint32_t> name_changes;        // the packer adds 1 if a name may mean another file
@@ -178,6 +188,8 @@ struct ControlGroup {
     std::atomic<uint32_t> problems_unsaved;    // 1: Layout::problems() cannot be written
     std::atomic<uint64_t> answers[kAnswers];   // the rest of the ticket, and the LSN
     std::atomic<uint64_t> databases, pending, problems, found, renamed, removed;  // for status
+    ControlLateFiles late_here;            // replica: beside shown_lsn
+    ControlLateFiles late_on[kLateSlots];  // primary: beside the first entries of `ack`
 };
 
 // The subject of a problem or notice, for code that withdraws only its own.
@@ -451,8 +463,12 @@ class Control {
     // Waits until something that confirms a commit may have changed, or until the timeout.
     void wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable) const;
     // Requires: index < limits::kMembersMax. Does not bump.
-    void set_ack(size_t index, const AckPoint& point);  // engine
-    AckPoints acks() const;
+    void set_ack(size_t index, const AckPoint& point, const LateFiles& late = {});  // engine
+    // With the name of a group's database, `applied` is that of this database.
+    AckPoints acks(std::string_view name = {}) const;
+    // A group's replica: the LSN that all databases show, and that the database `name` shows.
+    void set_shown(Lsn all, const LateFiles& late = {});
+    Lsn shown_by(std::string_view name) const;
     // The captured commits that no replica has durably.
     AtRisk at_risk(Instant now) const;
     void set_commit_lsn(const WalMoment& moment, Lsn lsn);  // engine

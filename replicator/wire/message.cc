@@ -71,8 +71,22 @@ void transfer(auto& io, Is<Heartbeat> auto& m) {
     io.fields(m.sent_unix_ns, m.end, m.committed, m.log_bytes);
 }
 
+void transfer_rest(ByteWriter& out, const LateFiles& late) {
+    if (!late.names.empty()) out.fields(late.others);
+    for (const uint64_t name : late.names) out.fields(name);
+}
+
+void transfer_rest(ByteReader& in, LateFiles& late) {
+    const size_t words = in.left() / sizeof(uint64_t);
+    if (words < 2 || words > 1 + LateFiles::kNamesMax) return;  // bytes that are left are refused
+    in.fields(late.others);
+    late.names.resize(words - 1);
+    for (uint64_t& name : late.names) in.fields(name);
+}
+
 void transfer(auto& io, Is<Ack> auto& m) {
     io.fields(m.received, m.durable, m.applied, m.credit, m.echo_unix_ns);
+    transfer_rest(io, m.late);
 }
 
 void transfer(auto& io, Is<SyncBegin> auto& m) {

@@ -16,6 +16,7 @@
 #include "replicator/base/bytes.h"
 #include "replicator/base/ids.h"
 #include "replicator/base/keys.h"
+#include "replicator/base/late_files.h"
 #include "replicator/base/limits.h"
 #include "replicator/base/result.h"
 #include "replicator/os/clock.h"
@@ -91,6 +92,8 @@ struct Envelope {
     uint32_t body_hash = 0;  // low half of hash64 of the body; 0 when there is none
 };
 
+constexpr uint32_t kTakesLateFiles = 1;  // Hello::capabilities: the primary reads Ack::late
+
 struct Hello {
     uint16_t version_min = kWireVersion;
     uint16_t version_max = kWireVersion;
@@ -160,6 +163,7 @@ struct Ack {
     Lsn applied;
     uint64_t credit = 0;       // running total, as in Welcome
     int64_t echo_unix_ns = 0;  // from the newest heartbeat; 0: none yet
+    LateFiles late = {};       // only after kTakesLateFiles
 };
 
 struct NeedSync {

@@ -221,6 +221,21 @@ def a_replica_beyond_the_log_catches_up(lab):
 
 
 @case
+def a_locked_file_holds_up_no_commit_and_no_reader_of_another(lab):
+    create('a/locked.db')
+    create('a/free.db')
+    lab.cluster()
+    with lab.write_lock('b/locked.db'):
+        assert failure(lab.waiting('a/locked.db', 'applied:1', '500ms'), 'INSERT INTO t VALUES(1)')
+        insert(free := lab.waiting('a/free.db', 'applied:1'), 2)
+        assert values('b/free.db') == [2]
+        wait = "PRAGMA tanist_wait='%s'" % free.execute('PRAGMA tanist_position').fetchone()
+        assert not failure(lab.waiting('b/free.db', 'async'), wait)
+        assert failure(lab.waiting('b/locked.db', 'async', '100ms'), wait)
+    shows('b/locked.db', 1)
+
+
+@case
 def a_file_that_is_behind_is_never_called_applied(lab):
     create('a/x.db')
     lab.cluster()

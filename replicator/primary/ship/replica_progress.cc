@@ -49,6 +49,7 @@ struct ReplicaProgress::State {
     std::string reason;
     NodeKey node;
     Lsn received, durable, applied;
+    Lsn others_applied;  // LateFiles::others of the last acknowledgement
     uint64_t session = 0;
     // Cumulative since the session's start. Invariant: sent <= credit.
     uint64_t sent = 0;
@@ -147,6 +148,7 @@ void ReplicaProgress::State::connect() {
     emit(output::Connect{});
     Hello hello;
     if (self.is_group) hello.version_min = hello.version_max = kGroupWireVersion;
+    if (self.is_group) hello.capabilities = kTakesLateFiles;
     hello.cluster = self.cluster;
     hello.group = self.group;
     hello.node = self.node;
@@ -274,6 +276,7 @@ void ReplicaProgress::State::welcome(const Welcome& welcome) {
     received = welcome.end.lsn;
     durable = welcome.durable;
     applied = welcome.applied;
+    others_applied = {};
     late = (welcome.capabilities & kAppliesLate) != 0;
     refused = false;
     if (welcome.state == ReplicaState::empty) return start_sync("it is empty");
@@ -332,7 +335,9 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
     durable = later(ack.durable, durable);
     applied = later(ack.applied, applied);
     bool changed = received != was[0] || durable != was[1] || applied != was[2];
-    if (phase == Phase::streaming && std::max(received, applied) > log.end.position.lsn) {
+    changed |= std::exchange(others_applied, ack.late.others) != ack.late.others;
+    if (phase == Phase::streaming &&
+        std::max({received, applied, others_applied}) > log.end.position.lsn) {
         return fail("it acknowledged what was never sent", false);
     }
     // One file of a group that stays behind must not keep the replica from streaming.
@@ -345,7 +350,7 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
         changed = true;
     }
     if (changed && phase == Phase::streaming) {
-        emit(output::Acknowledged{received, durable, applied});
+        emit(output::Acknowledged{received, durable, applied, ack.late});
     }
 }
 

@@ -122,6 +122,7 @@ struct StopSync {};  // close the sync socket and the page source
 // Positions that count in ack rules. Emitted only while the histories are known to match.
 struct Acknowledged {
     Lsn received, durable, applied;
+    LateFiles late = {};
 };
 struct Report {
     PeerState state;

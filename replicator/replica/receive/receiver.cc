@@ -120,6 +120,7 @@ void Receiver::State::hello(const ev::Received& event, const Hello& hello) {
     session->id = event.envelope.session;
     session->link = event.from;
     session->epoch = event.envelope.epoch;
+    session->takes_late_files = (hello.capabilities & kTakesLateFiles) != 0;
     heard = now;
     process = static_cast<uint32_t>(session->id >> 32);
     second_since = {};
@@ -212,6 +213,7 @@ void Receiver::State::ack() {
     if (sync_has_log()) ack.durable = std::min(ack.durable, sync_begin.base.lsn);
     // Until the sync is installed, the database and the sync's log do not belong together.
     ack.applied = sync == SyncStep::none ? applied : Lsn(0);
+    if (sync == SyncStep::none && session->takes_late_files) ack.late = late_files;
     ack.credit = session->credit.granted();
     ack.echo_unix_ns = session->echo_unix_ns;
     send(session->link, session->id, epoch, ack);
@@ -315,9 +317,11 @@ void Receiver::State::on(const ev::Durable& event) {
 
 void Receiver::State::on(const ev::Applied& event) {
     applied = event.lsn;
+    late_files = event.late;
     if (sync != SyncStep::none) return;
     ack_after(last_ack);
-    if (open() && session->is_urgent && applied == received.position.lsn) ack();
+    const bool has_all = std::max(applied, late_files.others) == received.position.lsn;
+    if (open() && session->is_urgent && has_all) ack();
 }
 
 void Receiver::State::heartbeat(const Heartbeat& beat) {

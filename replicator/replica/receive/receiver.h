@@ -80,6 +80,7 @@ struct Durable {
 };
 struct Applied {
     Lsn lsn;
+    LateFiles late = {};
 };
 struct NeedsSync {
     std::string reason;

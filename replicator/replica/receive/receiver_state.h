@@ -34,9 +34,10 @@ struct Receiver::State {
     bool log_failed = false;  // until the next AppendAbandoned
     int abandons = 0;         // AppendAbandon not yet answered
     Lsn durable, applied;     // of the log that belongs to the database
-    bool whole = false;       // the database can be brought to that log's end
-    bool at_gap = false;      // a GAP comes next in this session
-    bool adopting = false;    // Adopt has not succeeded yet
+    LateFiles late_files;
+    bool whole = false;     // the database can be brought to that log's end
+    bool at_gap = false;    // a GAP comes next in this session
+    bool adopting = false;  // Adopt has not succeeded yet
     Lsn committed, committed_told, committed_here;
     SyncStep sync = SyncStep::none;
     SyncBegin sync_begin;

@@ -160,6 +160,7 @@ void Receiver::State::on(const ev::SyncLogKept&) {
     whole = true;
     reason.clear();
     // A file of a group may be behind its pack. LSN 1 ends the sync, and confirms no commit.
+    late_files = {};
     applied = self.is_group ? Lsn(1) : installed.position.lsn;
     durable = sync_durable;
     publish_settled(committed_here = Lsn(0));  // the earlier LSNs were of the earlier log

@@ -30,6 +30,7 @@ struct Session {
     uint64_t credit_told = 0;  // consumed() at the last ack
     int64_t echo_unix_ns = 0;
     RecordDeltas deltas;
+    bool takes_late_files = false;  // the primary does
     bool is_urgent = false;  // a commit may wait until the last records are received or applied
     bool receipt_wanted = false;  // of records whose Appended is still to come
     // Numbers of the newest sync that began, and of the newest one whose log was created.
