@@ -1,9 +1,9 @@
 #include "extension/status.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
 #include "extension/database_file.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/os/owner.h"
 #include "replicator/status/status.h"
 
@@ -25,12 +25,10 @@ std::vector<ReplicaRow> replica_rows(const DatabaseFile& file) {
 }
 
 std::string status_text(const DatabaseFile& file) {
-    using Json = nlohmann::ordered_json;
     const ActingAsOwner owner(file.layout.db);
     Json status = Json::parse(status_json(file.layout));
     status["last_error"] = file.last_error;
-    // A path need not be UTF-8.
-    return status.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return json_line(status);
 }
 
 }  // namespace tanist

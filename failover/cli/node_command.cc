@@ -2,7 +2,6 @@
 
 #include <functional>
 
-#include "replicator/base/text/json_text.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/members/setup.h"
 #include "replicator/peer/call.h"
@@ -47,11 +46,11 @@ Result<std::string> exchange(Call& call, const Options& ask, Nanos patience,
 }
 
 Result<Json> read_answer(const std::string& text) {
-    Json answer = parse_outside_json<Json>(text);
+    Json answer = parse_json(text);
     if (!answer.is_object()) {
         return corrupt("tanistd sent an invalid answer");
     }
-    if (answer.value("done", false)) return answer;
+    if (flag(answer, "done")) return answer;
     const std::string code = answer.value("code", "");
     return Error{code == "refused"       ? Errc::refused
                  : code == "unreachable" ? Errc::unreachable
@@ -114,7 +113,7 @@ Result<std::string> ask_there(Options ask, Nanos patience) {
                              "; does its tanistd run there, and is " + to_string(self->key()) +
                              " an operator's key on its list (tanist members list)?");
     if (!given) return given.error();
-    ask.ticket = text(parse_outside_json<Json>(given->json), "ticket");
+    ask.ticket = text(parse_json(given->json), "ticket");
     return exchange(call, ask, patience, is_gone);
 }
 
@@ -142,7 +141,7 @@ Result<Json> command_node(Options ask, Kind kind, Nanos patience, Json* whole) {
     ask.kind = kind;
     std::string answer = TANIST_TRY(is_node_address(ask.target) ? ask_there(ask, patience)
                                                                 : ask_here(ask, patience));
-    if (whole != nullptr) *whole = parse_outside_json<Json>(answer);
+    if (whole != nullptr) *whole = parse_json(answer);
     return read_answer(answer);
 }
 

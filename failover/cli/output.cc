@@ -9,13 +9,6 @@
 
 namespace tanist {
 
-std::string text(const Json& json, const char* key) {
-    const auto found = json.is_object() ? json.find(key) : json.end();
-    std::string value = found != json.end() && found->is_string() ? found->get<std::string>() : "";
-    std::replace(value.begin(), value.end(), '\n', ' ');
-    return value;
-}
-
 std::string coloured(const std::string& text) {
     constexpr int kRed = 31;
     constexpr int kGreen = 32;
@@ -49,8 +42,7 @@ void print_line(const std::string& text) {
 }
 
 void print_json(const Json& json) {
-    // Paths may hold bytes that are not UTF-8.
-    std::puts(printable(json.dump(-1, ' ', false, Json::error_handler_t::replace)).c_str());
+    std::puts(printable(json_line(json)).c_str());
     std::fflush(stdout);
 }
 

@@ -2,18 +2,13 @@
 #pragma once
 
 #include <cstdint>
-#include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
 #include "replicator/base/exit_code.h"
+#include "replicator/base/text/json_text.h"
 
 namespace tanist {
-
-using Json = nlohmann::ordered_json;
-
-// A text field of an answer, on one line; "" if it is absent.
-std::string text(const Json& json, const char* key);
 
 // Colours the status words that begin a line or a column. Only on a terminal, and not if NO_COLOR
 // is set.

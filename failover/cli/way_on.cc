@@ -139,10 +139,9 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
                                          : "the primary is fenced",
                        node, "unfence", "");
     }
-    const Json authority = failover.is_object() ? failover.value("authority", Json()) : Json();
-    const bool votes = authority.is_object() && authority.value("votes", false);
-    Json chosen =
-        choose_way(answering, missing, votes, votes && authority.value("would_elect", false));
+    const Json authority = at(failover, "authority");
+    const bool votes = flag(authority, "votes");
+    Json chosen = choose_way(answering, missing, votes, votes && flag(authority, "would_elect"));
     // A primary that does not listen cannot be asked.
     if (chosen.is_object() && !self.said.votes && missing.empty()) {
         chosen["why"] = "the primary is not heard; start it, or if it is lost";
@@ -152,7 +151,7 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
 
 // No command weakens the rule that the settings ask for.
 Json way_of_primary(const Json& status, const Asked& self) {
-    const Json rule = status.value("commit_rule", Json());
+    const Json& rule = at(status, "commit_rule");
     const Result<AckRule> ack = parse_ack_rule(text(rule, "ack"));
     if (!ack || !ack->waits() || text(rule, "on_timeout") == "degrade") return {};
     const Json& replicas = status["replicas"];
@@ -168,21 +167,20 @@ Json way_of_primary(const Json& status, const Asked& self) {
 }  // namespace
 
 Json find_way_on(const Layout& layout, const Json& status) {
-    const Json engine = status.value("engine", Json());
-    if (!engine.is_object() || !engine.value("answers", false)) return {};  // see `problem`
+    if (!flag(at(status, "engine"), "answers")) return {};  // see `problem`
     const Result<Identity> identity = Identity::load(layout.identity());
     const Result<MemberList> keys = read_member_list(layout);
     if (!identity || !keys) return {};
     Asked self{own_name(layout, identity->key()), keys->may_lead(identity->key()), {}};
     read_status(status.dump(), Epoch{}, self.said);
-    const Json failover = status.value("failover", Json());
+    const Json& failover = at(status, "failover");
     if (self.said.open) return way_of_primary(status, self);
     const Result<NodeFile> node = read_node_file(layout.node());
     if (node && node->behind) return way_without_primary(layout, failover, *keys, self);
     if (self.said.role == "fenced") return way("the primary is fenced", self, "unfence", "");
     const std::string waiting = to_string(ReplicaCondition{ReplicaCondition::Link::waiting});
     const bool leaderless = self.said.votes
-                                ? failover.value("leaderless", false)
+                                ? flag(failover, "leaderless")
                                 : text(status, "state") == waiting && !has_voters(layout);
     return leaderless ? way_without_primary(layout, failover, *keys, self) : Json();
 }

@@ -10,7 +10,6 @@
 namespace tanist {
 namespace {
 
-using Json = nlohmann::ordered_json;
 using Swapped = std::optional<std::string>;
 constexpr uint64_t kCredentialBytesMax = 1u << 20;
 constexpr Nanos kLoginPatience = std::chrono::seconds(3);  // etcd hashes a password slowly
@@ -40,11 +39,11 @@ struct JsonReply {
 
 Result<JsonReply> send_json(HttpClient& http, ClientRequest request, const TlsFiles& tls,
                             const Json& body) {
-    const std::string sent = body.dump(-1, ' ', false, Json::error_handler_t::replace);
+    const std::string sent = json_line(body);
     if (!body.is_null()) request.body = view_of(sent);
     const ClientReply reply = TANIST_TRY(http.send(request, tls, nullptr));
     const std::string got(reply.body.begin(), reply.body.end());
-    Json parsed = parse_outside_json<Json>(got);
+    Json parsed = parse_json(got);
     if (!parsed.is_object()) parsed = {{"message", got.substr(0, got.find('\n'))}};
     return JsonReply{reply.status, std::move(parsed)};
 }

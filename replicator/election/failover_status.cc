@@ -1,12 +1,11 @@
 #include "replicator/election/failover_status.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
+
+#include "replicator/base/text/json_text.h"
 
 namespace tanist {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 const char* to_string(failover::GateState state) {
     switch (state) {
@@ -229,11 +228,11 @@ std::string failover_status(const FailoverFacts& facts,
         {"voters", voters_json(facts, heard_at)},
         {"authority", authority_json(facts)},
         {"refusals", refusals}};
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return json_line(json);
 }
 
 std::string founding_status(const std::string& problem) {
-    return Json{{"problem", problem}}.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return json_line(Json{{"problem", problem}});
 }
 
 }  // namespace tanist

@@ -2,7 +2,6 @@
 
 #include "replicator/base/peer_state.h"
 #include "replicator/config/settings.h"
-#include "replicator/status/fields.h"
 
 namespace tanist {
 namespace {
@@ -11,6 +10,7 @@ constexpr double kHeardLately = 5;  // seconds
 
 // CMake makes a string literal of page.html.
 constexpr const char* kPage =
+#include "replicator/base/text/json_text.h"
 #include "replicator/http/page.inc"
     ;
 
@@ -83,7 +83,7 @@ Json without_ids(Json status) {
 
 HttpAnswer answer_http(const std::string& path, const std::optional<std::string>& lag,
                        const std::string& status_text) {
-    const Json status = Json::parse(status_text, nullptr, false);
+    const Json status = parse_json(status_text);
     if (!status.is_object()) return verdict("no status");
     if (path == "/metrics") {
         return {200, "text/plain; version=0.0.4; charset=utf-8", metrics_text(status_text)};
@@ -99,7 +99,7 @@ HttpAnswer answer_http(const std::string& path, const std::optional<std::string>
 
 HttpAnswer answer_overview(const std::string& status_text, const std::string& members_text,
                            const StatusHistory& history, Instant now) {
-    const Json status = Json::parse(status_text, nullptr, false);
+    const Json status = parse_json(status_text);
     if (!status.is_object()) return verdict("no status");
     const auto ago = [&](Instant when) {
         return std::chrono::duration<double>(now - when).count();
@@ -110,7 +110,7 @@ HttpAnswer answer_overview(const std::string& status_text, const std::string& me
               {"members", Json::array()},
               {"samples", Json::array()},
               {"changes", Json::array()}};
-    const Json members = Json::parse(members_text, nullptr, false);
+    const Json members = parse_json(members_text);
     for (const Json& member : at(members, "members")) {
         json["members"].push_back({{"name", text(member, "name")},
                                    {"endpoint", text(member, "endpoint")},

@@ -1,5 +1,5 @@
+#include "replicator/base/text/json_text.h"
 #include "replicator/http/answers.h"
-#include "replicator/status/fields.h"
 
 namespace tanist {
 namespace {
@@ -17,11 +17,6 @@ std::string escaped(const std::string& label) {
     return out;
 }
 
-double number(const Json& value) {
-    if (value.is_boolean()) return value.get<bool>() ? 1 : 0;
-    return value.get<double>();
-}
-
 // Writes metric families in order. An absent or null value is left out instead of written as zero,
 // because an unknown value must not look healthy.
 class Exposition {
@@ -30,11 +25,14 @@ class Exposition {
         name_ = "tanist_" + name;
         head_ = "# HELP " + name_ + " " + help + "\n# TYPE " + name_ + " " + type + "\n";
     }
-    void sample(const Json& value, const std::string& label = "", const std::string& is = "") {
+    void sample(const Json& value, const std::string& label = "", const Json& is = {}) {
         if (!value.is_number() && !value.is_boolean()) return;
         text_ += std::exchange(head_, "") + name_;
-        if (!label.empty()) text_ += "{" + label + "=\"" + escaped(is) + "\"}";
-        text_ += " " + Json(number(value)).dump() + "\n";
+        if (!label.empty())
+            text_ += "{" + label + "=\"" + escaped(is.is_string() ? is : "") + "\"}";
+        text_ += " " +
+                 Json(value.is_boolean() ? double(value == true) : value.get<double>()).dump() +
+                 "\n";
     }
     void gauge(const std::string& name, const char* help, const Json& value) {
         family(name, "gauge", help);
@@ -54,7 +52,7 @@ class Exposition {
 
 void add_node(Exposition& out, const Json& status) {
     out.family("role", "gauge", "1 for the role that this node has");
-    out.sample(true, "role", text(status, "role"));
+    out.sample(true, "role", at(status, "role"));
     out.gauge("epoch", "highest epoch that this node knows", at(status, "epoch"));
     out.gauge("daemon_alive", "1 while the engine or the replica's daemon runs and answers",
               at(at(status, "engine"), "answers"));
@@ -82,11 +80,11 @@ void add_databases(Exposition& out, const Json& all) {
     out.family("database_problem", "gauge", "1 while this database is not replicated");
     const Json& asked = at(all, "asked");
     for (const Json& one : at(all, "problems")) {
-        if (at(one, "name") != at(asked, "name")) out.sample(true, "name", text(one, "name"));
+        if (at(one, "name") != at(asked, "name")) out.sample(true, "name", at(one, "name"));
     }
-    if (asked.is_object()) out.sample(!text(asked, "problem").empty(), "name", text(asked, "name"));
+    if (asked.is_object()) out.sample(!text(asked, "problem").empty(), "name", at(asked, "name"));
     out.family("database_bytes", "gauge", "size of the database that ?database= names");
-    out.sample(at(asked, "bytes"), "name", text(asked, "name"));
+    out.sample(at(asked, "bytes"), "name", at(asked, "name"));
 }
 
 void add_primary(Exposition& out, const Json& status) {
@@ -156,15 +154,14 @@ void add_peers(Exposition& out, const Json& replicas) {
     out.family("replica_connected", "gauge", "1 while the replica streams or syncs");
     for (const Json& replica : replicas) {
         const Json& state = at(replica, "state");
-        out.sample(state == "streaming" || state == "syncing", "replica",
-                   text(replica, "endpoint"));
+        out.sample(state == "streaming" || state == "syncing", "replica", at(replica, "endpoint"));
     }
     for (const Family& family : kFamilies) {
         out.family(family.name, "gauge", family.help);
         for (const Json& replica : replicas) {
             const Json& value = at(replica, family.member);
             out.sample(family.of_lag != nullptr ? at(value, family.of_lag) : value, "replica",
-                       text(replica, "endpoint"));
+                       at(replica, "endpoint"));
         }
     }
 }
@@ -195,7 +192,7 @@ void add_replica(Exposition& out, const Json& status) {
 }  // namespace
 
 std::string metrics_text(const std::string& status_text) {
-    const Json status = Json::parse(status_text, nullptr, false);
+    const Json status = parse_json(status_text);
     Exposition out;
     if (!status.is_object()) return "";
     add_node(out, status);

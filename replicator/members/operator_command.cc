@@ -1,7 +1,6 @@
 #include "replicator/members/operator_command.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
 #include "replicator/base/text/json_text.h"
 #include "replicator/members/node_address.h"
@@ -9,7 +8,6 @@
 namespace tanist {
 namespace {
 
-using Json = nlohmann::ordered_json;
 using Kind = OperatorCommand::Kind;
 
 constexpr size_t kTextBytesMax = 512;  // the longest text is an address
@@ -115,7 +113,7 @@ bool is_about_members(Kind kind) {
 }
 
 Result<OperatorCommand> parse_operator_command(std::string_view text) {
-    const Json json = parse_outside_json<Json>(text);
+    const Json json = parse_json(text);
     if (!json.is_object()) return invalid_command("it is no JSON object");
     if (!json.contains("command")) return invalid_command("it has no name");
     OperatorCommand command;
@@ -131,7 +129,7 @@ std::string operator_command_json(const OperatorCommand& command) {
     for (const auto& field : kFlags) {
         if (command.*field.at) json[field.name] = true;
     }
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return json_line(json);
 }
 
 std::string Tickets::give(const NodeKey& to, const Number& random, Instant now) {

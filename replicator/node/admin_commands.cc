@@ -11,10 +11,6 @@ namespace {
 
 constexpr Nanos kAdminWait = std::chrono::seconds(10);
 
-std::string dump(const Json& json) {
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
-}
-
 std::string name_of(const MemberList& list, const NodeKey& key) {
     const Member* node = list.node_of(key);
     return "operator " + (node == nullptr ? "?" : node->name) + ", key " + to_string(key);
@@ -83,7 +79,7 @@ void AdminCommands::send_replies(Link& link, Mailbox<Reply>& replies) {
 }
 
 node_order::Answer AdminCommands::answer_by(const Replies& replies, LinkId to, uint64_t session) {
-    return [=](const Json& json) { replies->put({to, session, CommandResult{dump(json)}}); };
+    return [=](const Json& json) { replies->put({to, session, CommandResult{json_line(json)}}); };
 }
 
 // Commands about members only change files, so the node thread need not wait for them.

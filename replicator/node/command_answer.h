@@ -1,16 +1,14 @@
 // The JSON answers to operators' commands, and their entries in the audit log.
 #pragma once
 
-#include <nlohmann/json.hpp>
 #include <string>
 
 #include "replicator/base/result.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/members/operator_command.h"
 
 namespace tanist {
-
-using Json = nlohmann::ordered_json;
 
 Json success();
 Json success(bool already);  // true: nothing was to be done

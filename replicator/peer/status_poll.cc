@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <nlohmann/json.hpp>
 
 #include "replicator/base/peer_state.h"
 #include "replicator/base/text/json_text.h"
@@ -14,24 +13,10 @@
 namespace tanist {
 namespace {
 
-using Json = nlohmann::ordered_json;
 using namespace std::chrono_literals;
 
 // A promise lasts seconds. A larger number is not a valid answer.
 constexpr double kWithholdsSecondsMax = 86'400;
-
-std::string text(const Json& json, const char* key) {
-    auto at = json.find(key);
-    return at != json.end() && at->is_string() ? at->get<std::string>() : "";
-}
-bool flag(const Json& json, const char* key) {
-    auto at = json.find(key);
-    return at != json.end() && at->is_boolean() && at->get<bool>();
-}
-uint64_t number(const Json& json, const char* key) {
-    auto at = json.find(key);
-    return at != json.end() && at->is_number_unsigned() ? at->get<uint64_t>() : 0;
-}
 
 // An answer may take this many times as long as the first byte.
 constexpr int kAnswerAfterGreetings = 8;
@@ -121,14 +106,14 @@ class Poll {
 }  // namespace
 
 void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
-    const Json json = parse_outside_json<Json>(status);
+    const Json json = parse_json(status);
     if (!json.is_object()) return;
     into.reached = true;
     into.cluster = text(json, "cluster");
     into.group = text(json, "group");
     into.role = text(json, "role");
     into.epoch = epoch;
-    const Json log = json.value("log", Json::object());
+    const Json& log = at(json, "log");
     // The epoch of the last record, not the highest epoch that the node has seen.
     const auto position = parse_position(text(json, "position"));
     into.log_end = {position ? position->epoch : Epoch(0), Lsn(number(log, "end"))};
@@ -137,8 +122,8 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     if (into.suspect) into.log_end = {};
     into.durable = Lsn(number(log, "durable"));
     into.applied = Lsn(number(json, "applied"));
-    into.late = json.value("late", Json()).is_object();
-    into.held = flag(json.value("late", Json()), "held");
+    into.late = at(json, "late").is_object();
+    into.held = flag(at(json, "late"), "held");
     const std::string state = text(json, "state");
     into.whole = into.role != "witness" &&
                  parse_replica_condition(state).data == ReplicaCondition::Data::whole;
@@ -146,11 +131,11 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.primary_end = Lsn(number(json, "primary_end"));
     if (const auto at = parse_position(text(json, "primary_synced"))) into.primary_synced = *at;
     into.key = text(json, "key");
-    const Json list = json.value("member_list", Json());
+    const Json& list = at(json, "member_list");
     into.list = {Epoch(number(list, "epoch")), number(list, "version")};
     into.members = text(list, "digest");
     into.database = text(json, "database");
-    const Json failover = json.value("failover", Json());
+    const Json& failover = at(json, "failover");
     into.votes = failover.is_object();
     if (!into.votes) return;
     into.elected = Epoch(number(failover, "epoch"));
@@ -159,13 +144,9 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.data_needed = number(failover, "data_needed");
     into.suspect = flag(failover, "suspect");
     into.lost_hard_state = flag(failover, "lost_ballot");
-    const Json withholds = failover.value("withholds_seconds", Json());
-    if (withholds.is_number()) {
-        const double seconds = withholds.get<double>();
-        into.withholds = seconds > 0 && seconds < kWithholdsSecondsMax
-                             ? Nanos(static_cast<int64_t>(seconds * 1e9))
-                             : Nanos(0);
-    }
+    const double seconds = real(failover, "withholds_seconds").value_or(0);
+    if (seconds > 0 && seconds < kWithholdsSecondsMax)
+        into.withholds = Nanos(static_cast<int64_t>(seconds * 1e9));
 }
 
 std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& settings,

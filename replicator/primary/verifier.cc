@@ -1,8 +1,8 @@
 #include "replicator/primary/verifier.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
+#include "replicator/base/text/json_text.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
@@ -11,7 +11,6 @@ namespace tanist {
 namespace {
 
 using namespace std::chrono_literals;
-using Json = nlohmann::ordered_json;
 
 // A replica applies nothing while it hashes a range.
 constexpr size_t kBytesTogether = 2u << 20;
@@ -38,7 +37,7 @@ void keep_result(const Layout& layout, const Json& report) {
                                     {"compared", replica["compared"]},
                                     {"differing_pages", replica["differing_pages"]}});
     }
-    const std::string text = kept.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+    const std::string text = json_line(kept) + "\n";
     if (Status written = replace_file(layout.verified(), view_of(text)); !written) {
         note(NoteLevel::warning, "the result of a comparison is not kept",
              {{"reason", written.error().message}});
@@ -335,7 +334,7 @@ std::string Verifier::report_of(const Work& work, Nanos took) const {
     }
     report["differing_pages"] = total;
     keep_result(layout_, report);
-    return report.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return json_line(report);
 }
 
 }  // namespace tanist

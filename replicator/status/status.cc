@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <nlohmann/json.hpp>
 #include <vector>
 
 #include "replicator/base/hash.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/primary_synced.h"
@@ -18,8 +18,6 @@
 
 namespace tanist {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 // The engine updates its heartbeat once a second, but a slow disk may delay it.
 constexpr int64_t kSilentAfterNs = 5'000'000'000;
@@ -34,11 +32,6 @@ double seconds_since(int64_t then_ns, Instant now) {
 // Null if `then_ns` is not set.
 Json seconds_ago(int64_t then_ns, Instant now) {
     return then_ns == 0 ? Json() : Json(seconds_since(then_ns, now));
-}
-
-// A path may have bytes that are not UTF-8.
-std::string one_line_text(const Json& json) {
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
 Json lag(uint64_t end, uint64_t reached, uint64_t bytes, uint64_t ns) {
@@ -96,7 +89,7 @@ Json verified_json(const Layout& layout) {
     constexpr uint64_t kBytesMax = 64 << 10;
     const Result<Bytes> text = read_file(layout.verified(), kBytesMax);
     if (!text) return {};
-    Json json = Json::parse(text->begin(), text->end(), nullptr, false);
+    Json json = parse_json(as_text(*text));
     if (!json.is_object() || !json["unix_ns"].is_number_integer()) return {};
     const int64_t age_ns = unix_now_ns() - json["unix_ns"].get<int64_t>();
     json["seconds_ago"] = seconds(static_cast<uint64_t>(std::max<int64_t>(age_ns, 0)));
@@ -172,7 +165,7 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
 // writer gives the rule up. With automatic failover the voters store a smaller k.
 Json degraded_rule(const Control& control) {
     if (const uint32_t rule = control->degraded.load()) return to_string(unpack_ack_rule(rule));
-    Json failover = Json::parse(control.failover(), nullptr, false);
+    Json failover = parse_json(control.failover());
     if (!failover.is_object() || failover["gate"] != "open") return {};
     const Json policy = failover.value("policy", Json::object());
     const int wanted = policy.value("configured_k", 0);
@@ -417,7 +410,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (live && layout.is_group()) add_group(json, control->group, layout);
     if (live && layout.is_group() && !silence.empty()) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);
-    const Json elections = live ? Json::parse(control.failover(), nullptr, false) : Json();
+    const Json elections = live ? parse_json(control.failover()) : Json();
     json["failover"] = failover_json(elections, now);
     if (json["failover"].is_object()) json["lease"] = json["failover"]["lease_seconds"];
     if (live && role == Role::fenced && json["problem"] == "") {
@@ -476,7 +469,7 @@ std::string status_with_database(const std::string& status, const Layout& layout
     for (const GroupProblem& problem : read_group_problems(layout)) {
         if (problem.name == name) asked["problem"] = problem.sentence;
     }
-    return one_line_text(json);
+    return json_line(json);
 }
 
 std::string status_json(const Layout& layout) {
@@ -487,7 +480,7 @@ std::string status_json(const Layout& layout) {
     auto node = read_node_file(layout.node());
     if (!node) {
         json["problem"] = node.error().message;
-        return one_line_text(json);
+        return json_line(json);
     }
     json["role"] = to_string(node->role);
     json["epoch"] = node->epoch.value;
@@ -496,7 +489,7 @@ std::string status_json(const Layout& layout) {
     json["alarm"] = read_alarm(layout);
     if (std::string copy = describe_copy(layout, *node); !copy.empty()) {
         json["problem"] = std::move(copy);
-        return one_line_text(json);
+        return json_line(json);
     }
     auto control = Control::open(layout.control(), false, false);
     if (!control)
@@ -514,7 +507,7 @@ std::string status_json(const Layout& layout) {
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
     if (!listed && json["problem"] == "") json["problem"] = listed.error().message;
     json.erase("operators");  // the status may be open to strangers
-    return one_line_text(json);
+    return json_line(json);
 }
 
 Result<std::string> membership_json(const Layout& layout) {
@@ -522,7 +515,7 @@ Result<std::string> membership_json(const Layout& layout) {
     const Result<Control> control = Control::open(layout.control(), false, false);
     Json json{{"database", layout.named()}};
     TANIST_TRY(add_members(json, layout, node.role, control ? &*control : nullptr));
-    return one_line_text(json);
+    return json_line(json);
 }
 
 }  // namespace tanist

@@ -2,7 +2,6 @@
 
 #include "replicator/base/peer_state.h"
 #include "replicator/base/text/json_text.h"
-#include "replicator/status/fields.h"
 
 namespace tanist {
 namespace {
@@ -11,10 +10,6 @@ using Facts = std::map<std::string, std::string>;
 
 // Prefix of the keys of conditions. The end of a condition counts as a change, too.
 constexpr char kCondition = '~';
-
-std::optional<double> known(const Json& value) {
-    return value.is_number() ? std::optional(value.get<double>()) : std::nullopt;
-}
 
 Facts facts_of(const Json& status) {
     if (!status.is_object()) return {{"node", "this node does not answer"}};
@@ -56,7 +51,7 @@ bool follows(const Json& status) {
 std::map<std::string, double> lags_of(const Json& status) {
     std::map<std::string, double> lags;
     const auto take = [&](const std::string& endpoint, const Json& node) {
-        if (const auto lag = known(at(at(node, "lag"), "seconds"))) lags[endpoint] = *lag;
+        if (const auto lag = real(at(node, "lag"), "seconds")) lags[endpoint] = *lag;
     };
     if (follows(status)) take("", status);
     for (const Json& replica : at(status, "replicas")) take(text(replica, "endpoint"), replica);
@@ -66,7 +61,7 @@ std::map<std::string, double> lags_of(const Json& status) {
 }  // namespace
 
 void StatusHistory::add(const std::string& status_text, Instant now) {
-    const Json status = parse_outside_json<Json>(status_text);
+    const Json status = parse_json(status_text);
     Facts facts = facts_of(status);
     for (const auto& [subject, sentence] : facts_) {
         if (!subject.starts_with(kCondition) || facts.contains(subject)) continue;
@@ -83,8 +78,8 @@ void StatusHistory::add(const std::string& status_text, Instant now) {
         if (is_new) changes_.push_back({now, sentence});
     }
 
-    Sample sample{now, {}, known(at(at(status, "data_at_risk"), "transactions")), lags_of(status)};
-    const auto commits = known(at(status, follows(status) ? "applied" : "commits"));
+    Sample sample{now, {}, real(at(status, "data_at_risk"), "transactions"), lags_of(status)};
+    const auto commits = real(status, follows(status) ? "applied" : "commits");
     const bool same_counter = commits && commits_ && facts["node"] == facts_["node"];
     if (same_counter && *commits >= *commits_ && now > samples_.back().when) {
         const std::chrono::duration<double> passed = now - samples_.back().when;

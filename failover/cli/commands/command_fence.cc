@@ -22,7 +22,7 @@ Exit run(const Options& options, Kind kind, const std::string& done, const std::
                    options.json);
         return kExitFailed;
     }
-    return print_done(result, options.target + (result.value("already", false) ? already : done),
+    return print_done(result, options.target + (flag(result, "already") ? already : done),
                       options.json);
 }
 
@@ -72,7 +72,7 @@ Exit run_hold(const Options& options) {
     }
     const Json result = TANIST_TRY(command_node(options, Kind::hold, kHoldPatience));
     const std::string held =
-        " stays at record " + std::to_string(result.value("applied", uint64_t{0})) +
+        " stays at record " + std::to_string(number(result, "applied")) +
         "; its log goes on, and applying begins again with: tanist hold --release " +
         options.target;
     return print_done(result, options.target + (options.release ? " applies its log again" : held),

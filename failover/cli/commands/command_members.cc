@@ -34,16 +34,16 @@ Exit run(Options options, Kind kind, const char* done) {
 }
 
 void print_membership(const Options& options, const Json& membership) {
-    const Json members = membership.value("members", Json::array());
-    const Json operators = membership.value("operators", Json::array());
+    const Json& members = at(membership, "members");
+    const Json& operators = at(membership, "operators");
     std::vector<std::vector<std::string>> rows = {{"NAME", "ENDPOINT", "STATE", "PRIORITY", "KEY"}};
     for (const Json& member : members) {
         const std::string key = text(member, "key").empty() ? "-" : text(member, "key");
         const std::string endpoint = text(member, "endpoint");
-        rows.push_back(
-            {text(member, "name"), endpoint.empty() ? "-" : endpoint, text(member, "state"),
-             member.value("may_lead", false) ? member.value("priority", Json()).dump() : "no lead",
-             key.substr(0, 16)});
+        rows.push_back({text(member, "name"), endpoint.empty() ? "-" : endpoint,
+                        text(member, "state"),
+                        flag(member, "may_lead") ? at(member, "priority").dump() : "no lead",
+                        key.substr(0, 16)});
     }
     for (const Json& person : operators) {
         rows.push_back(

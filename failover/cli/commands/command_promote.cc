@@ -18,22 +18,22 @@ struct PlannedCommand {
 // Prints the members' answers, the loss, and the reasons against the plan.
 void print_survey(const Json& plan) {
     std::vector<std::vector<std::string>> rows = {{"  MEMBER", "ENDPOINT", "ROLE", "LOG END"}};
-    for (const Json& member : plan.value("members", Json::array())) {
-        const bool reached = member.value("reached", false);
-        const char* doubt = member.value("lost_ballot", false) ? ", its ballot is lost"
-                            : member.value("suspect", false)   ? ", suspect"
-                                                               : "";
+    for (const Json& member : at(plan, "members")) {
+        const bool reached = flag(member, "reached");
+        const char* doubt = flag(member, "lost_ballot") ? ", its ballot is lost"
+                            : flag(member, "suspect")   ? ", suspect"
+                                                        : "";
         rows.push_back({"  " + text(member, "name"), text(member, "endpoint"),
                         reached ? text(member, "role") + doubt : "cannot be asked",
                         reached ? text(member, "end") : "unknown"});
     }
     if (rows.size() > 1) print_line(table(rows));
-    const uint64_t lost = plan.value("lost_commits_at_least", uint64_t{0});
+    const uint64_t lost = number(plan, "lost_commits_at_least");
     print_line("  the old primary was last heard at LSN " +
-               std::to_string(plan.value("primary_end_last_heard", uint64_t{0})) +
+               std::to_string(number(plan, "primary_end_last_heard")) +
                (lost == 0 ? ", which is here"
                           : ": at least " + std::to_string(lost) + " commits would be lost"));
-    for (const Json& reason : plan.value("unsafe", Json::array())) {
+    for (const Json& reason : at(plan, "unsafe")) {
         print_line("  NOT SAFE: " + reason.get<std::string>());
     }
     if (const std::string impossible = text(plan, "impossible"); !impossible.empty()) {
@@ -44,7 +44,7 @@ void print_survey(const Json& plan) {
 void print_plan(const std::string& target, const Json& plan) {
     print_line("Plan: " + text(plan, "node") + " becomes the primary at " + text(plan, "end"));
     print_survey(plan);
-    print_line("  the epoch would be " + std::to_string(plan.value("next_epoch", uint64_t{0})));
+    print_line("  the epoch would be " + std::to_string(number(plan, "next_epoch")));
     print_line("  Applications then write to " + target +
                "; connections without the extension must be opened anew there.");
 }
@@ -59,20 +59,20 @@ void print_promoted(const std::string& target, const Json& result) {
 }
 
 void print_recovery_plan(const std::string&, const Json& plan) {
-    const bool lost = plan.value("lost_ballot", false);
+    const bool lost = flag(plan, "lost_ballot");
     print_line("Plan: " + text(plan, "node") +
                (lost ? " votes again, in an epoch above any that it may have promised"
                      : " votes and is elected as if its log lacked nothing"));
     print_line("  its log ends at " + text(plan, "end") +
                "; later commits that it acknowledged are missing here");
-    if (!plan.value("log_counts", false)) {
+    if (!flag(plan, "log_counts")) {
         print_line("  its log does not count: more of the history is at " + text(plan, "more_at"));
     }
     print_survey(plan);
 }
 
 void print_recovered(const std::string& target, const Json& result) {
-    print_line(target + (result.value("already", false)
+    print_line(target + (flag(result, "already")
                              ? " counts already: it is not suspect, and knows its ballot"
                              : " counts again"));
 }
@@ -85,7 +85,7 @@ Exit run_planned(const Options& options, const PlannedCommand& command) {
         options.json ? print_json(planned)
                      : command.print_plan(options.target, planned.value("plan", Json::object()));
         if (options.dry_run) return kExitDone;
-        if (!planned.value("already", false) && !operator_agrees())
+        if (!flag(planned, "already") && !operator_agrees())
             return Error{Errc::refused,
                          command.not_done + ": nobody said yes (--yes does not ask)"};
     }

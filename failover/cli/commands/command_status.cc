@@ -4,7 +4,6 @@
 #include "failover/cli/node_command.h"
 #include "failover/cli/status_screen.h"
 #include "failover/cli/way_on.h"
-#include "replicator/base/text/json_text.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/status/status.h"
@@ -17,25 +16,14 @@ using namespace std::chrono_literals;
 constexpr auto kStatusPatience = 2s;
 constexpr auto kWatchEvery = 1s;
 
-// The answer of another version may lack a field. An absent field reads as zero or "".
-template <class T>
-T get(const Json& json, const char* key, T otherwise) {
-    auto found = json.is_object() ? json.find(key) : json.end();
-    if (found == json.end()) return otherwise;
-    const bool fits = std::is_same_v<T, std::string> ? found->is_string()
-                      : std::is_same_v<T, bool>      ? found->is_boolean()
-                      : std::is_same_v<T, uint64_t>  ? found->is_number_unsigned()
-                                                     : found->is_number();
-    return fits ? found->get<T>() : otherwise;
-}
-uint64_t number(const Json& json, const char* key) { return get<uint64_t>(json, key, 0); }
-Json child(const Json& json, const char* key) {
-    return json.is_object() && json.contains(key) ? json[key] : Json();
-}
-
 // No line if there is no value.
 std::string row(const char* label, const std::string& value) {
     return value.empty() ? "" : label + value + "\n";
+}
+
+std::string say_time(const Json& json, const char* key) {
+    const std::optional<double> seconds = real(json, key);
+    return seconds ? say_seconds(*seconds) : "none";
 }
 
 std::string say_lag(const Json& lag) {
@@ -43,52 +31,45 @@ std::string say_lag(const Json& lag) {
     const uint64_t commits = number(lag, "transactions");
     if (commits == 0) return "none";
     return std::to_string(commits) + (commits == 1 ? " commit, " : " commits, ") +
-           say_bytes(number(lag, "bytes")) + ", " + say_seconds(get<double>(lag, "seconds", 0));
+           say_bytes(number(lag, "bytes")) + ", " + say_time(lag, "seconds");
 }
 
 std::string say_heard(const Json& json, const char* key) {
-    const double ago = get<double>(json, key, -1);
-    return ago < 0 ? "never" : say_seconds(ago) + " ago";
+    return real(json, key) ? say_time(json, key) + " ago" : "never";
 }
 
 std::string say_sync(const Json& json) {
-    const Json sync = child(json, "sync");
+    const Json& sync = at(json, "sync");
     const uint64_t total = number(sync, "total_bytes");
     if (total == 0) return "";
     return say_bytes(number(sync, "done_bytes")) + " of " + say_bytes(total);
 }
 
 std::string say_engine(const Json& status) {
-    const Json engine = child(status, "engine");
-    if (!get(engine, "alive", false)) return "not running";
+    const Json& engine = at(status, "engine");
+    if (!flag(engine, "alive")) return "not running";
     const uint64_t pid = number(engine, "pid");
     if (pid == 0) return "starting";
     const std::string process = "process " + std::to_string(pid);
-    if (get(engine, "answers", true)) return "running, " + process;
-    return "silent for " + say_seconds(get<double>(engine, "last_seen_seconds", 0)) + ", " +
-           process;
+    if (flag(engine, "answers")) return "running, " + process;
+    return "silent for " + say_time(engine, "last_seen_seconds") + ", " + process;
 }
 
 std::string render_replicas(const Json& status) {
-    const Json replicas = child(status, "replicas");
+    const Json& replicas = at(status, "replicas");
     if (!replicas.is_array() || replicas.empty()) return "  replicas   none";
     std::vector<std::vector<std::string>> rows = {
         {"  REPLICA", "STATE", "DURABLE", "APPLIED", "BEHIND", "HEARD", ""}};
     for (const Json& replica : replicas) {
         std::string remark = text(replica, "reason");
-        if (remark.empty() && get(replica, "late", false)) remark = "lags on purpose";
+        if (remark.empty() && flag(replica, "late")) remark = "lags on purpose";
         if (std::string sync = say_sync(replica); !sync.empty()) remark += " " + sync;
         rows.push_back({"  " + text(replica, "endpoint"), text(replica, "state"),
                         std::to_string(number(replica, "durable")),
-                        std::to_string(number(replica, "applied")), say_lag(child(replica, "lag")),
+                        std::to_string(number(replica, "applied")), say_lag(at(replica, "lag")),
                         say_heard(replica, "heard_seconds_ago"), remark});
     }
     return table(rows);
-}
-
-std::string say_left(const Json& json, const char* key) {
-    const double left = get<double>(json, key, -1);
-    return left < 0 ? "none" : say_seconds(left);
 }
 
 std::string say_node(const Json& node) {
@@ -96,7 +77,7 @@ std::string say_node(const Json& node) {
 }
 
 std::string render_members(const Json& status) {
-    const Json members = child(status, "members");
+    const Json& members = at(status, "members");
     std::string out;
     for (const Json& member : members.size() > 1 ? members : Json()) {
         out += "  member     " +
@@ -110,62 +91,60 @@ std::string render_authority(const Json& authority) {
     if (!authority.is_object()) return "";
     const std::string address = text(authority, "address");
     std::string out = "\n  authority  " + address.substr(0, address.find('?'));
-    if (!get(authority, "votes", false)) return out + ", without a vote";
+    if (!flag(authority, "votes")) return out + ", without a vote";
     out += ", heard " + say_heard(authority, "heard_seconds_ago");
-    if (const Json record = child(authority, "record"); record.is_object()) {
+    if (const Json& record = at(authority, "record"); record.is_object()) {
         out += ", has epoch " + std::to_string(number(record, "epoch")) + " for " +
                text(record, "holder");
     }
     if (text(authority, "answer").empty()) return out;
-    return out + "\n             last answer, after " +
-           say_seconds(get<double>(authority, "answer_seconds", 0)) + ": " +
-           text(authority, "answer");
+    return out + "\n             last answer, after " + say_time(authority, "answer_seconds") +
+           ": " + text(authority, "answer");
 }
 
 // The state of the elections. With manual failover: only the members.
 std::string render_failover(const Json& status) {
-    const Json failover = child(status, "failover");
+    const Json& failover = at(status, "failover");
     if (!failover.is_object()) return render_members(status);
-    const Json leader = child(failover, "holder");
-    const Json policy = child(failover, "policy");
+    const Json& leader = at(failover, "holder");
+    const Json& policy = at(failover, "policy");
     std::string out = "  failover   automatic, this node is " + text(failover, "role") + ", gate " +
-                      text(failover, "gate") + ", lease " + say_left(failover, "lease_seconds") +
-                      ", promise " + say_left(failover, "promise_seconds");
-    if (get(policy, "paused", false)) out += "; PAUSED: no election without an operator";
+                      text(failover, "gate") + ", lease " + say_time(failover, "lease_seconds") +
+                      ", promise " + say_time(failover, "promise_seconds");
+    if (flag(policy, "paused")) out += "; PAUSED: no election without an operator";
     out += "\n  primary    " + (leader.is_object() ? say_node(leader) + ", elected for epoch " +
                                                          std::to_string(number(failover, "epoch"))
                                                    : std::string("none elected yet"));
-    for (const Json& voter : child(failover, "voters")) {
-        out += "\n  voter      " + say_node(voter) +
-               (get(voter, "witness", false) ? " (witness)" : "") +
-               (get(voter, "self", false) ? ", this node"
-                                          : ", heard " + say_heard(voter, "heard_seconds_ago"));
+    for (const Json& voter : at(failover, "voters")) {
+        out += "\n  voter      " + say_node(voter) + (flag(voter, "witness") ? " (witness)" : "") +
+               (flag(voter, "self") ? ", this node"
+                                    : ", heard " + say_heard(voter, "heard_seconds_ago"));
     }
-    out += render_authority(child(failover, "authority"));
-    if (get<double>(failover, "withholds_seconds", -1) >= 0) {
-        out += "\n  withholds  its vote for " + say_left(failover, "withholds_seconds") +
+    out += render_authority(at(failover, "authority"));
+    if (real(failover, "withholds_seconds")) {
+        out += "\n  withholds  its vote for " + say_time(failover, "withholds_seconds") +
                ": an earlier promise of this node may still bind it";
     }
     if (std::string why = text(failover, "why_not"); !why.empty()) {
         out += "\n  eligible   no: " + why;
     }
-    for (const Json& refusal : child(failover, "refusals")) {
+    for (const Json& refusal : at(failover, "refusals")) {
         out += "\n  refused    by " + text(refusal, "name") + ": " + text(refusal, "reason");
     }
     // At other times the problem says the same.
-    const bool unsaid = text(failover, "phase") == "starting" || get(failover, "leaderless", false);
+    const bool unsaid = text(failover, "phase") == "starting" || flag(failover, "leaderless");
     return out + "\n" + row("  note       ", unsaid ? text(failover, "note") : "");
 }
 
 // The rule for commits, unless a connection chose otherwise. "": no engine has published it.
 std::string render_rule(const Json& status) {
-    const Json rule = child(status, "commit_rule");
+    const Json& rule = at(status, "commit_rule");
     if (!rule.is_object()) return "";
     const std::string ack = text(rule, "ack");
     std::string out = "  commits    " + (ack == "async" ? "async" : "wait for " + ack);
     if (ack != "async") {
         out += ", " + text(rule, "commit_mode") + ", on_timeout " + text(rule, "on_timeout") +
-               " after " + say_seconds(get<double>(rule, "ack_timeout_seconds", 0));
+               " after " + say_time(rule, "ack_timeout_seconds");
     }
     if (std::string lag = text(rule, "max_lag"); lag != "off") out += ", max_lag " + lag;
     return out + "\n";
@@ -173,7 +152,7 @@ std::string render_rule(const Json& status) {
 
 // "" if nothing is archived.
 std::string render_archive(const Json& status) {
-    const Json archive = child(status, "archive");
+    const Json& archive = at(status, "archive");
     if (!archive.is_object()) return "";
     std::string out = "  archive    through record " + std::to_string(number(archive, "through"));
     if (archive.contains("base")) {
@@ -189,7 +168,7 @@ std::string render_archive(const Json& status) {
 
 // "" if the replicas' databases were never compared with this one.
 std::string render_verified(const Json& status) {
-    const Json verified = child(status, "verified");
+    const Json& verified = at(status, "verified");
     if (!verified.is_object()) return "";
     const uint64_t pages = number(verified, "differing_pages");
     return "  verified   " + say_heard(verified, "seconds_ago") + ", at " +
@@ -199,12 +178,11 @@ std::string render_verified(const Json& status) {
 
 // "" unless the replica applies late on purpose.
 std::string render_late(const Json& status) {
-    const Json late = child(status, "late");
+    const Json& late = at(status, "late");
     if (!late.is_object()) return "";
     return "  late       " +
-           (get(late, "held", false)
-                ? std::string("held by an operator")
-                : say_seconds(get<double>(late, "delay_seconds", 0)) + " on purpose") +
+           (flag(late, "held") ? std::string("held by an operator")
+                               : say_time(late, "delay_seconds") + " on purpose") +
            ", commits that wait: " + std::to_string(number(late, "waiting")) + "\n";
 }
 
@@ -214,9 +192,9 @@ std::string render_databases(const Json& all) {
     std::string out = "  databases  " + std::to_string(number(all, "count")) + ", pending " +
                       std::to_string(number(all, "pending")) + ", with a problem " +
                       std::to_string(number(all, "with_problem")) + "\n";
-    for (const Json& one : child(all, "problems"))
+    for (const Json& one : at(all, "problems"))
         out += "  problem    " + text(one, "problem") + "\n";
-    const Json asked = child(all, "asked");
+    const Json& asked = at(all, "asked");
     if (!asked.is_object()) return out;
     return out + "  database   " + text(asked, "name") + ": " +
            (text(asked, "problem").empty() ? "replicated, " + say_bytes(number(asked, "bytes"))
@@ -226,7 +204,7 @@ std::string render_databases(const Json& all) {
 
 std::string render(const Json& status) {
     const std::string role = text(status, "role");
-    const Json log = child(status, "log");
+    const Json& log = at(status, "log");
     std::string out = text(status, "database") + "\n  " + role + ", epoch " +
                       std::to_string(number(status, "epoch")) + ", position " +
                       text(status, "position") + "\n";
@@ -239,53 +217,51 @@ std::string render(const Json& status) {
                "\n";
     }
     out += row("  problem    ", text(status, "problem"));
-    if (const Json way = child(status, "way_on"); way.is_object()) {
+    if (const Json& way = at(status, "way_on"); way.is_object()) {
         out += "  way on     " + text(way, "why") + ":\n             on " + text(way, "on") + ": " +
                text(way, "command") + "\n";
     }
     out +=
         row("  alarm      ", text(status, "alarm")) + row("  notice     ", text(status, "notice"));
-    if (const Json said = child(status, "application"); said.is_object()) {
+    if (const Json& said = at(status, "application"); said.is_object()) {
         out += "  said       " + text(said, "said") + " (" + text(said, "time") + ")\n";
     }
-    out += render_databases(child(status, "databases")) + render_failover(status);
+    out += render_databases(at(status, "databases")) + render_failover(status);
     if (role == "witness") return out + "  state      a voter without data";
     if (role == "replica") {
         std::string state = text(status, "state");
         if (std::string sync = say_sync(status); !sync.empty()) state += ", " + sync;
         out += "  state      " + state + "\n";
-        out += "  behind     " + say_lag(child(status, "lag")) + "\n" + render_late(status);
+        out += "  behind     " + say_lag(at(status, "lag")) + "\n" + render_late(status);
         out += "  primary    heard " + say_heard(status, "primary_heard_seconds_ago") +
                ", its end is " + std::to_string(number(status, "primary_end"));
         return out;
     }
     out += render_rule(status);
-    if (std::string rule = text(child(status, "commits_confirmed"), "degraded"); !rule.empty()) {
+    if (std::string rule = text(at(status, "commits_confirmed"), "degraded"); !rule.empty()) {
         out += "  degraded   commits are not confirmed by " + rule + "\n";
     }
     out += render_archive(status) + render_verified(status);
-    out += "  at risk    " + say_lag(child(status, "data_at_risk")) + "\n";
+    out += "  at risk    " + say_lag(at(status, "data_at_risk")) + "\n";
     return out + render_replicas(status);
 }
 
 // One line, for --watch without a terminal.
 std::string render_line(const Json& status) {
-    const Json engine = child(status, "engine");
+    const Json& engine = at(status, "engine");
     std::string line = text(status, "role") + " " + text(status, "position") + " engine ";
-    line += !get(engine, "alive", false)   ? "stopped"
-            : get(engine, "answers", true) ? "running"
-                                           : "silent";
-    if (text(status, "role") == "replica") return line + " behind " + say_lag(child(status, "lag"));
-    line += " at risk " + say_lag(child(status, "data_at_risk"));
-    for (const Json& replica : child(status, "replicas")) {
+    line += !flag(engine, "alive") ? "stopped" : flag(engine, "answers") ? "running" : "silent";
+    if (text(status, "role") == "replica") return line + " behind " + say_lag(at(status, "lag"));
+    line += " at risk " + say_lag(at(status, "data_at_risk"));
+    for (const Json& replica : at(status, "replicas")) {
         line += " | " + text(replica, "endpoint") + " " + text(replica, "state") + " behind " +
-                say_lag(child(replica, "lag"));
+                say_lag(at(replica, "lag"));
     }
     return line;
 }
 
 Result<Json> parse_status(const std::string& from, const std::string& answer) {
-    Json json = parse_outside_json<Json>(answer);
+    Json json = parse_json(answer);
     if (!json.is_object()) {
         return corrupt(from + " sent an invalid status");
     }

@@ -52,12 +52,12 @@ std::string joined(const Json& values, size_t most) {
 }
 
 std::string say_replica(const Json& replica) {
-    if (!replica.value("compared", false)) return "not compared: " + text(replica, "reason");
-    const uint64_t differing = replica.value("differing_pages", uint64_t{0});
-    const uint64_t changing = replica.value("restless_ranges", uint64_t{0});
+    if (!flag(replica, "compared")) return "not compared: " + text(replica, "reason");
+    const uint64_t differing = number(replica, "differing_pages");
+    const uint64_t changing = number(replica, "restless_ranges");
     std::string said = "equal";
     if (differing > 0) {
-        const Json tables = replica.value("tables", Json::array());
+        const Json& tables = at(replica, "tables");
         said = "DIFFERS in " + std::to_string(differing) +
                (differing == 1 ? " page: " : " pages: ") + joined(replica.at("pages"), kPagesNamed);
         if (!tables.empty()) said += "; of " + joined(tables, kPagesNamed);
@@ -70,12 +70,11 @@ std::string say_replica(const Json& replica) {
 }
 
 ExitCode code_of(const Json& report, const std::string& damage) {
-    if (report.value("differing_pages", uint64_t{0}) > 0) return kExitDiffers;
+    if (number(report, "differing_pages") > 0) return kExitDiffers;
     if (!damage.empty()) return kExitFailed;
     const Json& replicas = report["replicas"];
-    const bool all = std::all_of(replicas.begin(), replicas.end(), [](const Json& replica) {
-        return replica.value("compared", false);
-    });
+    const bool all = std::all_of(replicas.begin(), replicas.end(),
+                                 [](const Json& replica) { return flag(replica, "compared"); });
     return all ? kExitDone : kExitUnreachable;
 }
 

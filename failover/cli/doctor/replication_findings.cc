@@ -51,7 +51,7 @@ void find_engine(const Layout& layout, Role role, Findings& findings) {
 void find_failover(const Layout& layout, Findings& findings) {
     Result<Control> control = Control::open(layout.control(), false, false);
     if (!control || !engine_lives(layout.ship_lock())) return;
-    const Json failover = Json::parse(control->failover(), nullptr, false);
+    const Json failover = parse_json(control->failover());
     if (!failover.is_object()) return;
     if (const std::string problem = text(failover, "problem"); !problem.empty()) {
         findings.fails("failover", problem, "see docs/operations.md, \"Automatic failover\"");
@@ -64,7 +64,7 @@ void find_failover(const Layout& layout, Findings& findings) {
 void find_authority(const Layout& layout, GroupId group, Findings& findings) {
     const Result<Settings> settings = read_settings_with_rule(layout);
     const Result<Control> control = Control::open(layout.control(), false, false);
-    Json failover = control ? Json::parse(control->failover(), nullptr, false) : Json();
+    Json failover = control ? parse_json(control->failover()) : Json();
     const bool told = failover.is_object() && failover["authority"].is_object();
     const Json authority = told ? failover["authority"] : Json::object();
     const std::string setting =
@@ -111,7 +111,7 @@ void find_archive(const Layout& layout, Findings& findings) {
     const Json archive = Json::parse(status_json(layout)).value("archive", Json());
     if (!archive.is_object()) return;
     const std::string failing = archive.value("failing", "");
-    const uint64_t lost = archive.value("lost", uint64_t{0});
+    const uint64_t lost = number(archive, "lost");
     if (!failing.empty()) {
         findings.fails("archive", failing,
                        "the log is kept until log_bytes_max; it is tried again by itself");
@@ -123,8 +123,7 @@ void find_archive(const Layout& layout, Findings& findings) {
                                      : "copy the database as a new start of what can be restored");
     }
     if (failing.empty() && lost == 0) {
-        findings.passes("archive",
-                        "through record " + std::to_string(archive.value("through", uint64_t{0})));
+        findings.passes("archive", "through record " + std::to_string(number(archive, "through")));
     }
 }
 

@@ -1,8 +1,7 @@
 #include "replicator/config/state/audit.h"
 
-#include <nlohmann/json.hpp>
-
 #include "replicator/base/bytes.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/base/text/utc_time.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
@@ -32,12 +31,12 @@ Status rotate_audit_log(const std::string& path) {
 }  // namespace
 
 std::string audit_line(const AuditEntry& entry, int64_t unix_ns) {
-    nlohmann::ordered_json json{{"time", utc(unix_ns)},
-                                {"who", entry.who},
-                                {"what", entry.what},
-                                {"target", entry.target},
-                                {"result", entry.result}};
-    return json.dump(-1, ' ', true, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+    Json json{{"time", utc(unix_ns)},
+              {"who", entry.who},
+              {"what", entry.what},
+              {"target", entry.target},
+              {"result", entry.result}};
+    return json.dump(-1, ' ', true, Json::error_handler_t::replace) + "\n";
 }
 
 Status audit(const Layout& layout, const AuditEntry& entry) {
