@@ -86,7 +86,7 @@ std::string to_string(const LagBound& bound);
 uint64_t pack(const LagBound& bound);
 LagBound unpack_lag_bound(uint64_t word);
 
-// The captured commits that no replica has fsynced.
+// The commits that no replica has fsynced; see Control::at_risk().
 struct AtRisk {
     uint64_t bytes = 0;
     uint64_t commits = 0;

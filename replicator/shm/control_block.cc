@@ -12,6 +12,7 @@ namespace {
 // How often a reader tries again while a writer is at work. A write is some dozen stores, so if it
 // takes longer the writer has died.
 constexpr int kReadTries = 10'000;
+constexpr Nanos kPackerSilent = std::chrono::seconds(3);
 
 // Sequence words without fences, which thread sanitizer does not know. Every field is stored with
 // release and loaded with acquire, which keeps the load between the two reads of the word.
@@ -207,15 +208,42 @@ Lsn AckPoints::durable_somewhere() const {
     return safest;
 }
 
-AtRisk Control::at_risk(Instant now) const {
-    const Lsn end = captured().position.lsn;
-    const Lsn safest = acks().durable_somewhere();
+// The sum of two terms: records of the log that no replica has, and commits that the log lacks.
+AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const {
     AtRisk risk;
-    if (end <= safest) return risk;
-    risk.commits = end.value - safest.value;
-    risk.bytes = get(block_->unsafe_bytes);
-    const int64_t since_ns = get(block_->unsafe_since_ns);
-    if (since_ns != 0) risk.age = std::max(Nanos(0), now - Instant{since_ns});
+    const auto add = [&](uint64_t commits, uint64_t bytes, int64_t since_ns) {
+        risk.commits += commits;
+        risk.bytes += bytes;
+        if (since_ns != 0) risk.age = std::max(risk.age, now - Instant{since_ns});
+    };
+    const CapturedPoint point = captured();
+    if (const Lsn safest = acks().durable_somewhere(); point.position.lsn > safest) {
+        add(point.position.lsn.value - safest.value, get(block_->unsafe_bytes),
+            get(block_->unsafe_since_ns));
+    }
+    const ControlGroup& group = block_->group;
+    if (!wal) {
+        // A database of a group that the pack lacks counts as one commit.
+        if (const int64_t since_ns = get(group.pending_since_ns))
+            add(get(group.pending), 0, since_ns);
+    } else if (wal->in_group) {
+        // A pending database must not delay the writers of the others. But if the packer hangs or
+        // is gone, the whole WAL counts.
+        const WalMoment& end = wal->end;
+        const Instant beat{get(group.beat_ns)};
+        if (now - beat >= kPackerSilent) {
+            add(end.change, uint64_t{std::max(end.frame, end.change)} * wal->page_bytes, 0);
+            risk.age = std::max(risk.age, now - beat);
+        }
+    } else if (const WalMoment& end = wal->end; end.change != point.change) {
+        // After a recovery the number of commits is unknown.
+        const uint32_t commits = end.change - point.change;
+        const bool same_wal = end.salt1 == point.salt1 && end.salt2 == point.salt2;
+        const uint32_t frames = end.frame - (same_wal ? std::min(point.frame, end.frame) : 0);
+        add(commits < 1u << 30 ? commits : 1, uint64_t{frames} * wal->page_bytes, 0);
+        if (risk.age.count() == 0 && !wal->engine_answers)
+            risk.age = std::max(Nanos(0), now - Instant{get(block_->engine_beat_ns)});
+    }
     return risk;
 }
 

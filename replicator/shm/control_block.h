@@ -391,6 +391,14 @@ struct WalBegun {
     bool operator==(const WalBegun&) const = default;
 };
 
+// The end of one database's WAL, as a connection to it sees it in the wal-index.
+struct VisibleWal {
+    WalMoment end;
+    uint32_t page_bytes = 0;
+    bool in_group = false;
+    bool engine_answers = false;
+};
+
 // A copy of all replicas' acknowledgements.
 struct AckPoints {
     std::array<AckPoint, limits::kMembersMax> point;
@@ -469,8 +477,10 @@ class Control {
     // A group's replica: the LSN that all databases show, and that the database `name` shows.
     void set_shown(Lsn all, const LateFiles& late = {});
     Lsn shown_by(std::string_view name) const;
-    // The captured commits that no replica has durably.
-    AtRisk at_risk(Instant now) const;
+    // The commits that would be lost with this node now: those that no replica has durably. With
+    // `wal`, the commits of that database count even if nothing captures them. Without it, only a
+    // working engine knows of such commits.
+    AtRisk at_risk(const std::optional<VisibleWal>& wal, Instant now) const;
     void set_commit_lsn(const WalMoment& moment, Lsn lsn);  // engine
     // Nothing: the commit is not captured yet, or its entry was overwritten.
     std::optional<Lsn> find_commit_lsn(const WalMoment& moment) const;

@@ -65,7 +65,6 @@ Json peer_json(const PeerReport& peer, bool late, uint64_t end, Instant now, boo
     return json;
 }
 
-// The commits that would be lost if this node were lost now.
 Json data_at_risk(const AtRisk& risk) {
     return {{"transactions", risk.commits},
             {"bytes", risk.bytes},
@@ -187,7 +186,7 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
                                  {"degradations", control->degradations.load()},
                                  {"unconfirmed", control->degraded_commits.load()}};
     json["commit_rule"] = commit_rule(control);
-    json["data_at_risk"] = live ? data_at_risk(control.at_risk(now)) : Json();
+    json["data_at_risk"] = live ? data_at_risk(control.at_risk({}, now)) : Json();
     json["archive"] = live ? archive_json(control) : Json();
     json["verified"] = verified_json(layout);
     json["commits"] = control->commits_captured.load();
@@ -351,14 +350,6 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
             continue;
         json["notice"] = "a database is behind on " + peer["endpoint"].get<std::string>() +
                          ", and `applied` waits for it; see the status there";
-    }
-    // A pending database counts as one commit.
-    const int64_t since_ns = group.pending_since_ns.load();
-    if (since_ns != 0 && json.value("data_at_risk", Json()).is_object()) {
-        Json& risk = json["data_at_risk"];
-        risk["transactions"] = risk["transactions"].get<uint64_t>() + group.pending.load();
-        risk["seconds"] =
-            std::max(risk["seconds"].get<double>(), seconds_since(since_ns, boot_now()));
     }
     json["databases"] = {{"count", group.databases.load()},
                          {"pending", group.pending.load()},

@@ -70,7 +70,7 @@ TEST_CASE("engine: a stop does not wait for a replica that has everything and is
     SyncCluster cluster;
     set_up(cluster);
     Child service = start_service(cluster);
-    const auto risk = [&] { return cluster.control().at_risk(boot_now()).commits; };
+    const auto risk = [&] { return cluster.control().at_risk({}, boot_now()).commits; };
     REQUIRE(eventually([&] { return risk() == 0; }));
     cluster.kill_replica();
     service.signal(SIGTERM);
