@@ -5,7 +5,6 @@
 #include <tuple>
 
 #include "replicator/base/ack_rule.h"
-#include "replicator/base/peer_state.h"
 #include "replicator/config/node_file.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/member_list.h"
@@ -178,10 +177,10 @@ Json find_way_on(const Layout& layout, const Json& status) {
     const Result<NodeFile> node = read_node_file(layout.node());
     if (node && node->behind) return way_without_primary(layout, failover, *keys, self);
     if (self.said.role == "fenced") return way("the primary is fenced", self, "unfence", "");
-    const std::string waiting = to_string(ReplicaCondition{ReplicaCondition::Link::waiting});
     const bool leaderless = self.said.votes
                                 ? flag(failover, "leaderless")
-                                : text(status, "state") == waiting && !has_voters(layout);
+                                : text(status, "link") == "waiting" &&
+                                      text(status, "data") == "whole" && !has_voters(layout);
     return leaderless ? way_without_primary(layout, failover, *keys, self) : Json();
 }
 

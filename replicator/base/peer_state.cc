@@ -9,21 +9,21 @@ const char* to_string(PeerState state) {
     return name_in(kNames, state);
 }
 
-std::string to_string(ReplicaCondition condition) {
-    constexpr const char* kLinks[] = {"waiting for its primary", "connected",
-                                      "at rest, as its primary is"};
-    constexpr const char* kData[] = {"", ", empty", ", delta sync"};
-    return std::string(kLinks[static_cast<int>(condition.link)]) +
-           kData[static_cast<int>(condition.data)];
+const char* to_string(ReplicaCondition::Link link) {
+    constexpr const char* kNames[] = {"unknown", "waiting", "connected", "at_rest", "elected"};
+    return name_in(kNames, link);
 }
 
-ReplicaCondition parse_replica_condition(const std::string& name) {
-    using enum ReplicaCondition::Link;
-    using enum ReplicaCondition::Data;
-    for (const auto link : {waiting, connected, at_rest})
-        for (const auto data : {whole, empty, syncing})
-            if (to_string(ReplicaCondition{link, data}) == name) return {link, data};
-    return {};
+const char* to_string(ReplicaCondition::Data data) {
+    constexpr const char* kNames[] = {"whole", "empty", "syncing"};
+    return name_in(kNames, data);
+}
+
+std::string describe(ReplicaCondition condition) {
+    constexpr const char* kLinks[] = {"unknown", "waiting for its primary", "connected",
+                                      "at rest, as its primary is", "elected"};
+    constexpr const char* kData[] = {"", ", empty", ", delta sync"};
+    return std::string(name_in(kLinks, condition.link)) + name_in(kData, condition.data);
 }
 
 }  // namespace tanist

@@ -17,15 +17,18 @@ enum class PeerState : uint32_t {
 };
 const char* to_string(PeerState state);
 
-// The state of a replica as it sees itself. Its name is the value of "state" in the status.
-struct ReplicaCondition {
-    enum class Link { waiting, connected, at_rest };
-    enum class Data { whole, empty, syncing };
-    Link link = Link::waiting;
+// The state of a replica as it sees itself. Stored as numbers, too: never renumber.
+struct alignas(2) ReplicaCondition {
+    // unknown: no daemon of this version has set it.
+    enum class Link : uint8_t { unknown, waiting, connected, at_rest, elected };
+    enum class Data : uint8_t { whole, empty, syncing };
+    Link link = Link::unknown;
     Data data = Data::whole;
 };
-std::string to_string(ReplicaCondition condition);
-// Any other name, such as an elected node's state, gives the default.
-ReplicaCondition parse_replica_condition(const std::string& name);
+// For programs: "link" and "data" in the status.
+const char* to_string(ReplicaCondition::Link link);
+const char* to_string(ReplicaCondition::Data data);
+// For people: "state" in the status.
+std::string describe(ReplicaCondition condition);
 
 }  // namespace tanist

@@ -1,6 +1,5 @@
 #include "replicator/http/answers.h"
 
-#include "replicator/base/peer_state.h"
 #include "replicator/config/settings.h"
 
 namespace tanist {
@@ -45,14 +44,12 @@ std::string why_no_primary(const Json& status) {
 std::string why_no_replica(const Json& status, std::optional<double> lag_most) {
     if (text(status, "role") != "replica") return "this node is " + text(status, "role");
     if (at(at(status, "engine"), "answers") != true) return "its daemon does not answer";
-    const std::string state = text(status, "state");
-    const auto [link, data] = parse_replica_condition(state);
-    if (link == ReplicaCondition::Link::at_rest) return "";  // all is applied
-    const Json& heard = at(status, "primary_heard_seconds_ago");
-    if (link != ReplicaCondition::Link::connected || !heard.is_number() || heard > kHeardLately) {
+    if (text(status, "link") == "at_rest") return "";  // all is applied
+    const std::optional<double> heard = real(status, "primary_heard_seconds_ago");
+    if (text(status, "link") != "connected" || !heard || *heard > kHeardLately)
         return "it does not hear its primary";
-    }
-    if (data != ReplicaCondition::Data::whole) return "it is being brought up to date: " + state;
+    if (text(status, "data") != "whole")
+        return "it is being brought up to date: " + text(status, "state");
     if (!lag_most) return "";
     if (at(status, "late").is_object()) return "it applies late on purpose";
     const Json& seconds = at(at(status, "lag"), "seconds");

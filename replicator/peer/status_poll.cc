@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "replicator/base/peer_state.h"
 #include "replicator/base/text/json_text.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/endpoint_probe.h"
@@ -124,9 +123,9 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.applied = Lsn(number(json, "applied"));
     into.late = at(json, "late").is_object();
     into.held = flag(at(json, "late"), "held");
-    const std::string state = text(json, "state");
+    // An earlier version reports no "data". It has "sync" while it copies pages.
     into.whole = into.role != "witness" &&
-                 parse_replica_condition(state).data == ReplicaCondition::Data::whole;
+                 (json.contains("data") ? text(json, "data") == "whole" : !json.contains("sync"));
     into.open = into.role == "primary";
     into.primary_end = Lsn(number(json, "primary_end"));
     if (const auto at = parse_position(text(json, "primary_synced"))) into.primary_synced = *at;

@@ -35,7 +35,7 @@ Status BarrierShipper::start(const SqliteApi& api, const Layout& layout, const S
     control_->committed_lsn.store(state_.applied.value);
     control_->durable_lsn.store(state_.durable.value);
     control_.set_captured({.position = state_.end.position});
-    Control::set_text(control_->replica_state, sizeof control_->replica_state, "elected");
+    control_->replica_condition.store({ReplicaCondition::Link::elected});
     capture_ = std::make_unique<CaptureLoop>(api, CaptureLoopOptions{layout, settings, node.epoch},
                                              *log_, control_, [] {});
     capture_->expect_no_commits();

@@ -330,10 +330,7 @@ void ReplicaLoop::publish_view() {
     ReplicaCondition condition{view.connected ? connected : view.primary_rests ? at_rest : waiting};
     if (view.state == ReplicaState::empty) condition.data = ReplicaCondition::Data::empty;
     if (view.state == ReplicaState::needs_sync) condition.data = ReplicaCondition::Data::syncing;
-    const std::string state = to_string(condition);
-    if (state == told_state_) return;
-    told_state_ = state;
-    Control::set_text(block.replica_state, sizeof block.replica_state, state);
+    block.replica_condition.store(condition, std::memory_order_relaxed);
 }
 
 }  // namespace tanist

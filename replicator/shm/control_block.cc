@@ -42,20 +42,6 @@ bool read_consistently(const std::atomic<uint32_t>& word, Read read) {
     return false;
 }
 
-using Text = std::span<std::atomic<uint8_t>>;
-
-void write_text(std::atomic<uint32_t>& word, Text field, const std::string& text) {
-    SequenceWriter writer(word);
-    Control::set_text(field.data(), field.size(), text);
-}
-
-// "": its writer has died.
-std::string read_text(const std::atomic<uint32_t>& word, Text field) {
-    std::string text;
-    const auto read = [&] { text = Control::text(field.data(), field.size()); };
-    return read_consistently(word, read) ? text : "";
-}
-
 template <class T>
 T get(const std::atomic<T>& field) {
     return field.load(std::memory_order_acquire);
@@ -63,6 +49,36 @@ T get(const std::atomic<T>& field) {
 template <class T>
 void put(std::atomic<T>& field, T value) {
     field.store(value, std::memory_order_release);
+}
+
+// Text fields are zero-terminated and cut to fit.
+using TextField = std::span<std::atomic<uint8_t>>;
+
+void put_text(TextField field, const std::string& text) {
+    const size_t count = std::min(field.size() - 1, text.size());
+    for (size_t i = 0; i < count; ++i) put(field[i], static_cast<uint8_t>(text[i]));
+    put(field[count], uint8_t{0});
+}
+
+std::string get_text(std::span<const std::atomic<uint8_t>> field) {
+    std::string out;
+    for (const std::atomic<uint8_t>& stored : field) {
+        const uint8_t byte = get(stored);
+        if (byte == 0) break;
+        out.push_back(static_cast<char>(byte));
+    }
+    return out;
+}
+
+void write_text(std::atomic<uint32_t>& word, TextField field, const std::string& text) {
+    SequenceWriter writer(word);
+    put_text(field, text);
+}
+
+// "": its writer has died.
+std::string read_text(const std::atomic<uint32_t>& word, TextField field) {
+    std::string text;
+    return read_consistently(word, [&] { text = get_text(field); }) ? text : "";
 }
 
 // Stores before this call (SQLite's commit, in its shared memory) become visible before loads after
@@ -344,7 +360,7 @@ void Control::set_archive(ArchiveKind kind, const std::optional<ArchiveReport>& 
     put(slot.lost, report->lost);
     put(slot.due_ns, report->due.ns);
     put(slot.settings, report->settings);
-    set_text(slot.failing, sizeof slot.failing, report->failing);
+    put_text(slot.failing, report->failing);
 }
 
 std::optional<ArchiveReport> Control::archive(ArchiveKind kind) const {
@@ -352,10 +368,9 @@ std::optional<ArchiveReport> Control::archive(ArchiveKind kind) const {
     if (get(slot.active) == 0) return {};
     ArchiveReport report;
     const bool whole = read_consistently(slot.sequence, [&] {
-        report = {
-            Lsn(get(slot.through)),    Lsn(get(slot.base)), get(slot.files),
-            get(slot.failures),        get(slot.lost),      text(slot.failing, sizeof slot.failing),
-            Instant{get(slot.due_ns)}, get(slot.settings)};
+        report = {Lsn(get(slot.through)),    Lsn(get(slot.base)), get(slot.files),
+                  get(slot.failures),        get(slot.lost),      get_text(slot.failing),
+                  Instant{get(slot.due_ns)}, get(slot.settings)};
     });
     return whole ? report : ArchiveReport();
 }
@@ -396,8 +411,8 @@ void Control::set_peer(size_t index, const PeerReport& report) {
     put(entry.heard_ns, report.heard_ns);
     put(entry.sync_done_bytes, report.sync_done_bytes);
     put(entry.sync_total_bytes, report.sync_total_bytes);
-    set_text(entry.endpoint, sizeof(entry.endpoint), report.endpoint);
-    set_text(entry.reason, sizeof(entry.reason), report.reason);
+    put_text(entry.endpoint, report.endpoint);
+    put_text(entry.reason, report.reason);
 }
 
 PeerReport Control::peer(size_t index) const {
@@ -413,8 +428,8 @@ PeerReport Control::peer(size_t index) const {
         report.heard_ns = get(entry.heard_ns);
         report.sync_done_bytes = get(entry.sync_done_bytes);
         report.sync_total_bytes = get(entry.sync_total_bytes);
-        report.endpoint = text(entry.endpoint, sizeof(entry.endpoint));
-        report.reason = text(entry.reason, sizeof(entry.reason));
+        report.endpoint = get_text(entry.endpoint);
+        report.reason = get_text(entry.reason);
     });
     return whole ? report : PeerReport{};
 }
@@ -425,22 +440,6 @@ std::optional<PeerReport> Control::peer_at(const std::string& endpoint) const {
         if (report.endpoint == endpoint) return report;
     }
     return std::nullopt;
-}
-
-void Control::set_text(std::atomic<uint8_t>* field, size_t bytes, const std::string& text) {
-    const size_t count = std::min(bytes - 1, text.size());
-    for (size_t i = 0; i < count; ++i) put(field[i], static_cast<uint8_t>(text[i]));
-    put(field[count], uint8_t{0});
-}
-
-std::string Control::text(const std::atomic<uint8_t>* field, size_t bytes) {
-    std::string out;
-    for (size_t i = 0; i < bytes; ++i) {
-        const uint8_t byte = get(field[i]);
-        if (byte == 0) break;
-        out.push_back(static_cast<char>(byte));
-    }
-    return out;
 }
 
 }  // namespace tanist

@@ -261,8 +261,9 @@ struct ControlBlock {
     std::atomic<uint64_t> lag_bytes;        // replica
     std::atomic<uint64_t> sync_done_bytes;  // replica: delta sync under way; total 0: none
     std::atomic<uint64_t> sync_total_bytes;
-    std::atomic<uint8_t> replica_state[96];  // replica: a short phrase
-    std::atomic<uint32_t> peers;             // entries of peer[] in use
+    uint8_t reserved4[94];
+    std::atomic<ReplicaCondition> replica_condition;
+    std::atomic<uint32_t> peers;  // entries of peer[] in use
     std::atomic<uint32_t> problem_sequence;
     std::atomic<uint8_t> problem[256];  // the engine's current problem, one sentence; "": none
 
@@ -352,6 +353,7 @@ struct ControlBlock {
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);
+static_assert(std::atomic<ReplicaCondition>::is_always_lock_free);
 
 // The counts are those since the daemon took its role.
 struct ArchiveReport {
@@ -496,9 +498,6 @@ class Control {
     PeerReport peer(size_t index) const;
     // The engine's last report on this endpoint; nothing if there is none.
     std::optional<PeerReport> peer_at(const std::string& endpoint) const;
-    // Text fields are zero-terminated and cut to fit.
-    static void set_text(std::atomic<uint8_t>* field, size_t bytes, const std::string& text);
-    static std::string text(const std::atomic<uint8_t>* field, size_t bytes);
     // Engine: true when no client holds its presence flock.
     bool nobody_present();
     // Client: true if no other client was present at open().

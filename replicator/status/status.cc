@@ -201,10 +201,10 @@ void add_replica(Json& json, const Control& control, uint64_t applied, Instant n
     const bool late = held || delay_ns != 0;
     json["primary_end"] = control->primary_lsn.load();
     json["primary_heard_seconds_ago"] = seconds_ago(control->primary_heard_ns.load(), now);
-    const std::string state = control.text(control->replica_state, sizeof control->replica_state);
+    const ReplicaCondition condition = control->replica_condition.load();
     // Without its primary a replica cannot know what it lacks.
-    const bool known =
-        live && parse_replica_condition(state).link != ReplicaCondition::Link::waiting;
+    const bool known = live && (condition.link == ReplicaCondition::Link::connected ||
+                                condition.link == ReplicaCondition::Link::at_rest);
     json["lag"] = !known ? Json()
                          : lag(control->primary_lsn.load(), late ? durable : applied,
                                control->lag_bytes.load(), control->lag_ns.load());
@@ -217,7 +217,9 @@ void add_replica(Json& json, const Control& control, uint64_t applied, Instant n
     json["received"] = control.captured().position.lsn.value;
     json["durable"] = durable;
     json["applied"] = applied;
-    json["state"] = state;
+    json["state"] = describe(condition);
+    json["link"] = to_string(condition.link);
+    json["data"] = to_string(condition.data);
     if (uint64_t total = control->sync_total_bytes.load(); total > 0)
         json["sync"] = {{"done_bytes", control->sync_done_bytes.load()}, {"total_bytes", total}};
 }

@@ -1,6 +1,5 @@
 #include "replicator/status/status_history.h"
 
-#include "replicator/base/peer_state.h"
 #include "replicator/base/text/json_text.h"
 
 namespace tanist {
@@ -44,8 +43,8 @@ Facts facts_of(const Json& status) {
 
 // A replica that does not hear its primary knows nothing of the primary's commits.
 bool follows(const Json& status) {
-    return at(at(status, "engine"), "answers") == true &&
-           text(status, "state") == to_string(ReplicaCondition{ReplicaCondition::Link::connected});
+    return at(at(status, "engine"), "answers") == true && text(status, "link") == "connected" &&
+           text(status, "data") == "whole";
 }
 
 std::map<std::string, double> lags_of(const Json& status) {

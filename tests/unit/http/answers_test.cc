@@ -39,7 +39,8 @@ Json replica() {
     return {{"role", "replica"},
             {"engine", {{"answers", true}}},
             {"problem", ""},
-            {"state", "connected"},
+            {"link", "connected"},
+            {"data", "whole"},
             {"applied", 40},
             {"primary_end", 41},
             {"primary_heard_seconds_ago", 0.1},
@@ -79,7 +80,7 @@ TEST_CASE("http: /replica is for one that hears its primary") {
     status["primary_heard_seconds_ago"] = nullptr;
     CHECK(code("/replica", status) == 503);
     status = replica();
-    status["state"] = "connected, delta sync";
+    status["data"] = "syncing";
     CHECK(code("/replica", status) == 503);
 }
 

@@ -26,9 +26,11 @@ TEST_CASE_FIXTURE(Watched, "status history: the rate of commits is unknown acros
 }
 
 TEST_CASE_FIXTURE(Watched, "status history: a replica without a primary does not know its lag") {
-    sees(R"("engine": {"answers": true}, "state": "connected", "lag": {"seconds": 0})");
+    const std::string rest =
+        R"("engine": {"answers": true}, "data": "whole", "lag": {"seconds": 0})";
+    sees(R"("link": "connected", )" + rest);
     CHECK(last().lag_seconds.size() == 1);
-    sees(R"("engine": {"answers": true}, "state": "waiting", "lag": {"seconds": 0})");
+    sees(R"("link": "waiting", )" + rest);
     CHECK(last().lag_seconds.empty());
 }
 
