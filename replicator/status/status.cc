@@ -401,7 +401,8 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (json["problem"] == "" && role == Role::primary) json["problem"] = why_unequal(json);
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);
-    if (live && layout.is_group() && !silence.empty()) json["data_at_risk"] = nullptr;
+    // A silent engine does not know of the commits since it last read the WAL.
+    if (!silence.empty() && json.contains("data_at_risk")) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);
     const Json elections = live ? parse_json(control.failover()) : Json();
     json["failover"] = failover_json(elections, now);

@@ -123,7 +123,8 @@ TEST_CASE("stopped engine: the application writes on, status and doctor name the
     Application(pair.primary).run("INSERT INTO t VALUES(1)");
     CHECK(eventually([&] {
         const Outcome status = shell(pair.dir, kTanist + " status app.db");
-        return status.says("silent for") && status.says(process + " has done nothing for");
+        return status.says("silent for") && status.says("at risk    unknown") &&
+               status.says(process + " has done nothing for");
     }));
     CHECK_FALSE(json_of(pair, "status app.db")["engine"]["answers"].get<bool>());
     const Outcome doctor = shell(pair.dir, kTanist + " doctor app.db");
