@@ -34,6 +34,13 @@ Json seconds_ago(int64_t then_ns, Instant now) {
     return then_ns == 0 ? Json() : Json(seconds_since(then_ns, now));
 }
 
+// Call in the order of importance: "problem" is the first of "problems". "": there is none.
+void add_problem(Json& json, const char* kind, const std::string& sentence) {
+    if (sentence.empty()) return;
+    json["problems"].emplace(kind, sentence);
+    if (json["problem"] == "") json["problem"] = sentence;
+}
+
 Json lag(uint64_t end, uint64_t reached, uint64_t bytes, uint64_t ns) {
     uint64_t behind = end > reached ? end - reached : 0;
     return {{"transactions", behind},
@@ -338,12 +345,13 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
     for (const auto& [name, sentence] : read_group_problems(layout)) {
         if (problems.size() < kProblemsShown)
             problems.push_back({{"name", name}, {"problem", sentence}});
-        if (json["problem"] == "" && name.starts_with('.')) json["problem"] = sentence;
+        if (name.starts_with('.')) add_problem(json, "group", sentence);
     }
-    if (json["problem"] == "" && group.problems_unsaved.load() != 0) {
-        json["problem"] = layout.root() +
-                          " has problems that cannot be written down, so its disk may be full; "
-                          "make room, and see the daemon's log";
+    if (group.problems_unsaved.load() != 0) {
+        add_problem(json, "group",
+                    layout.root() +
+                        " has problems that cannot be written down, so its disk may be full; "
+                        "make room, and see the daemon's log");
     }
     for (const Json& peer : json.value("replicas", Json::array())) {
         if (!peer.value("lag", Json()).is_object() || peer["lag"]["seconds"] < kFileLagSeconds ||
@@ -393,27 +401,30 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         add_primary(json, control, layout, end, now, live && !begins);
     if (role == Role::replica) json["primary_synced"] = to_string(read_primary_synced(layout));
     json["engine"]["answers"] = live && silence.empty();
-    json["problem"] = !live             ? no_engine(layout, role)
-                      : silence.empty() ? control.problem()
-                                        : silence;
-    if (const std::string last = control.problem(); !live && !last.empty())
-        json["problem"] = no_engine(layout, role) + "; the last one said: " + last;
-    if (json["problem"] == "" && role == Role::primary) json["problem"] = why_unequal(json);
+    if (const std::string last = control.problem(); live) {
+        add_problem(json, "silent", silence);
+        add_problem(json, "engine", last);
+    } else {
+        add_problem(json, "stopped",
+                    no_engine(layout, role) + (last.empty() ? "" : "; the last one said: " + last));
+    }
+    if (role == Role::primary) add_problem(json, "differs", why_unequal(json));
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);
     // A silent engine does not know of the commits since it last read the WAL.
     if (!silence.empty() && json.contains("data_at_risk")) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);
-    const Json elections = live ? parse_json(control.failover()) : Json();
+    if (!live) return;
+    const Json elections = parse_json(control.failover());
     json["failover"] = failover_json(elections, now);
-    if (json["failover"].is_object()) json["lease"] = json["failover"]["lease_seconds"];
-    if (live && role == Role::fenced && json["problem"] == "") {
-        json["problem"] = "fenced: every write is refused; `tanist unfence " + layout.named() +
-                          "` restores it, when this node is still the rightful primary";
+    json["lease"] = Json(at(json["failover"], "lease_seconds"));
+    if (role == Role::fenced && !json.contains("set_back")) {
+        add_problem(json, "fenced",
+                    "fenced: every write is refused; `tanist unfence " + layout.named() +
+                        "` restores it, when this node is still the rightful primary");
     }
-    if (json["problem"] == "") json["problem"] = why_unarchived(control, layout, role);
-    if (json["problem"] == "" && elections.is_object())
-        json["problem"] = elections.value("problem", "");
+    add_problem(json, "archive", why_unarchived(control, layout, role));
+    add_problem(json, "failover", text(elections, "problem"));
 }
 
 }  // namespace
@@ -467,39 +478,43 @@ std::string status_with_database(const std::string& status, const Layout& layout
 }
 
 std::string status_json(const Layout& layout) {
-    Json json{
-        {"database", layout.named()}, {"role", "unknown"}, {"epoch", 0},    {"position", "0:0"},
-        {"lease", nullptr},           {"engine", nullptr}, {"problem", ""}, {"notice", ""},
-        {"failover", nullptr}};
-    auto node = read_node_file(layout.node());
-    if (!node) {
-        json["problem"] = node.error().message;
-        return json_line(json);
+    Json json{{"database", layout.named()},
+              {"role", "unknown"},
+              {"epoch", 0},
+              {"position", "0:0"},
+              {"lease", nullptr},
+              {"engine", nullptr},
+              {"problem", ""},
+              {"problems", Json::object()},
+              {"notice", ""},
+              {"failover", nullptr}};
+    const Result<NodeFile> node = read_node_file(layout.node());
+    if (node) {
+        json["role"] = to_string(node->role);
+        json["epoch"] = node->epoch.value;
+        json["cluster"] = to_string(node->cluster);
+        json["group"] = to_string(node->group);
+        json["alarm"] = read_alarm(layout);
     }
-    json["role"] = to_string(node->role);
-    json["epoch"] = node->epoch.value;
-    json["cluster"] = to_string(node->cluster);
-    json["group"] = to_string(node->group);
-    json["alarm"] = read_alarm(layout);
-    if (std::string copy = describe_copy(layout, *node); !copy.empty()) {
-        json["problem"] = std::move(copy);
-        return json_line(json);
-    }
-    auto control = Control::open(layout.control(), false, false);
-    if (!control)
-        json["problem"] = control.error().code == Errc::not_found ? "no engine has run yet"
-                                                                  : control.error().message;
-    else
-        add_live(json, *control, layout, node->role);
+    add_problem(json, "directory", node ? describe_copy(layout, *node) : node.error().message);
+    if (json["problem"] != "") return json_line(json);
     if (node->behind) {
         json["set_back"] = true;
-        json["problem"] =
+        add_problem(
+            json, "set_back",
             "fenced: a replica has commits that this primary lacks, as after a restore; to keep "
             "them, run `tanist promote` on that replica; to set them aside: tanist unfence " +
-            layout.db;
+                layout.db);
+    }
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    if (control) {
+        add_live(json, *control, layout, node->role);
+    } else {
+        const bool absent = control.error().code == Errc::not_found;
+        add_problem(json, "stopped", absent ? "no engine has run yet" : control.error().message);
     }
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
-    if (!listed && json["problem"] == "") json["problem"] = listed.error().message;
+    if (!listed) add_problem(json, "members", listed.error().message);
     json.erase("operators");  // the status may be open to strangers
     return json_line(json);
 }

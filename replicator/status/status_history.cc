@@ -26,18 +26,17 @@ Facts facts_of(const Json& status) {
     if (const std::string state = text(status, "state"); !state.empty()) {
         facts["state"] = "state: " + state;
     }
-    const auto condition = [&](const std::string& kind, const std::string& sentence) {
-        if (sentence.empty()) return;
-        // Ignore digits: a sentence that counts seconds is still the same condition.
-        std::string subject = kCondition + kind + sentence;
-        std::erase_if(subject, [](char c) { return c >= '0' && c <= '9'; });
-        facts[subject] = kind + sentence;
+    // A problem is known by its kind, because its sentence may count seconds.
+    for (const auto& problem : at(status, "problems").items()) {
+        const std::string& kind = problem.key();
+        facts[kCondition + kind] = "problem: " + text(at(status, "problems"), kind.c_str());
+    }
+    const auto condition = [&](const std::string& start, const std::string& rest) {
+        if (!rest.empty()) facts[kCondition + start + rest] = start + rest;
     };
-    condition("problem: ", text(status, "problem"));
     condition("alarm: ", text(status, "alarm"));
-    condition("the archive fails: ", text(at(status, "archive"), "failing"));
     condition("commits do not wait for ", text(at(status, "commits_confirmed"), "degraded"));
-    if (at(at(failover, "policy"), "paused") == true) condition("", "failover is paused");
+    if (flag(at(failover, "policy"), "paused")) condition("", "failover is paused");
     return facts;
 }
 

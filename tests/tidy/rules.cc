@@ -201,12 +201,23 @@ void check_views(const SourceFile& file, Breaches& out) {
     }
 }
 
+// Messages are for people and may be reworded. A decision needs a code, a kind or a field.
+void check_message_search(const SourceFile& file, Breaches& out) {
+    static const std::regex kSearch(
+        R"re((message|problem|notice|reason|sentence|failing|last_error|\bwhy\w*)_?"?(\(?\))?)re"
+        R"re((\.(r?find|starts_with|ends_with|contains|compare)\(| [=!]= "[^"]))re");
+    for (size_t i = 0; is_product(file) && i < file.lines.size(); ++i) {
+        if (!std::regex_search(file.lines[i], kSearch)) continue;
+        out.push_back({"message text", static_cast<int>(i + 1), "a decision reads a message"});
+    }
+}
+
 }  // namespace
 
 std::vector<std::string> rule_names() {
-    return {"direction",       "main",          "os header",   "zmq header",
-            "sodium header",   "sqlite header", "file length", "columns",
-            "function length", "file name",     "cycle",       "views"};
+    return {"direction",     "main",        "os header",   "zmq header",      "sodium header",
+            "sqlite header", "file length", "columns",     "function length", "file name",
+            "cycle",         "views",       "message text"};
 }
 
 std::vector<Breach> check(const SourceFile& file) {
@@ -218,6 +229,7 @@ std::vector<Breach> check(const SourceFile& file) {
     check_size(file, breaches);
     check_name(file, breaches);
     check_views(file, breaches);
+    check_message_search(file, breaches);
     return breaches;
 }
 

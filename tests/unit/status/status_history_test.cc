@@ -36,15 +36,15 @@ TEST_CASE_FIXTURE(Watched, "status history: a replica without a primary does not
 
 TEST_CASE_FIXTURE(Watched,
                   "status history: a problem that counts seconds begins once and ends once") {
-    sees(R"("problem": "silent for 9 s")");
-    sees(R"("problem": "silent for 11 s")");
+    sees(R"("problems": {"silent": "silent for 9 s"})");
+    sees(R"("problems": {"silent": "silent for 11 s"})");
     CHECK(said() == "problem: silent for 9 s");
-    sees(R"("problem": "")");
+    sees(R"("problems": {})");
     CHECK(said() == "ended: problem: silent for 11 s");
 }
 
 TEST_CASE_FIXTURE(Watched, "status history: a node that does not answer ends no problem") {
-    sees(R"("problem": "the disk is full")");
+    sees(R"("problems": {"engine": "the disk is full"})");
     const size_t before = changes().size();
     add("", now);
     CHECK(changes().size() == before + 1);

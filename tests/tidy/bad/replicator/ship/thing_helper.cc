@@ -9,3 +9,4 @@
 
 // A line that is longer than one hundred columns, which a reader of two files side by side cannot see.
 auto backwards = std::views::reverse;
+bool is_full = error.message.starts_with("no space");
