@@ -1,22 +1,14 @@
-// The answers of `tanist_status` and `tanist_replicas`.
+// The source of `tanist_status` and `tanist_replicas`.
 #pragma once
 
-#include <string>
-#include <vector>
-
-#include "replicator/shm/control_block.h"
+#include "replicator/base/text/json_text.h"
 
 namespace tanist {
 
 struct DatabaseFile;
 
-struct ReplicaRow {
-    PeerReport report;
-    uint64_t lag_transactions = 0;
-};
-std::vector<ReplicaRow> replica_rows(const DatabaseFile& file);
-
-// JSON: the fields of status/status.h, and "last_error" of this connection.
+// The fields of status/status.h, and "last_error" of this connection.
+Json status_of(const DatabaseFile& file);
 std::string status_text(const DatabaseFile& file);
 
 }  // namespace tanist

@@ -301,17 +301,12 @@ Result<std::unique_ptr<HttpServer>> serve_http(const Layout& layout, const Setti
                          " would show the status to everybody who reaches this machine; use "
                          "127.0.0.1, or add --status-open true"};
     }
-    const auto status = [layout] { return status_json(layout); };
-    const auto members = [layout] {
-        const Result<std::string> json = membership_json(layout);
-        return json ? *json : "";
-    };
-    const auto status_of = [layout](const std::string& name) {
-        if (!layout.is_group()) return status_json(layout);
-        return status_with_database(status_json(layout), layout, name,
-                                    packed_bytes(linked_sqlite(), layout, name));
-    };
-    return HttpServer::start(settings.http, {status, members, status_of});
+    return HttpServer::start(settings.http, [layout](const std::optional<std::string>& name) {
+        Json status = status_document(layout);
+        if (name && layout.is_group())
+            add_database(status, layout, *name, packed_bytes(linked_sqlite(), layout, *name));
+        return json_line(status);
+    });
 }
 
 // True if the holder of ship.lock makes another engine unnecessary. It is a working engine, or a

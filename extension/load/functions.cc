@@ -3,7 +3,6 @@
 #include <new>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "extension/database_file.h"
 #include "extension/host.h"
@@ -98,7 +97,7 @@ struct Table {
 };
 struct Cursor {
     sqlite3_vtab_cursor base;
-    std::vector<ReplicaRow> rows;
+    Json rows;  // "replicas" of the status
     size_t at = 0;
 };
 Cursor* cursor_of(sqlite3_vtab_cursor* base) { return reinterpret_cast<Cursor*>(base); }
@@ -134,7 +133,7 @@ int table_close(sqlite3_vtab_cursor* base) noexcept {
 int table_filter(sqlite3_vtab_cursor* base, int, const char*, int, sqlite3_value**) noexcept {
     try {
         DatabaseFile* file = database_of(reinterpret_cast<Table*>(base->pVtab)->db, "main");
-        cursor_of(base)->rows = file != nullptr ? replica_rows(*file) : std::vector<ReplicaRow>();
+        cursor_of(base)->rows = file != nullptr ? at(status_of(*file), "replicas") : Json();
         cursor_of(base)->at = 0;
         return SQLITE_OK;
     } catch (...) {
@@ -148,43 +147,20 @@ int table_next(sqlite3_vtab_cursor* base) noexcept {
 int table_eof(sqlite3_vtab_cursor* base) noexcept {
     return cursor_of(base)->at >= cursor_of(base)->rows.size() ? 1 : 0;
 }
-void result_text(sqlite3_context* context, const std::string& text) {
-    sqlite3_result_text(context, text.c_str(), -1, SQLITE_TRANSIENT);
-}
+// An unknown lag is NULL.
 int table_column(sqlite3_vtab_cursor* base, sqlite3_context* context, int column) noexcept {
-    const ReplicaRow& row = cursor_of(base)->rows[cursor_of(base)->at];
-    const PeerReport& report = row.report;
-    const auto integer = [&](uint64_t value) {
-        sqlite3_result_int64(context, static_cast<sqlite3_int64>(value));
-    };
-    switch (column) {
-        case 0:
-            result_text(context, report.endpoint);
-            break;
-        case 1:
-            sqlite3_result_text(context, to_string(report.state), -1, SQLITE_STATIC);
-            break;
-        case 2:
-            result_text(context, report.reason);
-            break;
-        case 3:
-            integer(report.received.value);
-            break;
-        case 4:
-            integer(report.durable.value);
-            break;
-        case 5:
-            integer(report.applied.value);
-            break;
-        case 6:
-            integer(row.lag_transactions);
-            break;
-        case 7:
-            integer(report.lag_bytes);
-            break;
-        default:
-            sqlite3_result_double(context, static_cast<double>(report.lag_ns) / 1e9);
-            break;
+    constexpr int kFirstOfLag = 6;
+    constexpr const char* kFields[] = {"endpoint", "state",        "reason", "received", "durable",
+                                       "applied",  "transactions", "bytes",  "seconds"};
+    const Json& row = cursor_of(base)->rows[cursor_of(base)->at];
+    const Json& value = at(column < kFirstOfLag ? row : at(row, "lag"), kFields[column]);
+    if (value.is_string()) {
+        sqlite3_result_text(context, value.get_ref<const std::string&>().c_str(), -1,
+                            SQLITE_TRANSIENT);
+    } else if (value.is_number_float()) {
+        sqlite3_result_double(context, value.get<double>());
+    } else if (value.is_number()) {
+        sqlite3_result_int64(context, value.get<sqlite3_int64>());
     }
     return SQLITE_OK;
 }

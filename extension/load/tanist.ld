@@ -2,7 +2,7 @@
    apart, where it takes no memory: JSON, the status, exceptions, and unused parts of libstdc++. */
 SECTIONS {
     .text.rare : {
-        *(.text.unlikely .text.unlikely.* .text.*nlohmann* .text.*status_json* .text.*filesystem*)
+        *(.text.unlikely .text.unlikely.* .text.*nlohmann* .text.*status_document* .text.*filesystem*)
         *libstdc++.a:cp-demangle.o(.text*)
         *libstdc++.a:floating_from_chars.o(.text*)
         *libgcc_eh.a:*(.text*)

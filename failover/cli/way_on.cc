@@ -171,7 +171,7 @@ Json find_way_on(const Layout& layout, const Json& status) {
     const Result<MemberList> keys = read_member_list(layout);
     if (!identity || !keys) return {};
     Asked self{own_name(layout, identity->key()), keys->may_lead(identity->key()), {}};
-    read_status(status.dump(), Epoch{}, self.said);
+    read_status(json_line(status), Epoch{}, self.said);
     const Json& failover = at(status, "failover");
     if (self.said.open) return way_of_primary(status, self);
     const Result<NodeFile> node = read_node_file(layout.node());

@@ -94,8 +94,8 @@ HttpAnswer answer_http(const std::string& path, const std::optional<std::string>
         404, "there are /metrics, /health, /primary, /replica, /replica?lag=5s, /status and /");
 }
 
-HttpAnswer answer_overview(const std::string& status_text, const std::string& members_text,
-                           const StatusHistory& history, Instant now) {
+HttpAnswer answer_overview(const std::string& status_text, const StatusHistory& history,
+                           Instant now) {
     const Json status = parse_json(status_text);
     if (!status.is_object()) return verdict("no status");
     const auto ago = [&](Instant when) {
@@ -104,15 +104,8 @@ HttpAnswer answer_overview(const std::string& status_text, const std::string& me
     Json json{{"status", without_ids(status)},
               {"why_no_primary", why_no_primary(status)},
               {"why_no_replica", why_no_replica(status, std::nullopt)},
-              {"members", Json::array()},
               {"samples", Json::array()},
               {"changes", Json::array()}};
-    const Json members = parse_json(members_text);
-    for (const Json& member : at(members, "members")) {
-        json["members"].push_back({{"name", text(member, "name")},
-                                   {"endpoint", text(member, "endpoint")},
-                                   {"state", text(member, "state")}});
-    }
     for (const StatusHistory::Sample& sample : history.samples()) {
         json["samples"].push_back({{"ago", ago(sample.when)},
                                    {"commits", or_null(sample.commits_per_second)},

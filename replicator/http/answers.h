@@ -29,9 +29,7 @@ struct HttpAnswer {
 // an invalid status.
 HttpAnswer answer_http(const std::string& path, const std::optional<std::string>& lag,
                        const std::string& status);
-// `members`: as `tanist members list --json` prints them. Keys and operators are left out.
-HttpAnswer answer_overview(const std::string& status, const std::string& members,
-                           const StatusHistory& history, Instant now);
+HttpAnswer answer_overview(const std::string& status, const StatusHistory& history, Instant now);
 // The text for /metrics. Format: https://prometheus.io/docs/instrumenting/exposition_formats/
 std::string metrics_text(const std::string& status);
 

@@ -11,26 +11,23 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "replicator/base/result.h"
 
 namespace tanist {
 
-// JSON texts, see answers.h. The functions are called on the server's thread.
-struct HttpSources {
-    std::function<std::string()> status;
-    std::function<std::string()> members;
-    // For a group: the status with the state of one database.
-    std::function<std::string(const std::string& name)> status_of = {};
-};
+// Returns the status (status/status.h), with the state of one database of a group if that is named.
+// Runs on the server's thread.
+using StatusSource = std::function<std::string(const std::optional<std::string>& database)>;
 
 class HttpServer {
   public:
     // `address`: HOST:PORT; port *: any free one. busy: in use, or not of this machine. invalid:
     // not an address.
     static Result<std::unique_ptr<HttpServer>> start(const std::string& address,
-                                                     HttpSources sources);
+                                                     StatusSource status);
     ~HttpServer();
     const std::string& address() const;  // as bound
 

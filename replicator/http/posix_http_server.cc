@@ -79,7 +79,7 @@ int port_of(const OwnedFd& socket) {
 }  // namespace
 
 struct HttpServer::State {
-    HttpSources sources;
+    StatusSource status;
     StatusHistory history;
     Instant next_sample;
     std::string address;
@@ -107,10 +107,10 @@ HttpServer::~HttpServer() {
 const std::string& HttpServer::address() const { return state_->address; }
 
 Result<std::unique_ptr<HttpServer>> HttpServer::start(const std::string& address,
-                                                      HttpSources sources) {
+                                                      StatusSource status) {
     auto state = std::make_unique<State>();
     state->listener = TANIST_TRY(listen_on(address));
-    state->sources = std::move(sources);
+    state->status = std::move(status);
     state->address =
         address.substr(0, address.rfind(':') + 1) + std::to_string(port_of(state->listener));
     state->thread = std::thread([serving = state.get()] { serving->run(); });
@@ -124,7 +124,7 @@ void HttpServer::State::run() {
         if (polled[1].revents != 0) accept_all();
         const Instant now = boot_now();
         if (now >= next_sample) {
-            history.add(sources.status(), now);
+            history.add(status({}), now);
             next_sample = now + kSampleEvery;
         }
         for (auto it = connections.begin(); it != connections.end();) {
@@ -208,12 +208,10 @@ std::string HttpServer::State::answer(const std::string& received) const {
                               "let a proxy send Host: localhost\n"},
                              head_only);
     }
-    const std::string status = request->database && sources.status_of
-                                   ? sources.status_of(*request->database)
-                                   : sources.status();
+    const std::string document = status(request->database);
     return response_text(request->path == "/overview"
-                             ? answer_overview(status, sources.members(), history, boot_now())
-                             : answer_http(request->path, request->lag, status),
+                             ? answer_overview(document, history, boot_now())
+                             : answer_http(request->path, request->lag, document),
                          head_only);
 }
 

@@ -18,9 +18,9 @@ std::string name_of(const MemberList& list, const NodeKey& key) {
 
 Json membership_after(const Layout& layout, const OperatorCommand& command) {
     const Status done = change_membership(layout, command);
-    const Result<std::string> membership = done ? membership_json(layout) : done.error();
+    const Result<Json> membership = done ? membership_json(layout) : done.error();
     Json json = membership ? success() : failure(membership.error());
-    if (membership) json.update(Json::parse(*membership));
+    if (membership) json.update(*membership);
     return json;
 }
 

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "replicator/base/hash.h"
-#include "replicator/base/text/json_text.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/primary_synced.h"
@@ -244,6 +243,34 @@ std::string why_starting(uint32_t process) {
            "the database locked (`fuser` names it)";
 }
 
+// Returns "" or a warning if the daemon holds its lock but does nothing. A signal or a debugger may
+// have stopped it, or it hangs.
+std::string why_silent(const Control& control, Role role) {
+    const uint32_t process = control->engine_pid.load();
+    const std::string pid = std::to_string(process);
+    if (static_cast<EngineState>(control->engine_state.load()) == EngineState::starting) {
+        return why_starting(process);
+    }
+    const int64_t silent_ns = boot_now().ns - control->engine_beat_ns.load();
+    if (silent_ns < kSilentAfterNs) {
+        const int64_t packed_ns = role == Role::primary ? control->group.beat_ns.load() : 0;
+        if (packed_ns == 0 || boot_now().ns - packed_ns < kSilentAfterNs) return "";
+        return "process " + pid + " has packed nothing for " +
+               std::to_string((boot_now().ns - packed_ns) / 1'000'000'000) +
+               " s, so no commit is shipped; look at the disks of the databases, or restart it";
+    }
+    const std::string stands = "process " + pid + " has done nothing for " +
+                               std::to_string(silent_ns / 1'000'000'000) +
+                               " s: it is stopped, or it hangs; ";
+    const std::string remedy = "`kill -CONT " + pid + "` lets a stopped one go on";
+    if (role == Role::replica) {
+        return "the daemon, " + stands + "this replica stays as it is; " + remedy;
+    }
+    return "the engine, " + stands +
+           "commits go on, nothing is shipped, and the WAL grows as long as this lasts; " + remedy +
+           ", and when it ends, the next commit through the extension starts another";
+}
+
 std::string no_engine(const Layout& layout, Role role) {
     if (role == Role::replica || has_voters(layout)) {
         return std::string("no tanistd runs for this ") +
@@ -429,32 +456,6 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
 
 }  // namespace
 
-std::string why_silent(const Control& control, Role role) {
-    const uint32_t process = control->engine_pid.load();
-    const std::string pid = std::to_string(process);
-    if (static_cast<EngineState>(control->engine_state.load()) == EngineState::starting) {
-        return why_starting(process);
-    }
-    const int64_t silent_ns = boot_now().ns - control->engine_beat_ns.load();
-    if (silent_ns < kSilentAfterNs) {
-        const int64_t packed_ns = role == Role::primary ? control->group.beat_ns.load() : 0;
-        if (packed_ns == 0 || boot_now().ns - packed_ns < kSilentAfterNs) return "";
-        return "process " + pid + " has packed nothing for " +
-               std::to_string((boot_now().ns - packed_ns) / 1'000'000'000) +
-               " s, so no commit is shipped; look at the disks of the databases, or restart it";
-    }
-    const std::string stands = "process " + pid + " has done nothing for " +
-                               std::to_string(silent_ns / 1'000'000'000) +
-                               " s: it is stopped, or it hangs; ";
-    const std::string remedy = "`kill -CONT " + pid + "` lets a stopped one go on";
-    if (role == Role::replica) {
-        return "the daemon, " + stands + "this replica stays as it is; " + remedy;
-    }
-    return "the engine, " + stands +
-           "commits go on, nothing is shipped, and the WAL grows as long as this lasts; " + remedy +
-           ", and when it ends, the next commit through the extension starts another";
-}
-
 std::vector<GroupProblem> read_group_problems(const Layout& layout) {
     std::vector<GroupProblem> problems;
     const Result<Bytes> bytes = read_file(layout.problems(), 64u << 20);
@@ -463,21 +464,19 @@ std::vector<GroupProblem> read_group_problems(const Layout& layout) {
     return problems;
 }
 
-std::string status_with_database(const std::string& status, const Layout& layout,
-                                 const std::string& name, const Result<uint64_t>& bytes) {
-    Json json = Json::parse(status);
-    if (!json.contains("databases")) return status;
-    Json& asked = json["databases"]["asked"];
+void add_database(Json& status, const Layout& layout, const std::string& name,
+                  const Result<uint64_t>& bytes) {
+    if (!status.contains("databases")) return;
+    Json& asked = status["databases"]["asked"];
     asked = {{"name", name},
              {"bytes", bytes ? Json(*bytes) : Json()},
              {"problem", bytes ? "" : bytes.error().message}};
     for (const GroupProblem& problem : read_group_problems(layout)) {
         if (problem.name == name) asked["problem"] = problem.sentence;
     }
-    return json_line(json);
 }
 
-std::string status_json(const Layout& layout) {
+Json status_document(const Layout& layout) {
     Json json{{"database", layout.named()},
               {"role", "unknown"},
               {"epoch", 0},
@@ -497,7 +496,7 @@ std::string status_json(const Layout& layout) {
         json["alarm"] = read_alarm(layout);
     }
     add_problem(json, "directory", node ? describe_copy(layout, *node) : node.error().message);
-    if (json["problem"] != "") return json_line(json);
+    if (json["problem"] != "") return json;
     if (node->behind) {
         json["set_back"] = true;
         add_problem(
@@ -516,15 +515,17 @@ std::string status_json(const Layout& layout) {
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
     if (!listed) add_problem(json, "members", listed.error().message);
     json.erase("operators");  // the status may be open to strangers
-    return json_line(json);
+    return json;
 }
 
-Result<std::string> membership_json(const Layout& layout) {
+std::string status_json(const Layout& layout) { return json_line(status_document(layout)); }
+
+Result<Json> membership_json(const Layout& layout) {
     const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     const Result<Control> control = Control::open(layout.control(), false, false);
     Json json{{"database", layout.named()}};
     TANIST_TRY(add_members(json, layout, node.role, control ? &*control : nullptr));
-    return json_line(json);
+    return json;
 }
 
 }  // namespace tanist

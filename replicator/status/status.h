@@ -1,23 +1,28 @@
-// The state of a database on this machine as JSON, from the node file, the control block and the
-// engine's lock. The PRAGMA, the daemon and `tanist status` use the same text.
+// The status document: the state of a database on this machine as JSON. Every report derives from
+// it: `tanist status` and `doctor`, the SQL functions, the answers to other nodes, and HTTP.
+//
+// The reader builds it from the node's files, the control block and the engine's lock. So it is
+// true beside a dead or stopped daemon, too (docs/decisions/0020).
 #pragma once
 
 #include <string>
 
+#include "replicator/base/result.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/os/layout.h"
-#include "replicator/shm/control_block.h"
 
 namespace tanist {
 
-// Never fails: an unreadable value is null or zero, and "problem" has the reason.
-std::string status_json(const Layout& layout);
-// Returns "" or a warning if the engine or replica daemon holds its lock but does nothing. A signal
-// or a debugger may have stopped it, or it hangs.
-std::string why_silent(const Control& control, Role role);
+// Never fails: an unreadable value is null or zero, and "problems" has the reason.
+Json status_document(const Layout& layout);
+std::string status_json(const Layout& layout);  // the same as one line
+// Adds the state of one database to the status of its group. `bytes`: its size in the pack.
+void add_database(Json& status, const Layout& layout, const std::string& name,
+                  const Result<uint64_t>& bytes);
 
-// JSON: {"database", "members": [...], "operators": [...]}. The primary comes first. On the primary
-// each member has the state that the engine last saw.
-Result<std::string> membership_json(const Layout& layout);
+// The "members" of the status, and the "operators" that it hides. The primary comes first. On the
+// primary each member has the state that the engine last saw.
+Result<Json> membership_json(const Layout& layout);
 
 // The files of a group that are not up to date, as its daemon last said. A name that begins with a
 // dot stands for more than one database.
@@ -26,9 +31,5 @@ struct GroupProblem {
     std::string sentence;
 };
 std::vector<GroupProblem> read_group_problems(const Layout& layout);
-
-// Adds the state of one database to the status of its group. `bytes`: its size in the pack.
-std::string status_with_database(const std::string& status, const Layout& layout,
-                                 const std::string& name, const Result<uint64_t>& bytes);
 
 }  // namespace tanist

@@ -23,8 +23,7 @@ Result<Json> carry_out(Options options, Kind kind) {
     options.kind = kind;
     options.who = local_user();
     TANIST_TRY(change_membership(layout, options));
-    const std::string json = TANIST_TRY(membership_json(layout));
-    return Json::parse(json);
+    return membership_json(layout);
 }
 
 Exit run(Options options, Kind kind, const char* done) {

@@ -260,14 +260,6 @@ std::string render_line(const Json& status) {
     return line;
 }
 
-Result<Json> parse_status(const std::string& from, const std::string& answer) {
-    Json json = parse_json(answer);
-    if (!json.is_object()) {
-        return corrupt(from + " sent an invalid status");
-    }
-    return json;
-}
-
 // With an address, asks with the identity of `as`, or with a new key that no node knows.
 Result<StatusText> ask_target(const Options& options) {
     if (!is_node_address(options.target))
@@ -279,21 +271,20 @@ Result<StatusText> ask_target(const Options& options) {
 
 Result<Json> status_of(const Options& options) {
     if (!options.is_here()) {
-        const Result<StatusText> answer = ask_target(options);
-        return answer ? parse_status("the node", answer->json) : answer.error();
+        const StatusText answer = TANIST_TRY(ask_target(options));
+        Json status = parse_json(answer.json);
+        if (!status.is_object()) return corrupt("the node sent an invalid status");
+        return status;
     }
     const Layout layout(options.target);
     const Result<NodeFile> node = read_set_up_node(layout);
     if (!node && node.error().code == Errc::not_found && !path_exists(layout.db))
         return Error{Errc::not_found, layout.named() + " does not exist"};
     if (!node) return node.error();
-    std::string said = status_json(layout);
+    Json status = status_document(layout);
     if (const std::string& name = options.only; !name.empty())
-        said =
-            status_with_database(said, layout, name, packed_bytes(linked_sqlite(), layout, name));
-    Result<Json> status = parse_status(layout.db, said);
-    if (!status) return status;
-    (*status)["way_on"] = find_way_on(layout, *status);
+        add_database(status, layout, name, packed_bytes(linked_sqlite(), layout, name));
+    status["way_on"] = find_way_on(layout, status);
     return status;
 }
 
@@ -305,7 +296,7 @@ void print_status_line(const Options& options) {
 
 void redraw_status(const Options& options, StatusHistory& history) {
     const Result<Json> status = status_of(options);
-    history.add(status ? status->dump() : "", boot_now());
+    history.add(status ? json_line(*status) : "", boot_now());
     draw_status_screen(
         status ? render(*status) : options.target + "\n  problem    " + status.error().message,
         history);

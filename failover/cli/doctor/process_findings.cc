@@ -10,12 +10,12 @@
 #include <set>
 
 #include "failover/cli/doctor/findings.h"
-#include "replicator/config/node_file.h"
+#include "replicator/base/ack_rule.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
-#include "replicator/shm/control_block.h"
 #include "replicator/sqlite/foreign_writers.h"
+#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -28,9 +28,9 @@ constexpr std::string_view kSqliteMark = "malformed database schema (%s)";
 
 // State of the database's replication, the same for every program.
 struct Replication {
-    Role role = Role::unknown;  // unknown: not set up
-    bool engine = false;        // an engine runs, and captures commits from outside
-    std::string obeyed;         // rules that only connections through Tanist obey, or ""
+    bool primary = false;
+    bool engine = false;  // an engine runs, and captures commits from outside
+    std::string obeyed;   // rules that only connections through Tanist obey, or ""
 };
 
 struct Program {
@@ -136,7 +136,7 @@ Finding say(const Program& program, const std::string& sentence) {
 // A writer that does not go through Tanist.
 Finding judge_plain_writer(const Program& program, const Layout& layout, const Replication& now) {
     Finding finding = say(program, "has the database open without the extension");
-    if (now.role != Role::primary) return finding;
+    if (!now.primary) return finding;
     if (has_sqlite_built_in(program)) {
         finding.sentence = program.name + " has SQLite built in, which LD_PRELOAD does not reach";
     } else if (program.loaded_tanist) {
@@ -181,12 +181,10 @@ Finding judge(const Program& program, const Layout& layout, const Replication& n
 
 Replication replication_of(const Layout& layout) {
     const ActingAsOwner owner(layout.db);
-    Replication now;
-    if (auto node = read_node_file(layout.node())) now.role = node->role;
-    now.engine = engine_lives(layout.ship_lock());
-    auto control = Control::open(layout.control(), false, false);
-    const uint64_t word = control ? (*control)->commit_policy.load() : 0;
-    const AckRule rule = word != 0 ? unpack_commit_policy(word).rule : AckRule{};
+    const Json status = status_document(layout);
+    Replication now{text(status, "role") == "primary", flag(at(status, "engine"), "alive"), ""};
+    const Result<AckRule> ack = parse_ack_rule(text(at(status, "commit_rule"), "ack"));
+    const AckRule rule = ack ? *ack : AckRule{};
     if (rule.waits()) now.obeyed = "ack = \"" + to_string(rule) + "\"";
     if (has_voters(layout)) {
         now.obeyed = "the lease of an elected primary" + (rule.waits() ? ", or " + now.obeyed : "");

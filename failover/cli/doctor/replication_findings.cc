@@ -6,7 +6,6 @@
 #include "replicator/archive/plan.h"
 #include "replicator/authority/self_test.h"
 #include "replicator/config/commit_settings.h"
-#include "replicator/config/state/alarm.h"
 #include "replicator/log/log.h"
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
@@ -20,14 +19,12 @@ using namespace std::chrono_literals;
 
 constexpr auto kReplicaPatience = 1s;
 
-void find_engine(const Layout& layout, Role role, Findings& findings) {
+void find_engine(const Layout& layout, const Json& status, Role role, Findings& findings) {
     const char* check = role == Role::replica ? "daemon" : "engine";
-    Result<Control> control = Control::open(layout.control(), false, false);
-    const bool lives = engine_lives(layout.ship_lock());
-    const std::string silence = lives && control ? why_silent(*control, role) : "";
+    const std::string silence = text(at(status, "problems"), "silent");
     if (!silence.empty()) {
         findings.fails(check, silence, "resume the process, or stop it");
-    } else if (lives) {
+    } else if (flag(at(status, "engine"), "alive")) {
         findings.passes(check, "running");
     } else if (role == Role::replica) {
         findings.fails(check, "not running: nothing reaches this replica",
@@ -38,35 +35,28 @@ void find_engine(const Layout& layout, Role role, Findings& findings) {
                        "tanistd --db " +
                            layout.db);
     }
-    if (!control || !lives) return;
-    if (std::string problem = control->problem(); !problem.empty()) {
+    if (std::string problem = text(at(status, "problems"), "engine"); !problem.empty()) {
         findings.warns(check, problem, "see " + layout.engine_log());
     }
-    if (std::string notice = control->notice(); !notice.empty()) {
+    if (std::string notice = text(status, "notice"); !notice.empty()) {
         findings.warns(check, notice, "check that this is intended");
     }
 }
 
 // If voters elect the primary: reports whether automatic failover is possible, before it is needed.
-void find_failover(const Layout& layout, Findings& findings) {
-    Result<Control> control = Control::open(layout.control(), false, false);
-    if (!control || !engine_lives(layout.ship_lock())) return;
-    const Json failover = parse_json(control->failover());
-    if (!failover.is_object()) return;
-    if (const std::string problem = text(failover, "problem"); !problem.empty()) {
+void find_failover(const Json& status, Findings& findings) {
+    if (const std::string problem = text(at(status, "problems"), "failover"); !problem.empty()) {
         findings.fails("failover", problem, "see docs/operations.md, \"Automatic failover\"");
-    } else if (failover.contains("voters")) {
+    } else if (at(status, "failover").is_object()) {
         findings.passes("failover", "automatic");
     }
 }
 
 // A running daemon may have the address from its own options. This user may lack its credentials.
-void find_authority(const Layout& layout, GroupId group, Findings& findings) {
+void find_authority(const Layout& layout, const Json& status, GroupId group, Findings& findings) {
     const Result<Settings> settings = read_settings_with_rule(layout);
-    const Result<Control> control = Control::open(layout.control(), false, false);
-    Json failover = control ? parse_json(control->failover()) : Json();
-    const bool told = failover.is_object() && failover["authority"].is_object();
-    const Json authority = told ? failover["authority"] : Json::object();
+    const Json& reported = at(at(status, "failover"), "authority");
+    const Json authority = reported.is_object() ? reported : Json::object();
     const std::string setting =
         authority.value("address", settings ? settings->failover.authority : "");
     if (setting.empty() || setting == "off") return;
@@ -107,8 +97,7 @@ void find_restore(const Layout& layout, GroupId group, Findings& findings) {
          "a running engine makes a base; see: tanist restore --list '" + archive + "'"});
 }
 
-void find_archive(const Layout& layout, Findings& findings) {
-    const Json archive = Json::parse(status_json(layout)).value("archive", Json());
+void find_archive(const Json& archive, Findings& findings) {
     if (!archive.is_object()) return;
     const std::string failing = archive.value("failing", "");
     const uint64_t lost = number(archive, "lost");
@@ -128,7 +117,7 @@ void find_archive(const Layout& layout, Findings& findings) {
 }
 
 // The members, and the replicas that only the settings or the engine name.
-std::vector<Member> replicas_of(const Layout& layout, Findings& findings) {
+std::vector<Member> replicas_of(const Layout& layout, const Json& status, Findings& findings) {
     const Result<std::vector<Member>> members = read_other_members(layout);
     if (!members)
         findings.fails("members", members.error().message, "copy that file from another member");
@@ -140,10 +129,7 @@ std::vector<Member> replicas_of(const Layout& layout, Findings& findings) {
     Result<Settings> settings = read_settings(layout.settings(), Role::primary);
     if (settings) std::ranges::for_each(settings->replicas, add);
     // Only the engine knows the replicas that an application named in its URI.
-    Result<Control> control = Control::open(layout.control(), false, false);
-    for (uint32_t i = 0; control && i < (*control)->peers.load() && i < limits::kMembersMax; ++i) {
-        add(control->peer(i).endpoint);
-    }
+    for (const Json& replica : at(status, "replicas")) add(text(replica, "endpoint"));
     return replicas;
 }
 
@@ -155,15 +141,14 @@ Result<StatusText> ask_member(const Layout& layout, const Member& member) {
     return self ? ask_status(address, &*self, kReplicaPatience) : self.error();
 }
 
-void find_alarm(const Layout& layout, Findings& findings) {
-    const std::string alarm = read_alarm(layout);
+void find_alarm(const Layout& layout, const std::string& alarm, Findings& findings) {
     if (alarm.empty()) return;
     findings.fails("security", alarm,
                    "see docs/security.md, then: tanist keys show --clear-alarm " + layout.named());
 }
 
-void find_replicas(const Layout& layout, Findings& findings) {
-    const std::vector<Member> replicas = replicas_of(layout, findings);
+void find_replicas(const Layout& layout, const Json& status, Findings& findings) {
+    const std::vector<Member> replicas = replicas_of(layout, status, findings);
     if (replicas.empty()) {
         findings.warns(
             "replicas", "there is none: nothing is replicated",
@@ -218,13 +203,16 @@ void find_replication(const Layout& layout, Findings& findings) {
     }
     findings.passes("replication", std::string(to_string(node->role)) + ", epoch " +
                                        std::to_string(node->epoch.value));
-    find_alarm(layout, findings);
-    find_engine(layout, node->role, findings);
-    find_failover(layout, findings);
-    if (node->role == Role::primary) find_replicas(layout, findings);
-    if (node->role == Role::primary) find_archive(layout, findings);
-    if (node->role == Role::primary) find_restore(layout, node->group, findings);
-    find_authority(layout, node->group, findings);
+    const Json status = status_document(layout);
+    find_alarm(layout, text(status, "alarm"), findings);
+    find_engine(layout, status, node->role, findings);
+    find_failover(status, findings);
+    if (node->role == Role::primary) {
+        find_replicas(layout, status, findings);
+        find_archive(at(status, "archive"), findings);
+        find_restore(layout, node->group, findings);
+    }
+    find_authority(layout, status, node->group, findings);
     find_log(layout, findings);
 }
 

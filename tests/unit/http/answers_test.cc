@@ -111,12 +111,11 @@ TEST_CASE("http: a status of any form is answered") {
     CHECK(code("/elsewhere", primary()) == 404);
 }
 
-TEST_CASE("http: the overview has the members' names, and no key, operator or cluster id") {
+TEST_CASE("http: the overview has the members' names, and no cluster id") {
     Json status = primary();
     status["cluster"] = "hidden";
-    const std::string members =
-        R"({"members": [{"name": "berlin", "key": "hidden"}], "operators": [{"name": "hidden"}]})";
-    const std::string body = answer_overview(status.dump(), members, {}, {}).body;
+    status["members"][0]["name"] = "berlin";
+    const std::string body = answer_overview(status.dump(), {}, {}).body;
     CHECK(body.find("berlin") != std::string::npos);
     CHECK(body.find("hidden") == std::string::npos);
 }
