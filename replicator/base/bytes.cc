@@ -25,6 +25,13 @@ void ByteReader::checksum() {
     if (u64() != expected) fail();
 }
 
+ByteView checked_content(ByteView bytes) {
+    ByteReader in(bytes);
+    const ByteView content = in.raw(bytes.size() - sizeof(uint64_t));  // fails if that is negative
+    in.checksum();
+    return in.ok() ? content : ByteView();
+}
+
 void ByteWriter::checksum() { u64(hash64(out_)); }
 void SpanWriter::checksum() { number(hash64(out_.first(at_))); }
 

@@ -118,10 +118,6 @@ class ByteWriter {
     void number(WholeNumber auto v) { integer(static_cast<uint64_t>(v), sizeof v); }
     void fields(const auto&... values) { (transfer_field(*this, values), ...); }
     void raw(ByteView bytes) { out_.insert(out_.end(), bytes.begin(), bytes.end()); }
-    template <size_t N>
-    void from(const std::array<uint8_t, N>& bytes) {
-        raw(bytes);
-    }
     // Cuts a longer text.
     void text(std::string_view text, uint16_t bytes_max = UINT16_MAX);
     // Appends the hash64 of all bytes in `out`.
@@ -152,6 +148,9 @@ class SpanWriter {
     MutableBytes out_;
     size_t at_ = 0;
 };
+
+// The bytes before a final checksum(). Empty: they do not fit it.
+ByteView checked_content(ByteView bytes);
 
 uint32_t load_be32(const uint8_t* at);
 void store_be32(uint8_t* at, uint32_t v);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "replicator/base/hash.h"
 #include "replicator/base/limits.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
@@ -71,11 +70,9 @@ Result<PageList> differing_pages(FileView& view, Pack& pack, const PackedFile& p
 
 Ledger::Ledger(Layout layout) : layout_(std::move(layout)), files_saved_(boot_now()) {
     const Result<Bytes> bytes = read_file(layout_.ledger(), kLedgerBytesMax);
-    if (!bytes || bytes->size() < 8) return;
-    const ByteView content = ByteView(*bytes).first(bytes->size() - 8);
-    ByteReader in(content);
-    if (ByteReader(ByteView(*bytes).last(8)).u64() != hash64(content) || in.u32() != kLedgerMagic)
-        return;
+    if (!bytes) return;
+    ByteReader in(checked_content(*bytes));
+    if (in.u32() != kLedgerMagic) return;
     const bool same_boot = std::ranges::equal(in.raw(16), boot_id().bytes);
     while (in.ok() && in.left() > 0) {
         KnownFile& known = files_[in.text(limits::kNameBytesMax)];
@@ -116,13 +113,12 @@ void Ledger::set_problem(const std::string& name, const Status& outcome) {
 Status Ledger::save_files() const {
     Bytes bytes;
     ByteWriter out(bytes);
-    out.u32(kLedgerMagic);
-    out.from(boot_id().bytes);
+    out.fields(kLedgerMagic, boot_id());
     for (const auto& [name, known] : files_) {
         out.text(name);
         for_each_field(known, [&](auto field) { out.u64(static_cast<uint64_t>(field)); });
     }
-    out.u64(hash64(bytes));
+    out.checksum();
     File file = TANIST_TRY(File::open(layout_.ledger(), File::Mode::create));
     TANIST_TRY(file.write_at(0, bytes));
     return file.truncate(bytes.size());

@@ -7,10 +7,7 @@ namespace tanist {
 Bytes new_key_statement(const ClusterId& cluster, const NodeKey& old_key, const NodeKey& new_key) {
     constexpr std::string_view kContext = "tanist new key 1\n";
     Bytes bytes(kContext.begin(), kContext.end());
-    ByteWriter out(bytes);
-    out.from(cluster.bytes);
-    out.from(old_key.bytes);
-    out.from(new_key.bytes);
+    ByteWriter(bytes).fields(cluster, old_key, new_key);
     return bytes;
 }
 

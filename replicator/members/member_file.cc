@@ -1,7 +1,6 @@
 // The member list as text and as a file. The same bytes are stored and sent.
 #include <algorithm>
 
-#include "replicator/base/hash.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/config/trust.h"
@@ -13,10 +12,6 @@ namespace {
 
 // The first line also keeps a signature of this text from being valid for anything else.
 constexpr std::string_view kListHead = "format = 2  # Tanist's member list; see `tanist members`\n";
-
-std::string_view text_in(ByteView bytes) {
-    return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
 
 std::string hex_line(const std::string& name, ByteView bytes) {
     if (std::all_of(bytes.begin(), bytes.end(), [](uint8_t byte) { return byte == 0; })) return "";
@@ -77,7 +72,7 @@ struct ListField {
 };
 
 Result<MemberList> parse_list(const std::string& path, ByteView bytes) {
-    const std::vector<TomlEntry> entries = TANIST_TRY(parse_toml(path, text_in(bytes)));
+    const std::vector<TomlEntry> entries = TANIST_TRY(parse_toml(path, as_text(bytes)));
     MemberList list;
     for (const TomlEntry& entry : entries) {
         const bool of_member = entry.table == "member" && entry.table_index < kListedNodesMax;
@@ -136,7 +131,7 @@ bool take_old_keys(ByteView bytes, MemberList& list) {
     }
     if (!in.ok()) return false;
     const std::string covered =
-        "tanist member list 1\n" + std::string(text_in(bytes.first(bytes.size() - in.left())));
+        "tanist member list 1\n" + std::string(as_text(bytes.first(bytes.size() - in.left())));
     Signature signature;
     in.into(signature.bytes);
     return in.ok() && verify(list.author, view_of(covered), signature);
@@ -163,7 +158,8 @@ bool take_old_voters(ByteView bytes, MemberList& list) {
         told.witness = (voters.u8() & 1) != 0;
         merge_old(list, std::move(told));
     }
-    return in.u64() == hash64(bytes.first(bytes.size() - sizeof(uint64_t))) && in.ok();
+    in.checksum();
+    return in.ok();
 }
 
 Status take_old_file(const std::string& path, bool (*take)(ByteView, MemberList&),
@@ -220,7 +216,7 @@ Bytes encode_member_list(const MemberList& list) {
 }
 
 Result<MemberList> decode_member_list(ByteView bytes) {
-    if (!text_in(bytes).starts_with("format = 2")) {
+    if (!as_text(bytes).starts_with("format = 2")) {
         return Error{
             Errc::version,
             "the member list does not have format 2; run one version of Tanist on all nodes"};
@@ -230,7 +226,7 @@ Result<MemberList> decode_member_list(ByteView bytes) {
     if (bytes.size() > kMemberListBytesMax) return bad;
     Result<MemberList> list = parse_list("", bytes);
     const bool good = list && list->version != 0 && is_sound(*list) &&
-                      list_text(*list, list->signature) == text_in(bytes) &&
+                      list_text(*list, list->signature) == as_text(bytes) &&
                       verify(list->signer, view_of(list_text(*list, {})), list->signature);
     return good ? list : bad;
 }
@@ -239,7 +235,7 @@ Result<MemberList> read_member_list(const Layout& layout) {
     const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);
     if (!bytes)
         return bytes.error().code == Errc::not_found ? read_old_list(layout, {}) : bytes.error();
-    if (text_in(*bytes).find(kListHead.substr(kListHead.find('#'))) == std::string_view::npos)
+    if (as_text(*bytes).find(kListHead.substr(kListHead.find('#'))) == std::string_view::npos)
         return read_old_list(layout, *bytes);
     Result<MemberList> list = decode_member_list(*bytes);
     return list ? list : std::move(list).error().in(layout.members());

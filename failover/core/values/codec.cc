@@ -6,7 +6,6 @@
 #include "failover/core/values/epoch_parts.h"
 #include "failover/core/values/hard_state.h"
 #include "failover/core/values/message.h"
-#include "replicator/base/hash.h"
 
 namespace tanist::failover {
 namespace {
@@ -28,7 +27,7 @@ struct Coder {
 
     void operator()(auto&... all) { (fields(*this, all), ...); }
     void require(bool holds) const {
-        if (in != nullptr && !holds) in->raw(in->left() + 1);  // this marks the reader as failed
+        if (in != nullptr && !holds) in->fail();
     }
     // One byte; the first flag is bit 0.
     void flags(auto&... all) {
@@ -60,15 +59,10 @@ struct Coder {
 
 template <std::integral Int>
 void fields(Coder& c, Int& value) {
-    uint64_t read = 0;
-    for (size_t shift = 0; shift < 8 * sizeof value; shift += 8) {
-        if (c.out != nullptr) c.out->u8(static_cast<uint8_t>(value >> shift));
-        if (c.in != nullptr) read |= uint64_t{c.in->u8()} << shift;
-    }
-    if (c.in != nullptr) value = static_cast<Int>(read);
+    c.in != nullptr ? c.in->number(value) : c.out->number(value);
 }
 auto fields(Coder& c, auto& id) -> decltype(c.in->into(id.bytes)) {
-    c.in != nullptr ? c.in->into(id.bytes) : c.out->from(id.bytes);
+    c.in != nullptr ? c.in->into(id.bytes) : c.out->raw(id.bytes);
 }
 void fields(Coder& c, bool& flag) { c.flags(flag); }
 void fields(Coder& c, Epoch& epoch) {
@@ -218,7 +212,7 @@ Status read_version(ByteReader& in, uint32_t magic, const std::string& what) {
 Bytes framed(uint32_t magic, ByteView body, size_t padded_to) {
     Bytes bytes = written(magic, kFormatVersion, kPrefixBytes, uint64_t{body.size()});
     ByteWriter(bytes).raw(body);
-    ByteWriter(bytes).u64(hash64(bytes));
+    ByteWriter(bytes).checksum();
     bytes.resize(std::max(bytes.size(), padded_to));
     return bytes;
 }
