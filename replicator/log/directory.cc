@@ -92,7 +92,7 @@ class Finder {
         found_.resetting = names.resetting;
         read_marks(names.segments);
         TANIST_TRY(check_last_header(names.segments));
-        for (size_t i = 0; i < names.segments.size() && !found_.stopped; ++i) {
+        for (size_t i = 0; i < names.segments.size(); ++i) {
             std::optional<Lsn> until;
             if (i + 1 < names.segments.size()) until = parse_segment_name(names.segments[i + 1]);
             if (TANIST_TRY(add(names.segments[i], until))) continue;
@@ -200,8 +200,7 @@ class Finder {
         found_.mark = opened->mark;
         found_.torn_bytes = scan->torn_bytes;
         found_.torn_reason = scan->torn_reason.empty() ? "" : name + ": " + scan->torn_reason;
-        found_.stopped = scan->stopped;
-        if (!until || scan->stopped || scan->end.position.lsn.next() == *until) return true;
+        if (!until || scan->end.position.lsn.next() == *until) return true;
         if (found_.torn_reason.empty()) {
             found_.torn_reason = name + ": nothing stands at LSN " +
                                  std::to_string(scan->end.position.lsn.next().value);
@@ -229,15 +228,10 @@ Result<LogWalk> walk_log(const std::string& directory,
                          const std::shared_ptr<const LogCipher>& cipher, bool check_payloads,
                          const RecordVisit& visit) {
     FoundLog found = TANIST_TRY(find_log(directory, cipher, GroupId{}, check_payloads, visit));
-    LogWalk walk;
-    walk.records = found.records;
-    walk.segments = found.segments.size();
-    walk.base = found.segments.front().header.previous;
-    walk.end = found.end;
-    walk.group = found.segments.front().header.group;
-    walk.tail = found.torn_reason.empty() ? "clean" : found.torn_reason;
-    if (found.stopped) walk.tail = "not reached";
-    return walk;
+    const SegmentHeader& first = found.segments.front().header;
+    return LogWalk{found.records,  found.segments.size(),
+                   first.previous, found.end,
+                   first.group,    found.torn_reason.empty() ? "clean" : found.torn_reason};
 }
 
 }  // namespace tanist

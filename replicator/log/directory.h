@@ -44,7 +44,6 @@ struct FoundLog {
     std::optional<FoundMark> mark;  // of the last segment
     uint64_t torn_bytes = 0;
     std::string torn_reason;
-    bool stopped = false;
 };
 
 // not_found: no directory or no segment. Other errors as for Log::open(). A zero group accepts any

@@ -213,7 +213,6 @@ class LogReader {
 };
 
 // For `tanist log dump|verify|stat` and tests. Reads a log directory without owning or changing it.
-// `visit` returns false to stop the walk. The result says how the walk ended.
 struct LogWalk {
     uint64_t records = 0;
     uint64_t segments = 0;
@@ -223,7 +222,7 @@ struct LogWalk {
     std::string tail;  // "clean", or what ended the log and where
 };
 using RecordVisit =
-    std::function<bool(const std::string& segment, uint64_t offset, const RecordHeader&)>;
+    std::function<void(const std::string& segment, uint64_t offset, const RecordHeader&)>;
 Result<LogWalk> walk_log(const std::string& directory,
                          const std::shared_ptr<const LogCipher>& cipher, bool check_payloads,
                          const RecordVisit& visit);

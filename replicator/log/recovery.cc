@@ -80,10 +80,7 @@ class Scanner {
             scan_.records += 1;
             scan_.record_bytes += spot.header.record_bytes();
             scan_.last = spot.header;
-            if (ask_.visit && !ask_.visit(offset, spot.header)) {
-                scan_.stopped = true;
-                break;
-            }
+            if (ask_.visit) ask_.visit(offset, spot.header);
         }
         return std::move(scan_);
     }

@@ -28,8 +28,8 @@ struct ScanAsk {
     Lsn durable;              // records up to here were synced
     bool power_lost = false;  // unsynced records may be missing in any order
     bool check_payloads = false;
-    // Called for every good record. False stops the scan.
-    std::function<bool(uint64_t offset, const RecordHeader&)> visit;
+    // Called for every good record.
+    std::function<void(uint64_t offset, const RecordHeader&)> visit;
 };
 
 struct SegmentScan {
@@ -40,7 +40,6 @@ struct SegmentScan {
     std::optional<RecordHeader> last;
     uint64_t torn_bytes = 0;
     std::string torn_reason;  // empty: the end is clean
-    bool stopped = false;     // by the visitor
 };
 
 // Errors: corrupt (damage before the end, with offset and bytes); version (a record of a later

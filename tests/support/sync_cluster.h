@@ -182,7 +182,6 @@ class SyncCluster {
         auto walk = walk_log(Layout(dir_.path("replica.db")).log(), nullptr, true,
                              [&](const std::string&, uint64_t, const RecordHeader& record) {
                                  commits += record.kind == RecordKind::commit ? 1 : 0;
-                                 return true;
                              });
         return walk.ok() ? commits : -1;
     }

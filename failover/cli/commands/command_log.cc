@@ -4,6 +4,7 @@
 
 #include "failover/cli/commands.h"
 #include "failover/cli/output.h"
+#include "replicator/base/choice.h"
 #include "replicator/log/log.h"
 #include "replicator/members/log_key.h"
 
@@ -11,17 +12,7 @@ namespace tanist {
 namespace {
 
 const char* name_of(RecordKind kind) {
-    switch (kind) {
-        case RecordKind::commit:
-            return "commit";
-        case RecordKind::abort:
-            return "abort";
-        case RecordKind::epoch:
-            return "epoch";
-        case RecordKind::gap:
-            return "gap";
-    }
-    return "?";
+    return name_in(std::array{"?", "commit", "abort", "epoch", "gap"}, kind);
 }
 
 Json record_json(const std::string& segment, uint64_t offset, const RecordHeader& header) {
@@ -63,9 +54,7 @@ std::string say_walk(const Options& options, const LogWalk& walk) {
            to_string(walk.end.chain) + "\n  tail       " + walk.tail + "\n";
 }
 
-Result<LogWalk> walk(const Options& options, bool check_payloads,
-                     const std::function<bool(const std::string& segment, uint64_t offset,
-                                              const RecordHeader&)>& visit) {
+Result<LogWalk> walk(const Options& options, bool check_payloads, const RecordVisit& visit) {
     const std::string directory = log_directory(options.target);
     auto cipher = TANIST_TRY(log_cipher_of(directory, options.key_file));
     return walk_log(directory, cipher, check_payloads, visit);
@@ -90,7 +79,6 @@ Exit run_log_dump(const Options& options) {
     }
     const auto print = [&](const auto&... record) {
         options.json ? print_json(record_json(record...)) : print_line(say_record(record...));
-        return true;
     };
     const LogWalk found = TANIST_TRY(walk(options, false, print));
     if (!options.json) print_line("tail: " + found.tail);
@@ -98,29 +86,26 @@ Exit run_log_dump(const Options& options) {
 }
 
 Exit run_log_verify(const Options& options) {
-    const Result<LogWalk> found = walk(options, true, [](const auto&...) { return true; });
-    if (!found) return found.error();
+    const LogWalk found = TANIST_TRY(walk(options, true, {}));
     return print_done(
-        walk_json(options, *found),
-        say_walk(options, *found) + "Every record's header, payload and chain is good.",
+        walk_json(options, found),
+        say_walk(options, found) + "Every record's header, payload and chain is good.",
         options.json);
 }
 
 Exit run_log_stat(const Options& options) {
     uint64_t bytes = 0;
     uint64_t pages = 0;
-    const Result<LogWalk> found =
+    const LogWalk found = TANIST_TRY(
         walk(options, false, [&](const std::string&, uint64_t, const RecordHeader& header) {
             bytes += header.record_bytes();
             pages += header.page_count;
-            return true;
-        });
-    if (!found) return found.error();
-    Json json = walk_json(options, *found);
+        }));
+    Json json = walk_json(options, found);
     json["bytes"] = bytes;
     json["pages"] = pages;
     return print_done(json,
-                      say_walk(options, *found) + "  size       " + say_bytes(bytes) + ", " +
+                      say_walk(options, found) + "  size       " + say_bytes(bytes) + ", " +
                           std::to_string(pages) + " pages",
                       options.json);
 }

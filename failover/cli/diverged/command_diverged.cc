@@ -97,13 +97,12 @@ Exit run_diverged_show(const Options& options) {
                 commits.erase(commits.size() - 1);
                 rows.pop_back();
             }
-            if (record.kind != RecordKind::commit) return true;
+            if (record.kind != RecordKind::commit) return;
             commits.push_back({{"position", to_string(record.position())},
                                {"pages", record.page_count},
                                {"commit_time_ns", record.commit_time_ns}});
             rows.push_back({to_string(record.position()), std::to_string(record.page_count),
                             say_age(record.commit_time_ns)});
-            return true;
         });
     if (!walk) return walk.error();
     facts["list"] = commits;

@@ -175,9 +175,7 @@ void find_log(const Layout& layout, Findings& findings) {
         return findings.fails("log", cipher.error().message,
                               "put the key file back; see encrypt_at_rest_key");
     }
-    Result<LogWalk> walk =
-        walk_log(layout.log(), *cipher, true,
-                 [](const std::string&, uint64_t, const RecordHeader&) { return true; });
+    Result<LogWalk> walk = walk_log(layout.log(), *cipher, true, {});
     if (!walk) {
         return findings.fails("log", walk.error().message,
                               "stop the engine, move " + layout.log() +

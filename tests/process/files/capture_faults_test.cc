@@ -179,7 +179,6 @@ std::vector<uint64_t> lsns_of(const std::string& database) {
     auto walk = walk_log(Layout(database).log(), nullptr, true,
                          [&](const std::string&, uint64_t, const RecordHeader& header) {
                              lsns.push_back(header.lsn.value);
-                             return true;
                          });
     REQUIRE_MESSAGE(walk.ok(), (walk.ok() ? "" : walk.error().message));
     return lsns;

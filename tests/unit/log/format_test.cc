@@ -247,11 +247,9 @@ TEST_CASE("log format: the golden log of version 1 is read, and written the same
     REQUIRE(golden.ok());
     CHECK(*golden == written);
     std::vector<RecordHeader> seen;
-    Result<LogWalk> walk = walk_log(kGolden, nullptr, true,
-                                    [&](const std::string&, uint64_t, const RecordHeader& header) {
-                                        seen.push_back(header);
-                                        return true;
-                                    });
+    Result<LogWalk> walk = walk_log(
+        kGolden, nullptr, true,
+        [&](const std::string&, uint64_t, const RecordHeader& header) { seen.push_back(header); });
     REQUIRE(walk.ok());
     CHECK(walk->group == group_of(7));
     REQUIRE(seen.size() == 3);

@@ -524,7 +524,7 @@ TEST_CASE_FIXTURE(LogFixture, "walk_log: shows every record and how the log ends
     uint64_t lsn = 0;
     Result<LogWalk> walk = walk_log(log_dir(), nullptr, true,
                                     [&](const std::string&, uint64_t, const RecordHeader& header) {
-                                        return header.lsn.value == ++lsn;
+                                        CHECK(header.lsn.value == ++lsn);
                                     });
     REQUIRE(walk.ok());
     CHECK(walk->records == 100);
