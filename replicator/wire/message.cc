@@ -176,6 +176,7 @@ void transfer(ByteReader& in, VotersHave& m) {
 
 void transfer(ByteWriter& out, const SyncEnd& m) { out.fields(m.end, m.db_pages, uint32_t{0}); }
 
+// Requires: pages.size() * page_bytes == images.size(), and at most limits::kBodyBytesMax.
 void transfer(ByteWriter& out, const SyncPages& m) {
     out.fields(m.ask, m.page_bytes, static_cast<uint32_t>(m.pages.size()), uint32_t{0});
     for (uint32_t page : m.pages) out.u32(page);
@@ -369,18 +370,6 @@ Bytes encode_data(const Envelope& envelope, Lsn committed, bool last, Bytes& bod
     Bytes out;
     write_envelope(header, body, out);
     return out;
-}
-
-void encode_sync_pages(const Envelope& envelope, const SyncPages& pages, Bytes& envelope_out,
-                       Bytes& body_out) {
-    body_out.clear();
-    body_out.reserve(16 + padded(pages.pages.size() * 4) + pages.images.size());
-    ByteWriter writer(body_out);
-    transfer(writer, pages);
-    Envelope header = envelope;
-    header.type = MessageType::sync_pages;
-    header.flags = pages.last ? kSyncPagesLast : uint16_t{0};
-    write_envelope(header, body_out, envelope_out);
 }
 
 MessageType type_of(const Body& body) {

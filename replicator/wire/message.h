@@ -310,10 +310,6 @@ bool send_message(Link& link, LinkId to, uint64_t session, Epoch epoch, Body bod
 // chunk. Fills the space and returns the envelope. Uses session, epoch, lsn, offset and
 // flags of `envelope`.
 Bytes encode_data(const Envelope& envelope, Lsn committed, bool last, Bytes& body);
-// Copies the images once. Requires: pages.size() * page_bytes == images.size(), and at most
-// limits::kBodyBytesMax. Uses session and epoch of `envelope`.
-void encode_sync_pages(const Envelope& envelope, const SyncPages& pages, Bytes& envelope_out,
-                       Bytes& body_out);
 MessageType type_of(const Body& body);
 const char* to_string(MessageType type);
 const char* to_string(RefuseCode code);

@@ -117,13 +117,12 @@ void SyncWorker::serve(const SyncWorkerAsk& ask) {
         [&](uint32_t number, bool last, std::span<const uint32_t> pages, ByteView images) {
             SyncWorkerAnswer answer;
             answer.job = ask.job;
-            encode_sync_pages(ask.envelope,
-                              {.ask = number,
-                               .last = last,
-                               .page_bytes = source.page_bytes(),
-                               .pages = {pages.begin(), pages.end()},
-                               .images = images},
-                              answer.envelope, answer.body);
+            const SyncPages chunk{.ask = number,
+                                  .last = last,
+                                  .page_bytes = source.page_bytes(),
+                                  .pages = {pages.begin(), pages.end()},
+                                  .images = images};
+            encode({ask.envelope, chunk}, answer.envelope, answer.body);
             return offer(std::move(answer));
         });
     if (!answered && wanted(ask.job)) fail(ask.job, answered.error());

@@ -391,8 +391,8 @@ class World {
     }
     void act(fact::AnswerSyncAsk& answer, std::deque<ReplicaProgressEvent>& events) {
         Packet packet;
-        encode_sync_pages(answer.envelope, SyncPages{answer.ask.ask, true, 512, {}, {}},
-                          packet.envelope, packet.body);
+        encode(Message{answer.envelope, SyncPages{answer.ask.ask, true, 512, {}, {}}},
+               packet.envelope, packet.body);
         if (!put(sync_, true, std::move(packet))) events.push_back(fev::LinkFailed{"gone"});
     }
     void act(fact::SettleSync&, std::deque<ReplicaProgressEvent>& events) {

@@ -103,15 +103,6 @@ TEST_CASE("message: a chunk sealed in place equals the encoded one") {
     CHECK(body == expected.body);
 }
 
-TEST_CASE("message: sync_pages encoded from views equals the encoded message") {
-    Message message = sample(MessageType::sync_pages);
-    Encoded expected = encoded(message);
-    Encoded got;
-    encode_sync_pages(message.envelope, std::get<SyncPages>(message.body), got.envelope, got.body);
-    CHECK(got.envelope == expected.envelope);
-    CHECK(got.body == expected.body);
-}
-
 TEST_CASE("message: every flipped bit is found") {
     for (const Message& message : testing::wire_samples()) {
         Encoded good = encoded(message);
