@@ -1,5 +1,7 @@
 #include "replicator/sqlite/integrity.h"
 
+#include "replicator/sqlite/sqlite_query.h"
+
 namespace tanist {
 namespace {
 
@@ -10,20 +12,12 @@ bool means_damage(int code) {
 }
 
 Result<std::string> run_check(const SqliteApi& api, sqlite3* db, const std::string& path) {
-    sqlite3_stmt* statement = nullptr;
-    std::string found;
-    int code = api.prepare_v2(db, "PRAGMA integrity_check(5)", -1, &statement, nullptr);
-    if (code == SQLITE_OK) {
-        while ((code = api.step(statement)) == SQLITE_ROW) {
-            const unsigned char* text = api.column_text(statement, 0);
-            if (text == nullptr) continue;
-            found += (found.empty() ? "" : "\n") + std::string(reinterpret_cast<const char*>(text));
-        }
-    }
+    const QueryResult checked = query(api, db, "PRAGMA integrity_check(5)");
     const std::string sqlite_says = api.errmsg(db);
-    api.finalize(statement);
-    if (code == SQLITE_DONE) return found == "ok" ? "" : found;
-    if (means_damage(code)) return found.empty() ? sqlite_says : found;
+    std::string found;
+    for (const auto& row : checked.rows) found += (found.empty() ? "" : "\n") + row[0];
+    if (checked.rc == SQLITE_OK) return found == "ok" ? "" : found;
+    if (means_damage(checked.rc)) return found.empty() ? sqlite_says : found;
     return Error{Errc::io, path + " cannot be checked: " + sqlite_says};
 }
 

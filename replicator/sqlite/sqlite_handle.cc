@@ -5,6 +5,7 @@
 
 #include "replicator/os/file.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/sqlite_query.h"
 
 namespace tanist {
 
@@ -34,29 +35,6 @@ Errc code_of(int rc) {
 
 Error error_of(int rc, const std::string& what) {
     return Error{code_of(rc), what + " (SQLite code " + std::to_string(rc) + ")"};
-}
-
-struct Row {
-    bool found = false;
-    std::string text;
-    int rc = SQLITE_OK;
-};
-
-Row first_row(const SqliteApi& api, sqlite3* db, const char* sql) {
-    Row row;
-    sqlite3_stmt* statement = nullptr;
-    row.rc = api.prepare_v2(db, sql, -1, &statement, nullptr);
-    if (row.rc == SQLITE_OK) {
-        const int step = api.step(statement);
-        if (step == SQLITE_ROW) {
-            row.found = true;
-            const unsigned char* text = api.column_text(statement, 0);
-            if (text != nullptr) row.text = reinterpret_cast<const char*>(text);
-        }
-        const int end = api.finalize(statement);
-        row.rc = step == SQLITE_ROW || step == SQLITE_DONE ? SQLITE_OK : end;
-    }
-    return row;
 }
 
 Error refusal(int rc, const std::string& path, const std::string& sqlite_says) {
@@ -145,17 +123,17 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
 
 // Reads once, so that SQLite opens the WAL, recovers it if needed, and maps the wal-index.
 Status SqliteHandle::enter_wal_mode(const Options& options) {
-    const Row read = first_row(*api_, db_, "SELECT count(*) FROM sqlite_schema");
+    const QueryResult read = query(*api_, db_, "SELECT count(*) FROM sqlite_schema");
     if (read.rc != SQLITE_OK) return refusal(read.rc, path_, api_->errmsg(db_));
-    Row mode = first_row(*api_, db_, "PRAGMA journal_mode");
+    QueryResult mode = query(*api_, db_, "PRAGMA journal_mode");
     if (mode.rc != SQLITE_OK) return refusal(mode.rc, path_, api_->errmsg(db_));
-    if (mode.text != "wal" && options.switch_to_wal) {
-        if (read.text != "0") switched_from_ = mode.text;
-        mode = first_row(*api_, db_, "PRAGMA journal_mode=WAL");
+    if (mode.first() != "wal" && options.switch_to_wal) {
+        if (read.first() != "0") switched_from_ = mode.first();
+        mode = query(*api_, db_, "PRAGMA journal_mode=WAL");
         if (mode.rc != SQLITE_OK) return refusal(mode.rc, path_, api_->errmsg(db_));
     }
-    if (mode.text != "wal") {
-        return invalid(path_ + " is in journal mode '" + mode.text +
+    if (mode.first() != "wal") {
+        return invalid(path_ + " is in journal mode '" + mode.first() +
                        "', not WAL; run: tanist init " + path_);
     }
     // This connection must checkpoint only on request, and read through the same calls as
@@ -163,7 +141,7 @@ Status SqliteHandle::enter_wal_mode(const Options& options) {
     TANIST_TRY(run("PRAGMA wal_autocheckpoint=0"));
     TANIST_TRY(run("PRAGMA mmap_size=0"));
     // After a switch to WAL, this read opens the WAL.
-    const Row again = first_row(*api_, db_, "SELECT count(*) FROM sqlite_schema");
+    const QueryResult again = query(*api_, db_, "SELECT count(*) FROM sqlite_schema");
     if (again.rc != SQLITE_OK) return refusal(again.rc, path_, api_->errmsg(db_));
     int persist = 1;
     api_->file_control(db_, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);

@@ -4,6 +4,7 @@
 #include "failover/cli/node_command.h"
 #include "replicator/config/node_file.h"
 #include "replicator/sqlite/integrity.h"
+#include "replicator/sqlite/sqlite_query.h"
 
 namespace tanist {
 namespace {
@@ -13,35 +14,6 @@ using namespace std::chrono_literals;
 constexpr Nanos kVerifyPatience = 24h;
 constexpr size_t kPagesNamed = 10;
 
-// The tables that the pages belong to now, in the primary's database. It reads the whole database.
-// Empty: this SQLite cannot tell, or the pages are free.
-Json tables_of(const std::string& db_path, const Json& pages) {
-    Json tables = Json::array();
-    if (pages.empty()) return tables;
-    const SqliteApi& api = linked_sqlite();
-    std::string numbers;
-    for (const Json& page : pages) numbers += (numbers.empty() ? "" : ",") + page.dump();
-    const std::string sql =
-        "SELECT DISTINCT ifnull(s.tbl_name, d.name) FROM temp.pages AS d "
-        "LEFT JOIN sqlite_schema AS s ON s.name = d.name WHERE d.pageno IN (" +
-        numbers + ") ORDER BY 1";
-    // A view of the database may have the name dbstat.
-    const char* own_table = "CREATE VIRTUAL TABLE temp.pages USING dbstat(main)";
-    sqlite3* db = nullptr;
-    sqlite3_stmt* statement = nullptr;
-    if (api.open_v2(db_path.c_str(), &db, SQLITE_OPEN_READWRITE, "unix") == SQLITE_OK &&
-        api.exec(db, own_table, nullptr, nullptr, nullptr) == SQLITE_OK &&
-        api.prepare_v2(db, sql.c_str(), -1, &statement, nullptr) == SQLITE_OK) {
-        while (api.step(statement) == SQLITE_ROW) {
-            const unsigned char* name = api.column_text(statement, 0);
-            if (name != nullptr) tables.push_back(reinterpret_cast<const char*>(name));
-        }
-    }
-    api.finalize(statement);
-    api.close(db);
-    return tables;
-}
-
 std::string joined(const Json& values, size_t most) {
     std::string text;
     for (size_t i = 0; i < std::min(values.size(), most); ++i) {
@@ -49,6 +21,27 @@ std::string joined(const Json& values, size_t most) {
                 (values[i].is_string() ? values[i].get<std::string>() : values[i].dump());
     }
     return values.size() > most ? text + ", …" : text;
+}
+
+// The tables that the pages belong to now, in the primary's database. It reads the whole database.
+// Empty: this SQLite cannot tell, or the pages are free.
+Json tables_of(const std::string& db_path, const Json& pages) {
+    Json tables = Json::array();
+    if (pages.empty()) return tables;
+    const SqliteApi& api = linked_sqlite();
+    const std::string sql =
+        "SELECT DISTINCT ifnull(s.tbl_name, d.name) FROM temp.pages AS d "
+        "LEFT JOIN sqlite_schema AS s ON s.name = d.name WHERE d.pageno IN (" +
+        joined(pages, pages.size()) + ") ORDER BY 1";
+    // A view of the database may have the name dbstat.
+    const char* own_table = "CREATE VIRTUAL TABLE temp.pages USING dbstat(main)";
+    sqlite3* db = nullptr;
+    if (api.open_v2(db_path.c_str(), &db, SQLITE_OPEN_READWRITE, "unix") == SQLITE_OK &&
+        api.exec(db, own_table, nullptr, nullptr, nullptr) == SQLITE_OK) {
+        for (const auto& row : query(api, db, sql).rows) tables.push_back(row[0]);
+    }
+    api.close(db);
+    return tables;
 }
 
 std::string say_replica(const Json& replica) {

@@ -8,6 +8,7 @@
 #include "replicator/members/log_key.h"
 #include "replicator/os/file.h"
 #include "replicator/sqlite/sqlite_handle.h"
+#include "replicator/sqlite/sqlite_query.h"
 #include "replicator/sync/page_reader.h"
 
 namespace tanist {
@@ -70,9 +71,7 @@ class TwoHistories {
         if (found == last_.end()) return now(pgno);
         const RecordHeader& record = found->second.record;
         Bytes page(record.page_bytes);
-        const auto at = kRecordHeaderBytes + page_image_offset(record.page_count, record.page_bytes,
-                                                               found->second.index);
-        if (!log_->read(record.lsn, at, page)) return std::nullopt;
+        if (!log_->read_image(record, found->second.index, page)) return std::nullopt;
         return page;
     }
 
@@ -103,10 +102,7 @@ class Scratch {
             text_literal(entry.name) + ", tbl_name=" + text_literal(entry.name) +
             ", sql=" + text_literal(entry.sql) + "; PRAGMA writable_schema=RESET";
         if (api.exec(db_, define.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK) return {};
-        TableShape shape;
-        shape.name = entry.name;
-        shape.root = entry.root;
-        sqlite3_stmt* statement = nullptr;
+        TableShape shape{entry.name, entry.root, {}};
         // Virtual generated columns (2) are not stored.
         const std::string sql =
             "SELECT name, upper(type) = 'INTEGER' AND pk = 1 AND "
@@ -115,15 +111,10 @@ class Scratch {
             text_literal(entry.name) +
             " AS n) AS t, pragma_table_xinfo(t.n) "
             "WHERE hidden <> 2 AND NOT (SELECT wr FROM pragma_table_list WHERE name = t.n)";
-        if (api.prepare_v2(db_, sql.c_str(), -1, &statement, nullptr) != SQLITE_OK) return {};
-        while (api.step(statement) == SQLITE_ROW) {
-            if (api.column_int64(statement, 1) != 0) {
-                shape.rowid_column = static_cast<int>(shape.columns.size());
-            }
-            const unsigned char* name = api.column_text(statement, 0);
-            shape.columns.emplace_back(reinterpret_cast<const char*>(name));
+        for (const auto& column : query(api, db_, sql, 2).rows) {
+            if (column[1] == "1") shape.rowid_column = static_cast<int>(shape.columns.size());
+            shape.columns.push_back(column[0]);
         }
-        api.finalize(statement);
         if (shape.columns.empty()) return {};
         return shape;
     }
@@ -186,16 +177,14 @@ Status write_pages(SqliteHandle& out, const TwoHistories& pages, const LastImage
 
 Status export_diverged(const Layout& layout, const std::string& directory,
                        const std::string& path) {
-    auto cipher = TANIST_TRY(log_cipher_of(directory));
     LogOptions log_options;
-    log_options.cipher = std::move(cipher);
+    log_options.cipher = TANIST_TRY(log_cipher_of(directory));
     std::unique_ptr<Log> tail = TANIST_TRY(Log::open(directory, GroupId{}, log_options));
     std::unique_ptr<SqliteHandle> database =
         TANIST_TRY(SqliteHandle::open(linked_sqlite(), layout.db, {}));
     PageReader present = TANIST_TRY(PageReader::open(*database));
     // Mode 0600, whatever the umask: the export holds data of the database.
-    File made = TANIST_TRY(File::open(path, File::Mode::create_new));
-    made.close();
+    TANIST_TRY(File::open(path, File::Mode::create_new));
     std::unique_ptr<SqliteHandle> out = TANIST_TRY(SqliteHandle::open(
         linked_sqlite(), path, {.create = true, .switch_to_wal = true, .busy_timeout_ms = 0}));
     LastImages last;

@@ -4,7 +4,7 @@
 #include "replicator/config/node_file.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/sqlite/database_header.h"
-#include "replicator/sqlite/sqlite_api.h"
+#include "replicator/sqlite/sqlite_query.h"
 
 namespace tanist {
 namespace {
@@ -35,25 +35,6 @@ std::string checksum_bug(int version) {
            "transaction larger than the cache; such a commit is gone after a crash";
 }
 
-struct Answer {
-    int rc = SQLITE_OK;
-    std::string text;
-};
-
-Answer ask(sqlite3* db, const char* sql) {
-    const SqliteApi& api = linked_sqlite();
-    Answer answer;
-    sqlite3_stmt* statement = nullptr;
-    answer.rc = api.prepare_v2(db, sql, -1, &statement, nullptr);
-    if (answer.rc != SQLITE_OK) return answer;
-    if (api.step(statement) == SQLITE_ROW) {
-        const unsigned char* text = api.column_text(statement, 0);
-        if (text != nullptr) answer.text = reinterpret_cast<const char*>(text);
-    }
-    answer.rc = api.finalize(statement);
-    return answer;
-}
-
 void find_journal_mode(const std::string& db, const std::string& mode, Findings& findings) {
     if (mode == "wal") {
         findings.passes("journal mode", "WAL");
@@ -65,9 +46,9 @@ void find_journal_mode(const std::string& db, const std::string& mode, Findings&
 }
 
 void find_settings_of_database(sqlite3* db, Findings& findings) {
-    const std::string page_bytes = ask(db, "PRAGMA page_size").text;
+    const std::string page_bytes = query(linked_sqlite(), db, "PRAGMA page_size").first();
     findings.passes("page size", page_bytes + " bytes");
-    const std::string mode = ask(db, "PRAGMA auto_vacuum").text;
+    const std::string mode = query(linked_sqlite(), db, "PRAGMA auto_vacuum").first();
     const int vacuum = std::atoi(mode.c_str());
     if (vacuum == 1) {
         findings.warns("auto_vacuum",
@@ -123,12 +104,12 @@ void find_database(const Layout& layout, Findings& findings) {
     int rc = api.open_v2(layout.db.c_str(), &db, SQLITE_OPEN_READONLY, "unix");
     if (rc == SQLITE_OK) {
         api.busy_timeout(db, 1000);
-        Answer read = ask(db, "SELECT count(*) FROM sqlite_master");
-        rc = read.rc;
+        rc = query(api, db, "SELECT count(*) FROM sqlite_master").rc;
     }
     if (rc == SQLITE_OK) {
         findings.passes("locking mode", "nobody holds it EXCLUSIVE");
-        find_journal_mode(layout.db, ask(db, "PRAGMA journal_mode").text, findings);
+        find_journal_mode(layout.db, query(linked_sqlite(), db, "PRAGMA journal_mode").first(),
+                          findings);
         find_settings_of_database(db, findings);
     } else if ((rc & 0xff) == SQLITE_BUSY) {
         findings.fails("locking mode", "another process holds an exclusive lock on the database",
