@@ -43,7 +43,7 @@ std::string plot(const StatusHistory& history,
     const auto newest = history.samples().rbegin();
     std::transform(newest, newest + std::min(history.samples().size(), values.size()),
                    values.rbegin(), of);
-    const double top = std::max_element(values.begin(), values.end())->value_or(0);
+    const double top = std::ranges::max_element(values)->value_or(0);
     std::string bars;
     for (const std::optional<double>& value : values) {
         const double share = value > 0 ? std::fmin(*value / top, 1) : 0;

@@ -16,7 +16,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::string_view kDirectorySuffix = "-tanist";
 constexpr std::string_view kLockSuffix = "-tanist/ship.lock";
 
 bool has_role(const std::string& db, Role role) {
@@ -29,9 +28,8 @@ std::set<std::string> databases_here(Role role) {
     std::set<std::string> found;
     Result<std::vector<std::string>> names = list_directory(".");
     for (const std::string& name : names ? *names : std::vector<std::string>{}) {
-        if (!name.ends_with(kDirectorySuffix)) continue;
-        const std::string db = name.substr(0, name.size() - kDirectorySuffix.size());
-        if (has_role(db, role)) found.insert(db);
+        const std::string db = database_of_directory(name);
+        if (!db.empty() && has_role(db, role)) found.insert(db);
     }
     return found;
 }

@@ -62,7 +62,7 @@ void LogPages::finish() {
     order_.clear();
     order_.reserve(places_.size());
     for (const auto& [pgno, place] : places_) order_.push_back({place, Pgno(pgno)});
-    std::sort(order_.begin(), order_.end(), [](const Entry& a, const Entry& b) {
+    std::ranges::sort(order_, [](const Entry& a, const Entry& b) {
         return std::tie(a.place.record, a.place.image) < std::tie(b.place.record, b.place.image);
     });
     buffered_count_ = 0;

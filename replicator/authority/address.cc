@@ -8,7 +8,7 @@ namespace {
 constexpr size_t kAddressBytesMax = 1000;
 
 bool is_made_of(const std::string& word, std::string_view signs) {
-    return !word.empty() && std::all_of(word.begin(), word.end(), [&](char c) {
+    return !word.empty() && std::ranges::all_of(word, [&](char c) {
         return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || signs.find(c) != signs.npos;
     });
 }

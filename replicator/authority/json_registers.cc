@@ -94,11 +94,10 @@ class EtcdRegister final : public Register {
         token_.clear();
         const Bytes password =
             TANIST_TRY(read_secret_file(address_.parameter("password_file"), kCredentialBytesMax));
-        Result<JsonReply> login =
-            post("auth/authenticate", {{"name", user}, {"password", first_line(password)}},
-                 kLoginPatience);
-        if (!login) return login;
-        token_ = first_line(login->text("/token"));
+        const JsonReply login =
+            TANIST_TRY(post("auth/authenticate",
+                            {{"name", user}, {"password", first_line(password)}}, kLoginPatience));
+        token_ = first_line(login.text("/token"));
         return post(method, body);
     }
 

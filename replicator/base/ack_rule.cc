@@ -31,7 +31,7 @@ Lsn reached(const AckRule& rule, const AckPoint& point) {
 
 uint32_t replicas_at(const AckRule& rule, std::span<const AckPoint> points, Lsn lsn) {
     const auto has_it = [&](const AckPoint& point) { return reached(rule, point) >= lsn; };
-    return static_cast<uint32_t>(std::count_if(points.begin(), points.end(), has_it));
+    return static_cast<uint32_t>(std::ranges::count_if(points, has_it));
 }
 
 }  // namespace

@@ -2,6 +2,8 @@
 
 #include <stdexcept>
 
+#include "replicator/base/choice.h"
+
 namespace tanist {
 
 Error Error::in(const std::string& where) && {
@@ -12,31 +14,11 @@ Error Error::in(const std::string& where) && {
 void throw_bad_result_access() { throw std::logic_error("a Result was read in the wrong state"); }
 
 const char* to_string(Errc code) {
-    switch (code) {
-        case Errc::invalid:
-            return "invalid";
-        case Errc::not_found:
-            return "not found";
-        case Errc::corrupt:
-            return "corrupt";
-        case Errc::version:
-            return "unknown version";
-        case Errc::io:
-            return "input/output error";
-        case Errc::no_space:
-            return "no space";
-        case Errc::busy:
-            return "busy";
-        case Errc::stale_epoch:
-            return "stale epoch";
-        case Errc::refused:
-            return "refused";
-        case Errc::unreachable:
-            return "unreachable";
-        case Errc::unknown_outcome:
-            return "outcome unknown";
-    }
-    return "?";
+    constexpr const char* kNames[] = {
+        "invalid", "not found",   "corrupt", "unknown version", "input/output error", "no space",
+        "busy",    "stale epoch", "refused", "unreachable",     "outcome unknown"};
+    static_assert(std::size(kNames) == static_cast<size_t>(Errc::unknown_outcome) + 1);
+    return name_in(kNames, code);
 }
 
 }  // namespace tanist

@@ -68,10 +68,9 @@ std::string setting_text(const Settings& settings, const std::string& name) {
 }
 
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
-    Result<Settings> settings = read_settings(layout.settings(), role);
-    if (!settings) return settings;
-    TANIST_TRY(apply_rule(layout.rule(), kCommitSettings, *settings));
-    TANIST_TRY(apply_rule(layout.archive_rule(), kArchiveSettings, *settings));
+    Settings settings = TANIST_TRY(read_settings(layout.settings(), role));
+    TANIST_TRY(apply_rule(layout.rule(), kCommitSettings, settings));
+    TANIST_TRY(apply_rule(layout.archive_rule(), kArchiveSettings, settings));
     return settings;
 }
 

@@ -13,7 +13,7 @@ std::string without_end_slashes(std::string text) {
 }
 
 bool is_s3_name(const std::string& name) {
-    return !name.empty() && std::all_of(name.begin(), name.end(), [](unsigned char c) {
+    return !name.empty() && std::ranges::all_of(name, [](unsigned char c) {
         return std::isalnum(c) != 0 || c == '-' || c == '.' || c == '_';
     });
 }

@@ -10,8 +10,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr milliseconds kAckTimeoutCeiling = std::chrono::hours(24);
-
 struct QuantityUnit {
     const char* name;
     uint64_t factor;
@@ -86,15 +84,6 @@ Result<LagBound> parse_lag_bound(const std::string& text) {
             "\"off\"");
     }
     return bound;
-}
-
-Result<milliseconds> parse_ack_timeout(const std::string& text) {
-    Result<milliseconds> duration = parse_duration(text);
-    if (!duration) return duration;
-    if (duration->count() == 0 || *duration > kAckTimeoutCeiling) {
-        return invalid(text + " is out of range: between 1ms and 1d");
-    }
-    return duration;
 }
 
 std::string duration_text(milliseconds duration) {

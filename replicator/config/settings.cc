@@ -20,7 +20,7 @@ using std::chrono::milliseconds;
 constexpr uint64_t kLogBytesFloor = 64u << 10;
 constexpr uint64_t kSegmentBytesCeiling = 1u << 30;
 constexpr milliseconds kHookCeiling = std::chrono::minutes(10);
-constexpr milliseconds kArchiveCeiling = std::chrono::hours(24);
+constexpr milliseconds kTimeoutCeiling = std::chrono::hours(24);
 constexpr milliseconds kKeepCeiling = std::chrono::days(36'500);
 constexpr size_t kCommandBytesMax = 4096;
 constexpr unsigned kPriorityCeiling = 1000;
@@ -212,7 +212,7 @@ const Row kRows[] = {
      "\"before_visible\"", store<parse_commit_mode, &Settings::commit, &CommitPolicy::mode>},
     {"ack_timeout", Role::unknown, false,
      "How long a COMMIT waits for its confirmation, and `tanist_wait` for its position.", "\"5s\"",
-     store<parse_ack_timeout, &Settings::commit, &CommitPolicy::timeout>},
+     store<parse_period<kTimeoutCeiling>, &Settings::commit, &CommitPolicy::timeout>},
     {"on_timeout", Role::primary, false,
      "On timeout: \"fail\" (an error), \"degrade\" (go on without waiting, visibly, until the\n"
      "# replicas have caught up), \"wait\" (for ever).",
@@ -277,7 +277,7 @@ const Row kRows[] = {
      "\"\"", store<parse_archive_command, &Settings::archive, &ArchiveSettings::command>},
     {"archive_timeout", Role::unknown, false,
      "An archive_command that runs longer is ended, and tried again.", "\"5min\"",
-     store<parse_period<kArchiveCeiling>, &Settings::archive, &ArchiveSettings::timeout>},
+     store<parse_period<kTimeoutCeiling>, &Settings::archive, &ArchiveSettings::timeout>},
     {"verify_every", Role::unknown, false,
      "How often the primary compares its replicas' databases with its own: \"24h\", or \"off\".",
      "\"off\"", store<parse_verify_every, &Settings::verify_every>},
@@ -334,8 +334,7 @@ const Row kRows[] = {
 };
 
 const Row* row_of(const std::string& name) {
-    auto found = std::find_if(std::begin(kRows), std::end(kRows),
-                              [&](const Row& row) { return name == row.name; });
+    const Row* found = std::ranges::find(kRows, name, &Row::name);
     return found == std::end(kRows) ? nullptr : found;
 }
 

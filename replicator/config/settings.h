@@ -103,8 +103,6 @@ Result<uint64_t> parse_size(const std::string& text);
 Result<std::chrono::milliseconds> parse_duration(const std::string& text);
 // "10MB", "5s", "1000 commits", "off"
 Result<LagBound> parse_lag_bound(const std::string& text);
-// More than zero and at most one day.
-Result<std::chrono::milliseconds> parse_ack_timeout(const std::string& text);
 // Returns text that parse_duration() accepts.
 std::string duration_text(std::chrono::milliseconds duration);
 // 1 to 65535, or "*" for any free port.

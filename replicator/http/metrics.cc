@@ -134,36 +134,25 @@ void add_archive(Exposition& out, const Json& archive) {
 }
 
 void add_peers(Exposition& out, const Json& replicas) {
-    struct Family {
-        const char* name;
-        const char* help;
-        const char* member;
-        const char* of_lag;
-    };
-    static constexpr Family kFamilies[] = {
-        {"replica_received_lsn", "last record that the replica has received", "received", nullptr},
-        {"replica_durable_lsn", "last record that the replica has synced", "durable", nullptr},
-        {"replica_applied_lsn", "last record that the replica's readers see", "applied", nullptr},
-        {"replica_lag_transactions", "commits that it has not applied", "lag", "transactions"},
-        {"replica_lag_bytes", "their size", "lag", "bytes"},
-        {"replica_lag_seconds", "age of the oldest of them", "lag", "seconds"},
-        {"replica_heard_seconds_ago", "time since the replica's last message", "heard_seconds_ago",
-         nullptr},
-    };
     if (!replicas.is_array()) return;
     out.family("replica_connected", "gauge", "1 while the replica streams or syncs");
     for (const Json& replica : replicas) {
         const Json& state = at(replica, "state");
         out.sample(state == "streaming" || state == "syncing", "replica", at(replica, "endpoint"));
     }
-    for (const Family& family : kFamilies) {
-        out.family(family.name, "gauge", family.help);
-        for (const Json& replica : replicas) {
-            const Json& value = at(replica, family.member);
-            out.sample(family.of_lag != nullptr ? at(value, family.of_lag) : value, "replica",
-                       at(replica, "endpoint"));
-        }
-    }
+    const auto each = [&](const std::string& name, const char* help, const char* field,
+                          bool of_lag) {
+        out.family("replica_" + name, "gauge", help);
+        for (const Json& one : replicas)
+            out.sample(at(of_lag ? at(one, "lag") : one, field), "replica", at(one, "endpoint"));
+    };
+    each("received_lsn", "last record that the replica has received", "received", false);
+    each("durable_lsn", "last record that the replica has synced", "durable", false);
+    each("applied_lsn", "last record that the replica's readers see", "applied", false);
+    each("lag_transactions", "commits that it has not applied", "transactions", true);
+    each("lag_bytes", "their size", "bytes", true);
+    each("lag_seconds", "age of the oldest of them", "seconds", true);
+    each("heard_seconds_ago", "time since the replica's last message", "heard_seconds_ago", false);
 }
 
 void add_replica(Exposition& out, const Json& status) {

@@ -2,27 +2,16 @@
 
 #include <cctype>
 #include <charconv>
+#include <map>
 
 namespace tanist {
 namespace {
 
 const char* reason_of(int code) {
-    switch (code) {
-        case 200:
-            return "OK";
-        case 400:
-            return "Bad Request";
-        case 403:
-            return "Forbidden";
-        case 404:
-            return "Not Found";
-        case 405:
-            return "Method Not Allowed";
-        case 431:
-            return "Request Header Fields Too Large";
-        default:
-            return "Service Unavailable";
-    }
+    static const std::map<int, const char*> kReasons = {
+        {200, "OK"},        {400, "Bad Request"},        {403, "Forbidden"},
+        {404, "Not Found"}, {405, "Method Not Allowed"}, {431, "Request Header Fields Too Large"}};
+    return kReasons.contains(code) ? kReasons.at(code) : "Service Unavailable";
 }
 
 std::string decode_percent(std::string_view text) {

@@ -53,15 +53,14 @@ Result<File> Log::State::make_segment(const std::string& name, const LogPoint& p
     }
     const Lsn known = name == kResetName ? previous.position.lsn : durable;
     auto fill = [&]() -> Result<File> {
-        Result<File> file = File::open(fresh, File::Mode::create);
-        if (!file.ok()) return file;
-        TANIST_TRY(file->allocate(bytes));
+        File file = TANIST_TRY(File::open(fresh, File::Mode::create));
+        TANIST_TRY(file.allocate(bytes));
         std::array<uint8_t, kRecordsAt> head{};
         SegmentHeader header{group, previous, new_form().key_id(), has_deltas};
         seal_segment(header, std::span(head).first<kSegmentHeaderBytes>());
         seal_mark({boot, known}, std::span(head).subspan<kMarkAt, kMarkBytes>());
         const bool later = options.sync_later && name != kResetName && !segments.empty();
-        TANIST_TRY(later ? file->write_at(0, head) : file->write_at_durably(0, head));
+        TANIST_TRY(later ? file.write_at(0, head) : file.write_at_durably(0, head));
         TANIST_TRY(rename_path(fresh, path(name)));
         if (later) return file;
         TANIST_TRY(sync_directory(directory));

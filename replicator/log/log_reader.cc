@@ -153,7 +153,7 @@ struct LogReader::State {
             if (!got.ok()) return Error(got.error()).in(file.path());
             out = out.subspan(count);
         }
-        std::fill(out.begin(), out.end(), uint8_t{0});
+        std::ranges::fill(out, uint8_t{0});
         return ok_status();
     }
 

@@ -157,8 +157,8 @@ Result<std::vector<Pgno>> decode_page_list(const RecordHeader& header, ByteView 
     }
     if (ascending) return pages;
     std::vector<Pgno> sorted = pages;
-    std::sort(sorted.begin(), sorted.end());
-    if (std::adjacent_find(sorted.begin(), sorted.end()) != sorted.end()) {
+    std::ranges::sort(sorted);
+    if (std::ranges::adjacent_find(sorted) != sorted.end()) {
         return corrupt("LSN " + std::to_string(header.lsn.value) + " has a page twice");
     }
     return pages;

@@ -328,7 +328,7 @@ Result<std::vector<std::string>> list_directory(const std::string& path) {
     int reason = errno;
     ::closedir(directory);
     if (reason != 0) return os_error("list", path, reason);
-    std::sort(names.begin(), names.end());
+    std::ranges::sort(names);
     return names;
 }
 

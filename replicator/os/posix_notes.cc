@@ -26,7 +26,7 @@ std::atomic<NoteLevel> least_level{NoteLevel::info};
 
 // Writes one word, or a quoted string with escapes, so that a value cannot end the line.
 void append_fact(std::string& line, std::string_view text) {
-    const bool plain = !text.empty() && std::all_of(text.begin(), text.end(), [](char c) {
+    const bool plain = !text.empty() && std::ranges::all_of(text, [](char c) {
         return c > ' ' && c < 0x7f && c != '"' && c != '=' && c != '\\';
     });
     if (plain) {
@@ -58,9 +58,7 @@ void note(NoteLevel level, std::string_view event, std::initializer_list<NoteFac
     if (level < least_level.load(std::memory_order_relaxed)) return;
     std::string line(event);
     for (const auto& [name, value] : facts) {
-        line += ' ';
-        line += name;
-        line += '=';
+        line.append(" ").append(name).append("=");
         append_fact(line, value);
     }
     current_sink.load(std::memory_order_acquire)(level, line);

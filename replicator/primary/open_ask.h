@@ -20,8 +20,7 @@ struct OpenAsk {
     bool takes(const std::string& endpoint, const SyncPages& answer) {
         const auto in_range = [&](uint32_t page) { return page >= first && page - first < count; };
         return answer.ask == ask && answer.pages.size() <= count &&
-               std::all_of(answer.pages.begin(), answer.pages.end(), in_range) &&
-               awaited.erase(endpoint) != 0;
+               std::ranges::all_of(answer.pages, in_range) && awaited.erase(endpoint) != 0;
     }
 };
 

@@ -94,9 +94,8 @@ void ShipLoop::ship_to(std::vector<Member> members) {
     std::erase_if(witnesses_, [](const Member& member) { return !member.witness; });
     std::erase_if(members, [&](const Member& member) { return member.witness || !options_.ships; });
     std::erase_if(peers_, [&](std::unique_ptr<Peer>& peer) {
-        const auto same = std::find_if(members.begin(), members.end(), [&](const Member& m) {
-            return m.endpoint == peer->member.endpoint;
-        });
+        const auto same = std::ranges::find_if(
+            members, [&](const Member& m) { return m.endpoint == peer->member.endpoint; });
         if (same != members.end()) {
             peer->member = *same;
             members.erase(same);

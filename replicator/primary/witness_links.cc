@@ -14,7 +14,7 @@ constexpr int kListsUnansweredMax = 3;
 
 void WitnessLinks::maintain(Link& link, const std::vector<Member>& witnesses, Instant now) {
     std::erase_if(peers_, [&](const auto& entry) {
-        const bool stays = std::any_of(witnesses.begin(), witnesses.end(), [&](const Member& w) {
+        const bool stays = std::ranges::any_of(witnesses, [&](const Member& w) {
             return w.endpoint == entry.first &&
                    (entry.second.link == 0 ||
                     member_list_sender_.may_keep(entry.second.server, w.server_key()));
@@ -51,9 +51,8 @@ void WitnessLinks::say(Link& link, const Member& witness, Peer& peer) {
 }
 
 bool WitnessLinks::takes(Link& link, const Incoming& incoming, const Envelope& envelope) {
-    const auto found = std::find_if(peers_.begin(), peers_.end(), [&](const auto& entry) {
-        return entry.second.link == incoming.from;
-    });
+    const auto found = std::ranges::find_if(
+        peers_, [&](const auto& entry) { return entry.second.link == incoming.from; });
     if (found == peers_.end()) return false;
     Peer& peer = found->second;
     auto body = decode_body(envelope, incoming.body.bytes());

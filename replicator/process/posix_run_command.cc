@@ -36,9 +36,8 @@ std::vector<char*> whole_environment(std::vector<std::string>& facts) {
     for (char** entry = environ; *entry != nullptr; ++entry) {
         const std::string_view text = *entry;
         const std::string_view name = text.substr(0, text.find('=') + 1);
-        bool told = false;
-        for (const std::string& fact : facts) told = told || fact.starts_with(name);
-        if (!told) all.push_back(*entry);
+        const auto overrides = [&](const std::string& fact) { return fact.starts_with(name); };
+        if (std::ranges::none_of(facts, overrides)) all.push_back(*entry);
     }
     all.push_back(nullptr);
     return all;

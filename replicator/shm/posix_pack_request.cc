@@ -27,9 +27,7 @@ PackQuestion::PackQuestion(const Layout& group, const Control& control, PackRequ
 void PackQuestion::send() {
     Bytes bytes;
     ByteWriter out(bytes);
-    out.u32(request_.ticket);
-    out.u64(request_.inode);
-    out.u8(request_.release ? 1 : 0);
+    out.fields(request_.ticket, request_.inode, request_.release);
     out.text(request_.name);
     bytes.resize(kRequestBytes);
     const ActingAsOwner owner(directory_of(pipe_));
@@ -61,9 +59,7 @@ std::vector<PackRequest> take_requests(const WakePipe& pipe) {
     while (::read(pipe.fd(), bytes.data(), bytes.size()) == ssize_t{kRequestBytes}) {
         ByteReader in(bytes);
         PackRequest request;
-        request.ticket = in.u32();
-        request.inode = in.u64();
-        request.release = in.u8() != 0;
+        in.fields(request.ticket, request.inode, request.release);
         request.name = in.text(limits::kNameBytesMax);
         if (in.ok()) requests.push_back(std::move(request));
     }

@@ -9,6 +9,7 @@
 #include <fstream>
 #include <optional>
 
+#include "replicator/base/text/number.h"
 #include "replicator/os/event.h"
 #include "replicator/sqlite/foreign_writers.h"
 
@@ -81,8 +82,7 @@ std::string look_once(const std::string& db, const FileId& wal) {
     std::error_code error;
     for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
         const std::string pid = at->path().filename().string();
-        const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
-        if (pid == self || !std::all_of(pid.begin(), pid.end(), is_digit)) continue;
+        if (pid == self || !parse_number<uint32_t>(pid)) continue;
         if (!writes(at->path(), base + "-wal", wal) || maps(at->path(), base + "-shm")) continue;
         found += (found.empty() ? "" : ", ") + name_of_process(at->path());
     }

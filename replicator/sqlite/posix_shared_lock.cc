@@ -41,15 +41,12 @@ class KeptDescriptors {
     // -1: no descriptor of this file is kept.
     int take(const struct stat& file) {
         const std::lock_guard lock(mutex_);
-        for (int& fd : fds_) {
+        for (const int fd : fds_) {
             struct stat found {};
             if (::fstat(fd, &found) != 0) continue;
-            if (found.st_dev == file.st_dev && found.st_ino == file.st_ino) {
-                std::swap(fd, fds_.back());
-                const int taken = fds_.back();
-                fds_.pop_back();
-                return taken;
-            }
+            if (found.st_dev != file.st_dev || found.st_ino != file.st_ino) continue;
+            std::erase(fds_, fd);
+            return fd;
         }
         return -1;
     }

@@ -145,7 +145,7 @@ Status Staging::read_pages(uint32_t first, MutableBytes images,
         const MutableBytes image = images.subspan(i * page_bytes_, page_bytes_);
         const ByteView slot = ByteView(slots).subspan(i * slot_bytes, slot_bytes);
         if (has(pgno) && form_.open(Pgno(pgno), slot, image)) continue;
-        std::fill(image.begin(), image.end(), uint8_t{0});
+        std::ranges::fill(image, uint8_t{0});
         if (has(pgno)) damaged.push_back(pgno);
     }
     return ok_status();

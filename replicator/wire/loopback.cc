@@ -1,8 +1,8 @@
 #include "replicator/wire/loopback.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "replicator/base/text/number.h"
 #include "replicator/wire/endpoint_probe.h"
 
 namespace tanist {
@@ -19,10 +19,7 @@ constexpr Nanos kObstacleAfter = 2s;
 }  // namespace
 
 uint16_t loopback_port(const std::string& endpoint) {
-    uint16_t port = 0;
-    const size_t at = endpoint.rfind(':') + 1;
-    std::from_chars(endpoint.data() + at, endpoint.data() + endpoint.size(), port);
-    return port;
+    return parse_number<uint16_t>(endpoint.substr(endpoint.rfind(':') + 1)).value_or(0);
 }
 
 Status Loopback::begin() {

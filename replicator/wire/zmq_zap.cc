@@ -47,8 +47,8 @@ const Caller* AllowedKeys::caller(const std::string& user_id) {
 }
 
 bool AllowedKeys::keeps_all_of(const AllowedKeys& before) const {
-    return std::all_of(before.by_user_id_.begin(), before.by_user_id_.end(),
-                       [&](const auto& entry) { return by_user_id_.contains(entry.first); });
+    return std::ranges::all_of(
+        before.by_user_id_, [&](const auto& entry) { return by_user_id_.contains(entry.first); });
 }
 
 ZapAnswer answer_zap(const std::vector<std::string>& frames, const AllowedKeys& list,

@@ -136,7 +136,7 @@ Exit run_keys_show(const Options& options) {
     if (options.clear_alarm) {
         Status cleared = clear_alarm(layout);
         audit_outcome(layout, "keys show --clear-alarm", layout.db, cleared);
-        if (!cleared) return cleared.error();
+        TANIST_TRY(cleared);
     }
     Result<Identity> identity = Identity::load(layout.identity());
     if (!identity && identity.error().code == Errc::not_found) {

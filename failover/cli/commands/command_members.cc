@@ -65,9 +65,8 @@ Status expand_member_name(const Options& options, std::string& name) {
     for (const char* kind : {"members", "operators"}) {
         for (const Json& one : membership->value(kind, Json())) names.push_back(text(one, "name"));
     }
-    const Result<std::string> whole = expand_short_name(names, name);
-    if (whole) name = *whole;
-    return whole ? ok_status() : whole.error();
+    name = TANIST_TRY(expand_short_name(names, name));
+    return ok_status();
 }
 
 Exit run_members_list(const Options& options) {

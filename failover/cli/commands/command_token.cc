@@ -100,9 +100,8 @@ Exit run_token_show(const Options& options) {
 Exit run_token_verify(const Options& options) {
     Token token = TANIST_TRY(read_token(options.target));
     Config config = TANIST_TRY(read_config(options.node.empty() ? options.target : options.node));
-    const Result<Identity> signer = Identity::create();  // it signs nothing
-    if (!signer) return signer.error();
-    Status valid = failover::verify(token, config, IdentitySigner(*signer));
+    const Identity signer = TANIST_TRY(Identity::create());  // it signs nothing
+    Status valid = failover::verify(token, config, IdentitySigner(signer));
     if (!valid) return print_error(valid.error(), options.json, kExitRefused);
     Json json = token_json(token);
     json["valid"] = true;

@@ -4,23 +4,14 @@
 #include "failover/cli/doctor/findings.h"
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
+#include "replicator/base/choice.h"
 #include "replicator/os/file.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
 
-const char* name_of(FindingLevel level) {
-    switch (level) {
-        case FindingLevel::ok:
-            return "ok";
-        case FindingLevel::warn:
-            return "warn";
-        case FindingLevel::fail:
-            return "fail";
-    }
-    return "?";
-}
+const char* name_of(FindingLevel level) { return name_in(std::array{"ok", "warn", "fail"}, level); }
 
 void print_findings(const Findings& findings) {
     for (const Finding& finding : findings) {

@@ -123,8 +123,7 @@ bool has_sqlite_built_in(const Program& program) {
     const auto is_library = [](const std::string& file) {
         return fs::path(file).filename().string().starts_with("libsqlite3.so");
     };
-    const auto libraries =
-        std::count_if(program.sqlites.begin(), program.sqlites.end(), is_library);
+    const auto libraries = std::ranges::count_if(program.sqlites, is_library);
     const bool has_other = static_cast<size_t>(libraries) < program.sqlites.size();
     return has_other && (libraries == 0 || program.loaded_tanist);
 }

@@ -9,9 +9,6 @@
 
 namespace tanist {
 
-// Defined in posix_audit.cc.
-Status append_line(const std::string& path, const std::string& line);
-
 namespace {
 
 std::string utc(int64_t unix_ns) {

@@ -36,6 +36,8 @@ std::string local_user();
 // the command.
 void audit_outcome(const Layout& layout, const std::string& what, const std::string& target,
                    const Status& outcome, const std::string& who = local_user());
+// Appends with one write, durably.
+Status append_line(const std::string& path, const std::string& line);
 // Returns the line for an entry, with its newline. Pure.
 std::string audit_line(const AuditEntry& entry, int64_t unix_ns);
 

@@ -13,8 +13,6 @@
 
 namespace tanist {
 
-Status append_line(const std::string& path, const std::string& line);
-
 Status append_line(const std::string& path, const std::string& line) {
     File file = TANIST_TRY(File::open(path, File::Mode::append));
     // The file may be a pipe to a collector. Block if the pipe is full, so that no line is dropped.

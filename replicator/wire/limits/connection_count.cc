@@ -5,7 +5,7 @@
 namespace tanist {
 
 std::vector<PeerNetwork> networks_over_limit(std::vector<PeerNetwork> connections, size_t most) {
-    std::sort(connections.begin(), connections.end());
+    std::ranges::sort(connections);
     struct ConnectionCount {
         PeerNetwork network;
         size_t count = 0;

@@ -230,10 +230,12 @@ TEST_CASE("settings: a bound on the lag is a size, a time or a number of commits
 }
 
 TEST_CASE("settings: a wait for a confirmation is bounded, and written as it is read") {
-    CHECK_FALSE(parse_ack_timeout("0s").ok());
-    CHECK_FALSE(parse_ack_timeout("2d").ok());
+    Settings settings;
+    CHECK_FALSE(apply_setting(settings, "ack_timeout", "0s").ok());
+    CHECK_FALSE(apply_setting(settings, "ack_timeout", "2d").ok());
     for (const char* text : {"1ms", "1500ms", "5s", "1min", "1d"}) {
-        CHECK(duration_text(*parse_ack_timeout(text)) == text);
+        REQUIRE(apply_setting(settings, "ack_timeout", text).ok());
+        CHECK(duration_text(settings.commit.timeout) == text);
     }
 }
 
