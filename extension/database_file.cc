@@ -14,8 +14,8 @@
 #include "replicator/config/trust.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
+#include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
-#include "replicator/status/said.h"
 
 namespace tanist {
 namespace {

@@ -1,11 +1,11 @@
 // The two authorities that speak JSON. Both compare the text itself, so it is its own version.
 // Credentials are read at each use, because they may be replaced while a daemon runs.
-#include "replicator/authority/base64.h"
 #include "replicator/authority/register.h"
 #include "replicator/base/text/json_text.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/config/trust.h"
 #include "replicator/os/owner.h"
+#include "replicator/store/encodings.h"
 
 namespace tanist {
 namespace {

@@ -6,7 +6,7 @@
 #include "replicator/base/choice.h"
 #include "replicator/base/limits.h"
 #include "replicator/base/text/number.h"
-#include "replicator/config/reachable.h"
+#include "replicator/config/host_name.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/os/file.h"
 #include "replicator/os/layout.h"

@@ -3,7 +3,7 @@
 #include <future>
 
 #include "failover/core/values/message.h"
-#include "replicator/config/reachable.h"
+#include "replicator/config/host_name.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/setup.h"
 #include "replicator/node/admin_commands.h"

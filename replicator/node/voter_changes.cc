@@ -4,7 +4,7 @@
 // remaining data members hold the whole log. So no commit depends on the removed voter, or on too
 // few copies.
 #include "failover/core/values/epoch_parts.h"
-#include "replicator/config/reachable.h"
+#include "replicator/config/host_name.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/election/failover_status.h"
 #include "replicator/node/elections.h"

@@ -19,6 +19,9 @@ using NoteSink = void (*)(NoteLevel level, const std::string& line);
 constexpr std::array kNoteLevelNames = {"info", "warning", "error"};
 inline const char* to_string(NoteLevel level) { return name_in(kNoteLevelNames, level); }
 
+// Prefix of the extension's messages in the engine's log, after time and level.
+constexpr const char* kSaidByApplication = "application: ";
+
 void set_note_sink(NoteSink sink);
 // Discards notes below `least` from now on, in every thread. The default is info.
 void set_note_level(NoteLevel least);

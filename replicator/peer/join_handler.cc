@@ -1,7 +1,6 @@
 #include "replicator/peer/join_handler.h"
 
 #include "replicator/config/host_name.h"
-#include "replicator/config/reachable.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/members/key_rotation.h"

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "replicator/config/reachable.h"
+#include "replicator/config/host_name.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/random.h"
 #include "replicator/primary/ship_loop.h"

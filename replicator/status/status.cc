@@ -12,8 +12,8 @@
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
+#include "replicator/os/notes.h"
 #include "replicator/shm/control_block.h"
-#include "replicator/status/said.h"
 
 namespace tanist {
 namespace {

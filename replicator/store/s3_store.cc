@@ -5,7 +5,7 @@
 
 #include "replicator/base/text/printable.h"
 #include "replicator/os/event.h"
-#include "replicator/store/sha256.h"
+#include "replicator/store/encodings.h"
 
 namespace tanist {
 namespace {

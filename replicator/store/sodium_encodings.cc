@@ -1,9 +1,14 @@
 #include <sodium.h>
 
-#include "replicator/authority/base64.h"
-#include "replicator/base/bytes.h"
+#include "replicator/store/encodings.h"
 
 namespace tanist {
+
+std::string sha256_hex(ByteView bytes) {
+    std::array<uint8_t, crypto_hash_sha256_BYTES> digest;
+    crypto_hash_sha256(digest.data(), bytes.data(), bytes.size());
+    return hex(digest.data(), digest.size());
+}
 
 std::string to_base64(const std::string& bytes) {
     std::string text(sodium_base64_encoded_len(bytes.size(), sodium_base64_VARIANT_ORIGINAL), 0);
