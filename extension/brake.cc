@@ -9,8 +9,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr uint32_t kSlowFrom = 50;  // percent of the bound
 constexpr Nanos kSlowest = 10ms;
 constexpr Nanos kPatience = 100ms;  // beyond the bound

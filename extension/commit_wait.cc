@@ -17,8 +17,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 // How often a waiter checks that the engine runs: no other process would restart it.
 constexpr Nanos kLookAfterEngine = 100ms;
 constexpr Nanos kAbortPatience = 2s;

@@ -12,8 +12,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kTicketPatience = 5s;
 // How often to check that the daemon that got the command still lives.
 constexpr Nanos kLookEvery = 250ms;

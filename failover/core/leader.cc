@@ -8,8 +8,6 @@
 namespace tanist::failover {
 namespace {
 
-using namespace std::chrono_literals;
-
 // After this time without a lease, writers get READONLY instead of BUSY.
 constexpr Nanos kDemoteGrace = 1s;
 // How many renewals keep their sending time.

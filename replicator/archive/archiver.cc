@@ -11,8 +11,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 // The log is polled, so that a commit wakes no further thread.
 constexpr Nanos kPollBusy = 50ms;
 constexpr Nanos kPollIdle = 1s;

@@ -11,8 +11,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kBaseRetryFirst = 1s;
 // Less than the time after which parts count as abandoned (retention.cc).
 constexpr Nanos kLogReachesBaseWithin = 10min;

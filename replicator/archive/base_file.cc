@@ -11,8 +11,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr uint64_t kReadTogetherBytes = 4u << 20;
 constexpr size_t kReadStepBytes = 256u << 10;
 // Costs of a restore, in bytes of a base that take as long. A log file costs a request. Its pages

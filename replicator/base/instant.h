@@ -8,6 +8,7 @@
 
 namespace tanist {
 
+using namespace std::chrono_literals;
 using Nanos = std::chrono::nanoseconds;
 
 // Nanoseconds of CLOCK_BOOTTIME. The clock runs during suspend, never steps, and restarts at boot.

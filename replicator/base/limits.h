@@ -1,13 +1,12 @@
 // Sizes, counts and periods that several folders share, and the relations between them.
 #pragma once
 
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 
-namespace tanist::limits {
+#include "replicator/base/instant.h"
 
-using namespace std::chrono_literals;
+namespace tanist::limits {
 
 // SQLite's own bounds (fileformat2.html, section 1.3).
 constexpr uint32_t kPageBytesMin = 512;

@@ -9,8 +9,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kElectionWait = 250ms;
 constexpr Nanos kLookAtRole = 2ms;  // while a role changes and events wait
 constexpr Nanos kPublishEvery = 200ms;

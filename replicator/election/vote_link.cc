@@ -10,8 +10,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 // A connection without an answer for this time is opened anew. If a connection is not established,
 // each attempt gets twice the time: connecting takes about five round trips, whatever their length.
 constexpr Nanos kSilentAfter = 1s;

@@ -6,7 +6,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kWitnessBeat = 1s;  // heartbeat interval
 
 }  // namespace

@@ -10,8 +10,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr int kMoveRoundsMax = 20;
 constexpr Nanos kQuickRound = 20ms;
 constexpr Nanos kWritersWaitLongest = 3s;

@@ -10,8 +10,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 // Commits that nobody waits for share a round.
 constexpr Nanos kBetweenRounds = 4ms;
 constexpr size_t kFilesOfBusyRound = 8;  // then twice as long

@@ -9,8 +9,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 // A file may be absent or empty for a moment while it is replaced.
 constexpr Nanos kAbsentFor = 300ms;
 constexpr Nanos kPinAfter = 20ms;

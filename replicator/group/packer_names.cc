@@ -8,8 +8,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 // inotify does not report writes through a hard link elsewhere, or through a mapping.
 constexpr Nanos kScanEvery = 60s;
 constexpr Nanos kScanInTrouble = 1s;

@@ -9,8 +9,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr uint64_t kOpenFilesMax = 1280;
 constexpr Nanos kCloseAfter = 2s;
 constexpr Nanos kChoreLongest = 5ms;

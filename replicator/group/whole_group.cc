@@ -11,8 +11,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr int kLooksAtFile = 20;
 constexpr Nanos kBetweenLooks = 5ms;
 constexpr Nanos kCommitEvery = 100ms;

@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "replicator/base/bytes.h"
+#include "replicator/base/instant.h"
 #include "replicator/config/host_name.h"
 #include "replicator/config/trust.h"
 #include "replicator/members/identity.h"
@@ -13,8 +14,6 @@
 
 namespace tanist {
 namespace {
-
-using namespace std::chrono_literals;
 
 constexpr auto kSetUpPatience = 5s;
 constexpr auto kSetUpRetry = 2ms;

@@ -13,7 +13,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kReviveEvery = 2s;
 constexpr Nanos kAppGoneAfter = 40ms;
 constexpr Nanos kManualHostStays = 10s;

@@ -5,7 +5,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kPausePatience = 5s;
 
 // A failure shows the plan, and when to try again.

@@ -21,7 +21,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kLookSoon = 20ms;    // while watching an application, or waiting for answers
 constexpr Nanos kLookEvery = 500ms;  // otherwise
 

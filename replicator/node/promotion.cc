@@ -12,7 +12,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kElectionSlack = 3s;
 
 struct PromotionPlan {

@@ -9,7 +9,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kDonePatience = 5s;
 
 // The plan of `tanist recover`. `needed`: log suspect or hard state lost. `impossible`: why

@@ -6,7 +6,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kTakeOverPatience = 10s;
 constexpr Nanos kLookAgain = 250ms;
 

@@ -15,7 +15,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kChangeEvery = 2s;
 // A voter that has died since its answer could cost the group its majority.
 constexpr Nanos kFreshAnswer = 1500ms;

@@ -8,8 +8,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr uint32_t kStarting = 0;
 constexpr uint32_t kPosted = 1;
 constexpr uint32_t kEnding = 2;

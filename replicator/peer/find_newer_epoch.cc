@@ -7,7 +7,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 // A primary's start waits this long for machines that are off.
 constexpr Nanos kPatience = 300ms;
 

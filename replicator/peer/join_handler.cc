@@ -12,7 +12,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kJoinTickEvery = 500ms;
 
 }  // namespace

@@ -11,7 +11,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kAnnounceLookEvery = 500ms;
 constexpr Nanos kSendListEvery = 1s;  // until the member keeps it
 

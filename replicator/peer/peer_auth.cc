@@ -11,8 +11,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 // At most one note about denied messages in this time.
 constexpr Nanos kTellEvery = 5s;
 

@@ -12,8 +12,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 // A promise lasts seconds. A larger number is not a valid answer.
 constexpr double kWithholdsSecondsMax = 86'400;
 

@@ -11,8 +11,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kPollShortest = 300us;
 constexpr Nanos kPollLongest = 4ms;
 // If commits are closer together than this, the poll interval grows. Each batch costs the replica a

@@ -9,8 +9,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kLooksAtRest = 1s;  // the engine's heartbeat
 constexpr Nanos kRestAgainAfter = 1s;
 // A program that opens the database for each statement comes back within this time. SQLite's last

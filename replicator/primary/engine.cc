@@ -29,8 +29,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kSyncPatience = 5s;
 constexpr Nanos kSyncLook = 200us;
 constexpr Nanos kServiceStays = 300ms;

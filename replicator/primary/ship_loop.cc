@@ -9,7 +9,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kTrySecondAddressEvery = std::chrono::minutes(1);
 constexpr Nanos kShipWait = 1s;
 // If a member without a connection does not return within this time, stop() does not wait for it.

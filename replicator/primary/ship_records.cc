@@ -6,8 +6,6 @@ namespace tanist {
 
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kNewsWait = 1ms;
 // If a program waits for `applied` or `received` acknowledgements, it does so again within this
 // time, or its commits are rare.

@@ -10,8 +10,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 // A replica applies nothing while it hashes a range.
 constexpr size_t kBytesTogether = 2u << 20;
 constexpr int kLooksMax = 10;

@@ -5,8 +5,6 @@
 
 namespace tanist {
 
-using namespace std::chrono_literals;
-
 void HookRunner::tell(HookFacts facts) {
     if (command_of(settings_, facts.event).empty()) return;
     told_.put(std::move(facts));

@@ -25,8 +25,6 @@ extern char** environ;
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr int kCodeUnknown = 255;
 
 // The facts override inherited variables of the same name.

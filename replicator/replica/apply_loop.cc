@@ -15,7 +15,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kIdle = 1s;     // then settle the database
 constexpr Nanos kRetry = 50ms;  // after a failed apply or install
 constexpr Nanos kLookEvery = 1s;

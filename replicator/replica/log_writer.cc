@@ -7,7 +7,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kRetainEvery = 500ms;
 constexpr uint64_t kTellWritten = 1u << 20;  // of a large record, between two reports
 // A batch larger than this means heavy load. The next batch then starts only after kPauseUnderLoad.

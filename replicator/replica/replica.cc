@@ -17,7 +17,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kHoldPatience = 5s;
 constexpr Nanos kHoldLook = 1ms;
 

@@ -14,7 +14,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kNetWait = 1s;
 // With this many commands, the store thread starts while more messages are received.
 constexpr size_t kCommandsTogether = 96;

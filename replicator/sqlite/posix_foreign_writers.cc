@@ -17,7 +17,6 @@ namespace tanist {
 namespace {
 
 namespace fs = std::filesystem;
-using namespace std::chrono_literals;
 
 // A stock connection opens the WAL shortly before it maps the wal-index.
 constexpr Nanos kOpeningTakes = 100ms;

@@ -8,8 +8,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kPauseLeast = 5ms;
 constexpr Nanos kPauseMost = 1s;
 // A longer handshake was refused, for example because the server did not find our key.

@@ -8,8 +8,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kFencePatience = 30s;
 constexpr Nanos kHoldPatience = 20s;
 

@@ -8,8 +8,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kMembersPatience = 30s;
 
 // On the primary's machine the files are changed. The daemon notices that, and need not run.

@@ -5,8 +5,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 struct PlannedCommand {
     Kind kind;
     Nanos patience;

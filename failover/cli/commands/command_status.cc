@@ -11,8 +11,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr auto kStatusPatience = 2s;
 constexpr auto kWatchEvery = 1s;
 

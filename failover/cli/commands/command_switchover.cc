@@ -4,8 +4,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kSwitchoverPatience = 60s;
 constexpr Nanos kWaitSlack = 20ms;
 

@@ -9,8 +9,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kVerifyPatience = 24h;
 constexpr size_t kPagesNamed = 10;
 

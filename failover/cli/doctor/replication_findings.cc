@@ -15,8 +15,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr auto kReplicaPatience = 1s;
 
 void find_engine(const Layout& layout, const Json& status, Role role, Findings& findings) {

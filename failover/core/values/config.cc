@@ -6,8 +6,6 @@
 
 namespace tanist::failover {
 
-using namespace std::chrono_literals;
-
 Timing timing_of(TimingProfile profile) {
     Timing timing;
     timing.guard = 50ms;

@@ -15,7 +15,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kRoleChangePatience = 10s;
 constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;

@@ -16,8 +16,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr size_t kBytesTogether = 1u << 20;
 constexpr Nanos kPositionPatience = 2s;
 constexpr Nanos kPositionLook = 50ms;

@@ -15,7 +15,6 @@ std::optional<LogSyncer::Done> LogSyncer::take() {
 }
 
 void LogSyncer::run() {
-    using namespace std::chrono_literals;
     while (true) {
         std::deque<LogSync> tasks = tasks_.wait(1h);
         for (LogSync& task : tasks) {

@@ -10,7 +10,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr Nanos kRetryEvery = 1ms;
 
 }  // namespace

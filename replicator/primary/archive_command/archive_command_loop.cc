@@ -9,8 +9,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr size_t kArchivedBytesMax = 4096;
 constexpr size_t kFailureBytesMax = 160;  // of a command's output, in the status
 

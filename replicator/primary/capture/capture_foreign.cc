@@ -11,8 +11,6 @@ namespace tanist {
 
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr Nanos kForeignLookEvery = 1s;
 
 }  // namespace

@@ -10,8 +10,6 @@ namespace tanist {
 
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr auto kMarkAgainAfter = 100ms;
 constexpr Nanos kLockPatienceAtStop = 100ms;
 constexpr uint64_t kLetGoFactor = 4;

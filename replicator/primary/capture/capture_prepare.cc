@@ -12,8 +12,6 @@ namespace tanist {
 
 namespace {
 
-using namespace std::chrono_literals;
-
 // The writer of a held-back commit holds WRITE, so the engine tries for this lock only rarely.
 constexpr Nanos kResolveEvery = 20ms;
 

@@ -30,8 +30,6 @@ namespace tanist {
 
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr uint32_t kLongFrames = 4000;
 constexpr uint32_t kFewFrames = 256;
 constexpr int kPassesMax = 3;

@@ -8,7 +8,6 @@
 namespace tanist {
 
 namespace {
-using namespace std::chrono_literals;
 
 // A living writer needs only microseconds from a commit's grant to its end.
 constexpr Nanos kGrantedWriterPatience = 1s;

@@ -5,7 +5,6 @@
 namespace tanist {
 namespace {
 
-using namespace std::chrono_literals;
 constexpr uint64_t kWaitingBytesMax = 4u << 20;
 constexpr Nanos kSourceIdle = 500ms;  // then the page source is closed
 constexpr Nanos kSourceLook = 50ms;

@@ -9,7 +9,6 @@ namespace {
 
 namespace ev = receiver_event;
 namespace act = receiver_action;
-using namespace std::chrono_literals;
 
 constexpr uint64_t kAckEveryBytes = 1u << 20;
 constexpr Nanos kAckCoalesce = 1ms;
