@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "extension/database_file.h"
-#include "extension/host.h"
 #include "replicator/sqlite/wal_index.h"
 
 namespace tanist {

@@ -24,7 +24,6 @@
 
 #include "replicator/base/ack_rule.h"
 #include "replicator/base/ids.h"
-#include "replicator/os/clock.h"
 #include "replicator/os/group_sync.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/pack_request.h"

@@ -4,7 +4,6 @@
 #include <atomic>
 #include <climits>
 #include <cstdio>
-#include <memory>
 #include <utility>
 
 #include "extension/host.h"

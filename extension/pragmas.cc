@@ -4,7 +4,6 @@
 #include <cstdlib>
 
 #include "extension/database_file.h"
-#include "extension/host.h"
 #include "extension/status.h"
 #include "replicator/base/ids.h"
 #include "replicator/config/commit_settings.h"

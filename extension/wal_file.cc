@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "extension/database_file.h"
-#include "extension/host.h"
 #include "extension/wrapped_file.h"
 #include "replicator/sqlite/wal_format.h"
 

@@ -19,7 +19,6 @@
 
 #include <cstdint>
 
-#include "replicator/os/clock.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/writer_turn.h"
 

@@ -5,7 +5,6 @@
 #include <string>
 
 #include "extension/database_file.h"
-#include "extension/host.h"
 #include "extension/pragmas.h"
 #include "extension/status.h"
 

@@ -7,7 +7,6 @@
 #include "failover/cli/output.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/node_address.h"
-#include "replicator/os/clock.h"
 #include "replicator/wire/message.h"
 
 namespace tanist {

@@ -9,7 +9,6 @@
 // the weaker one again. Once `storing`, some voter may have the stronger one, and the only way back
 // is to store a new weaker policy.
 #include <algorithm>
-#include <cassert>
 
 #include "failover/core/leader.h"
 #include "failover/core/values/mutation.h"

@@ -1,6 +1,5 @@
 #include "failover/core/voter.h"
 
-#include <algorithm>
 #include <cassert>
 
 #include "failover/core/values/epoch_parts.h"

@@ -1,7 +1,6 @@
 #include "replicator/archive/history.h"
 
 #include <algorithm>
-#include <set>
 #include <thread>
 
 #include "replicator/os/clock.h"

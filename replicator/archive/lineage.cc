@@ -4,7 +4,6 @@
 #include <set>
 
 #include "replicator/os/disk.h"
-#include "replicator/os/file.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
 

@@ -1,6 +1,5 @@
 #include "replicator/election/failover_host.h"
 
-#include "replicator/config/node_file.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/election/failover_status.h"
 #include "replicator/os/notes.h"

@@ -15,7 +15,6 @@
 #include <memory>
 #include <thread>
 #include <tuple>
-#include <variant>
 
 #include "replicator/authority/authority_link.h"
 #include "replicator/election/hard_state_keeper.h"

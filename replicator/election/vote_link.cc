@@ -3,9 +3,6 @@
 #include <algorithm>
 
 #include "failover/core/values/epoch_parts.h"
-#include "replicator/members/member_list.h"
-#include "replicator/os/file.h"
-#include "replicator/os/notes.h"
 
 namespace tanist {
 namespace {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "failover/core/values/epoch_parts.h"
-#include "replicator/os/file.h"
 
 namespace tanist {
 namespace {

@@ -1,6 +1,5 @@
 #include "replicator/election/witness.h"
 
-#include "replicator/os/notes.h"
 #include "replicator/process/daemonize.h"
 
 namespace tanist {

@@ -2,10 +2,7 @@
 // an invitation. It refuses a primary's HELLO. The failover host casts its votes.
 #pragma once
 
-#include <memory>
-#include <string>
 #include <thread>
-#include <vector>
 
 #include "replicator/os/event.h"
 #include "replicator/peer/role_host.h"

@@ -5,7 +5,6 @@
 
 #include "replicator/group/unpacker.h"
 #include "replicator/os/clock.h"
-#include "replicator/os/notes.h"
 
 namespace tanist {
 namespace {

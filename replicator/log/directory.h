@@ -2,14 +2,12 @@
 // Read-only: Log::open() acts on the result, and walk_log() reports it.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "replicator/log/log.h"
 #include "replicator/log/recovery.h"
-#include "replicator/os/file.h"
 
 namespace tanist {
 

@@ -7,8 +7,6 @@
 #include <optional>
 #include <string>
 
-#include "replicator/base/bytes.h"
-#include "replicator/base/result.h"
 #include "replicator/log/record_form.h"
 #include "replicator/log/segment.h"
 

@@ -2,14 +2,12 @@
 // durable. Format: docs/log-format.md, "Segment". Pure.
 #pragma once
 
-#include <array>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "replicator/base/bytes.h"
-#include "replicator/base/result.h"
 #include "replicator/log/log.h"
 
 namespace tanist {

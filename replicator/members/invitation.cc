@@ -2,7 +2,6 @@
 
 #include <charconv>
 
-#include "replicator/config/trust.h"
 #include "replicator/members/identity.h"
 #include "replicator/os/file.h"
 

@@ -1,6 +1,5 @@
 #include "replicator/members/log_key.h"
 
-#include <algorithm>
 #include <string_view>
 
 #include "replicator/config/commit_settings.h"

@@ -6,7 +6,6 @@
 #include <memory>
 #include <string>
 
-#include "replicator/base/result.h"
 #include "replicator/config/settings.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/log_cipher.h"

@@ -3,7 +3,6 @@
 
 #include "replicator/config/node_file.h"
 #include "replicator/config/toml_text.h"
-#include "replicator/config/trust.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 

@@ -8,7 +8,6 @@
 #include <cstring>
 
 #include "replicator/members/setup.h"
-#include "replicator/os/file.h"
 
 namespace tanist {
 namespace {

@@ -8,7 +8,6 @@
 #include "replicator/config/host_name.h"
 #include "replicator/config/trust.h"
 #include "replicator/members/identity.h"
-#include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/random.h"
 

@@ -1,7 +1,5 @@
 #include <sodium.h>
 
-#include <array>
-
 #include "replicator/config/trust.h"
 #include "replicator/members/identity.h"
 #include "replicator/os/file.h"

@@ -1,8 +1,6 @@
 // The JSON answers to operators' commands, and their entries in the audit log.
 #pragma once
 
-#include <string>
-
 #include "replicator/base/result.h"
 #include "replicator/base/text/json_text.h"
 #include "replicator/config/state/audit.h"

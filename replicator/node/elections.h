@@ -17,7 +17,6 @@
 #include <vector>
 
 #include "replicator/election/authority_change.h"
-#include "replicator/election/vote_link.h"
 #include "replicator/node/node_order.h"
 #include "replicator/node/role/running_role.h"
 

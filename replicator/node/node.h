@@ -16,7 +16,6 @@
 #include <string>
 #include <vector>
 
-#include "replicator/base/result.h"
 #include "replicator/node/role/node_options.h"
 #include "replicator/os/clock.h"
 #include "replicator/sqlite/sqlite_api.h"

@@ -3,9 +3,7 @@
 // without a change; see step_towards() in voter_list.h. A removal, and a higher k, wait until all
 // remaining data members hold the whole log. So no commit depends on the removed voter, or on too
 // few copies.
-#include "failover/core/values/epoch_parts.h"
 #include "replicator/config/host_name.h"
-#include "replicator/config/state/audit.h"
 #include "replicator/election/failover_status.h"
 #include "replicator/node/elections.h"
 #include "replicator/node/role/own_voters.h"

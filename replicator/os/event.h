@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <vector>
 
-#include "replicator/base/result.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
 

@@ -10,11 +10,8 @@
 
 #include <array>
 #include <cstdint>
-#include <optional>
-#include <span>
 
 #include "replicator/base/bytes.h"
-#include "replicator/base/ids.h"
 #include "replicator/base/keys.h"
 
 namespace tanist {

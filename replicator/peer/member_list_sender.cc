@@ -4,8 +4,6 @@
 
 #include "replicator/config/state/audit.h"
 #include "replicator/members/key_rotation.h"
-#include "replicator/members/setup.h"
-#include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {

@@ -21,7 +21,6 @@
 #include <thread>
 
 #include "replicator/config/settings.h"
-#include "replicator/os/event.h"
 #include "replicator/os/layout.h"
 #include "replicator/peer/local/log_syncer.h"
 #include "replicator/primary/archive_command/archive_command_loop.h"

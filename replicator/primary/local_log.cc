@@ -1,7 +1,5 @@
 #include "replicator/primary/local_log.h"
 
-#include <optional>
-
 #include "replicator/apply/log_pages.h"
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/notes.h"

@@ -4,7 +4,6 @@
 
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
-#include "replicator/os/random.h"
 
 namespace tanist {
 namespace {

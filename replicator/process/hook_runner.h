@@ -3,7 +3,6 @@
 // the facts, it has no input, and its output goes to the log.
 #pragma once
 
-#include <memory>
 #include <thread>
 
 #include "replicator/os/mailbox.h"

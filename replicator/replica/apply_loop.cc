@@ -6,7 +6,6 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
-#include "replicator/sqlite/database_header.h"
 #include "replicator/sync/own_database.h"
 #include "replicator/sync/page_hashes.h"
 #include "replicator/sync/record_check.h"

@@ -5,15 +5,12 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "failover/core/node_context.h"
-#include "replicator/base/result.h"
 #include "replicator/config/settings.h"
 #include "replicator/log/log.h"
-#include "replicator/os/clock.h"
 #include "replicator/peer/role_host.h"
 #include "replicator/sqlite/sqlite_api.h"
 

@@ -6,7 +6,6 @@
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
-#include "replicator/members/setup.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/local/diverged_tail.h"

@@ -5,10 +5,8 @@
 #include <deque>
 #include <string>
 #include <thread>
-#include <vector>
 
 #include "replicator/base/lag_history.h"
-#include "replicator/members/member_list.h"
 #include "replicator/replica/log_writer.h"
 #include "replicator/replica/receive/receiver.h"
 #include "replicator/replica/replica_state.h"

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "replicator/peer/local/log_options.h"
 #include "replicator/replica/replica_archive.h"
 
 namespace tanist {

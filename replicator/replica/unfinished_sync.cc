@@ -1,7 +1,6 @@
 #include "replicator/replica/unfinished_sync.h"
 
 #include "replicator/apply/intent.h"
-#include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/log_options.h"
 #include "replicator/sync/install_plan.h"

@@ -17,7 +17,6 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -27,7 +26,6 @@
 #include "replicator/base/late_files.h"
 #include "replicator/base/limits.h"
 #include "replicator/base/peer_state.h"
-#include "replicator/base/result.h"
 #include "replicator/base/role.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"

@@ -15,7 +15,6 @@
 #include <cstdint>
 #include <utility>
 
-#include "replicator/os/clock.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {

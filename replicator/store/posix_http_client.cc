@@ -1,8 +1,6 @@
 #include <curl/curl.h>
 #include <dlfcn.h>
 
-#include <memory>
-
 #include "replicator/config/trust.h"
 #include "replicator/os/owner.h"
 #include "replicator/store/http_client.h"

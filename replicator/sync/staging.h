@@ -9,7 +9,6 @@
 #include <span>
 #include <string>
 
-#include "replicator/base/ids.h"
 #include "replicator/os/file.h"
 #include "replicator/sync/staged_form.h"
 

@@ -13,7 +13,6 @@
 #include <optional>
 
 #include "replicator/base/keys.h"
-#include "replicator/base/result.h"
 #include "replicator/os/file.h"
 
 namespace tanist {

@@ -7,8 +7,6 @@
 // allocates, and refuses unknown values.
 #pragma once
 
-#include <optional>
-#include <span>
 #include <string>
 #include <variant>
 #include <vector>
@@ -19,7 +17,6 @@
 #include "replicator/base/late_files.h"
 #include "replicator/base/limits.h"
 #include "replicator/base/result.h"
-#include "replicator/os/clock.h"
 #include "replicator/wire/link.h"
 
 namespace tanist {

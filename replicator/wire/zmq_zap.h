@@ -14,7 +14,6 @@
 #include <zmq.hpp>
 
 #include "replicator/base/bytes.h"
-#include "replicator/base/result.h"
 #include "replicator/wire/link.h"
 #include "replicator/wire/local_keys.h"
 

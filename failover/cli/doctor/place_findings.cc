@@ -5,7 +5,6 @@
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
 #include "replicator/process/file_watch.h"
-#include "replicator/sqlite/foreign_writers.h"
 
 namespace tanist {
 namespace {

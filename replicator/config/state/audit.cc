@@ -1,6 +1,5 @@
 #include "replicator/config/state/audit.h"
 
-#include "replicator/base/bytes.h"
 #include "replicator/base/text/json_text.h"
 #include "replicator/base/text/utc_time.h"
 #include "replicator/os/clock.h"

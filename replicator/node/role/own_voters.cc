@@ -1,7 +1,6 @@
 #include "replicator/node/role/own_voters.h"
 
 #include "failover/adapters/hard_state_store.h"
-#include "replicator/members/setup.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/peer_auth.h"
 

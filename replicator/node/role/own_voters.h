@@ -4,7 +4,6 @@
 
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "failover/core/values/hard_state.h"
 #include "replicator/base/result.h"

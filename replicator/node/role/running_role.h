@@ -10,7 +10,6 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "replicator/config/node_file.h"
 #include "replicator/election/witness.h"

@@ -8,7 +8,6 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "replicator/config/settings.h"
 #include "replicator/log/log.h"

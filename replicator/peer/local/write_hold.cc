@@ -1,7 +1,5 @@
 #include "replicator/peer/local/write_hold.h"
 
-#include <atomic>
-
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"

@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "replicator/base/bytes.h"
-#include "replicator/base/result.h"
 #include "replicator/log/log.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"

@@ -9,7 +9,6 @@
 #include <optional>
 #include <string>
 
-#include "replicator/os/clock.h"
 #include "replicator/primary/capture/capture_rule.h"
 #include "replicator/primary/capture/capturer.h"
 #include "replicator/primary/capture/clean_stop.h"

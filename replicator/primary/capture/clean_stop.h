@@ -7,10 +7,8 @@
 #pragma once
 
 #include <optional>
-#include <string>
 
 #include "replicator/log/log.h"
-#include "replicator/os/file.h"
 
 namespace tanist {
 

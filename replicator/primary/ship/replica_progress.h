@@ -19,7 +19,6 @@
 
 #include "replicator/base/peer_state.h"
 #include "replicator/log/log.h"
-#include "replicator/os/clock.h"
 #include "replicator/wire/message.h"
 
 namespace tanist {

@@ -2,8 +2,6 @@
 // the successor of the last one. Stores no payload. Pure.
 #pragma once
 
-#include <optional>
-
 #include "replicator/log/log.h"
 #include "replicator/wire/message.h"
 

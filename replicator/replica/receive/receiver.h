@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "replicator/log/log.h"
-#include "replicator/os/clock.h"
 #include "replicator/wire/link.h"
 #include "replicator/wire/message.h"
 

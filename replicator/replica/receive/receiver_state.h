@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "replicator/replica/receive/assembly.h"
-#include "replicator/replica/receive/credit.h"
 #include "replicator/replica/receive/session.h"
 
 namespace tanist {
