@@ -82,9 +82,9 @@ Result<std::string> ask_here(const Options& ask, Nanos patience) {
     if (ask.target.starts_with("ipc://"))
         return ask_admin_socket(ask.target, ask, patience, is_gone_from(ask.target));
     if (!ask.is_here()) {
-        return Error{Errc::refused,
-                     "over the network commands need a key: give the node's tanist://KEY@HOST:PORT "
-                     "and --as with an operator's key; or, on its machine, its database"};
+        return refused(
+            "over the network commands need a key: give the node's tanist://KEY@HOST:PORT "
+            "and --as with an operator's key; or, on its machine, its database");
     }
     const Layout layout(ask.target);
     const AdminEndpoint found = TANIST_TRY(find_daemon(ask, layout));
@@ -97,10 +97,9 @@ Result<std::string> ask_here(const Options& ask, Nanos patience) {
 Result<std::string> ask_there(Options ask, Nanos patience) {
     NodeAddress address = TANIST_TRY(parse_node_address(ask.target));
     if (ask.as.empty()) {
-        return Error{
-            Errc::invalid,
+        return invalid(
             "a remote command needs a key: give --as with the directory of an operator's key "
-            "(tanist keys make)"};
+            "(tanist keys make)");
     }
     Result<Identity> self = identity_of(ask.as);
     Call call = TANIST_TRY(self ? Call::open(address.endpoint, &*self, address.key) : self.error());

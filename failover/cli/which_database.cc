@@ -101,12 +101,11 @@ Result<uint32_t> owner_of_copy(const std::string& out, std::optional<uint32_t> d
     TANIST_TRY(refuse_taken_name(out));
     const Result<uint32_t> user = owner_of(out);
     if (!user || *user == 0 || *user == data_owner.value_or(*user)) return user;
-    return Error{
-        Errc::refused,
+    return refused(
         out + " would belong to user " + std::to_string(*user) + ", and its data belongs to user " +
-            std::to_string(*data_owner) +
-            "; choose a directory of root, or give the source to that user first: chown -R " +
-            std::to_string(*user)};
+        std::to_string(*data_owner) +
+        "; choose a directory of root, or give the source to that user first: chown -R " +
+        std::to_string(*user));
 }
 
 }  // namespace tanist

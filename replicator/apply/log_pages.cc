@@ -11,8 +11,8 @@ namespace {
 constexpr size_t kReplayReadBytes = 1u << 20;
 
 Error wrong_payload(const RecordHeader& record) {
-    return {Errc::corrupt,
-            "the payload of record " + to_string(record.position()) + " does not have its hash"};
+    return corrupt("the payload of record " + to_string(record.position()) +
+                   " does not have its hash");
 }
 
 }  // namespace

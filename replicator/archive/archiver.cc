@@ -46,9 +46,9 @@ Status refuse_plain_text(const HistoryFolder& history, const Catalog& catalog,
                        ? history.sibling(parent).list(HistoryFolder::Extent::recent)
                        : catalog);
     if (before.logs.empty() || before.tip()->key == 0) return ok_status();
-    return Error{Errc::refused,
-                 "the archive is encrypted, and this node would write plain text; set "
-                 "encrypt_at_rest = true, or name another archive"};
+    return refused(
+        "the archive is encrypted, and this node would write plain text; set "
+        "encrypt_at_rest = true, or name another archive");
 }
 
 }  // namespace

@@ -97,10 +97,9 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
                                 ? "two clusters wrote to this archive at the same time"
                                 : nullptr;
         if (other == last || doubt == nullptr) continue;
-        return Error{Errc::refused,
-                     std::string(doubt) +
-                         "; restore from the folder of the right one, or move the other away: " +
-                         describe(*last) + " or " + describe(*other)};
+        return refused(std::string(doubt) +
+                       "; restore from the folder of the right one, or move the other away: " +
+                       describe(*last) + " or " + describe(*other));
     }
     return last;
 }

@@ -110,11 +110,10 @@ Result<PartReader> PartReader::open(Bytes object, const std::string& name,
     if (key != 0) {
         const auto cipher = std::ranges::find(keys, key, &LogCipher::id);
         if (cipher == keys.end()) {
-            return Error{
-                Errc::refused,
+            return refused(
                 std::string(keys.empty() ? "is encrypted" : "is encrypted with another key") +
-                    "; name the key of the node that wrote it: tanist restore --key-file "
-                    "FILE, or the setting encrypt_at_rest_key"};
+                "; name the key of the node that wrote it: tanist restore --key-file "
+                "FILE, or the setting encrypt_at_rest_key");
         }
         const MutableBytes body = MutableBytes(object).subspan(kPartHeaderBytes);
         const bool opened = body.size() >= kSealTagBytes &&

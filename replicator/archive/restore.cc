@@ -142,9 +142,9 @@ Status refuse_unmounted(const Location& archive) {
     if (!archive.bucket.empty()) return ok_status();
     const auto beside = list_directory(directory_of(archive.path));
     if (!beside || !beside->empty()) return ok_status();
-    return Error{Errc::refused, archive.path +
-                                    " does not exist; mount its disk, or create the directory to "
-                                    "begin with an empty database"};
+    return refused(archive.path +
+                   " does not exist; mount its disk, or create the directory to "
+                   "begin with an empty database");
 }
 
 // The lock is a private file, because any reader of the database's directory could lock that.
@@ -163,26 +163,23 @@ Status refuse_newer_copies(const Layout& layout, const Settings& settings, const
     const std::string by_hand = "tanist restore '" + span.history.where() + "' " + layout.db;
     const auto members = TANIST_TRY(read_other_members(layout));
     if (!settings.replicas.empty() || !members.empty()) {
-        return Error{
-            Errc::refused,
+        return refused(
             "the replicas of " + layout.db +
-                " may have more than the archive; promote one of them, or, if all are lost: " +
-                by_hand};
+            " may have more than the archive; promote one of them, or, if all are lost: " +
+            by_hand);
     }
     if (path_exists(layout.db + "-wal")) {
-        return Error{
-            Errc::refused,
+        return refused(
             layout.db +
-                "-wal may have more than the archive; put its database back, or move it away"};
+            "-wal may have more than the archive; put its database back, or move it away");
     }
     const auto log = walk_log(layout.log(), keys.empty() ? nullptr : keys.front(), false, {});
     if (!log && log.error().code == Errc::io) return log.error();
     if (!log || log->group != span.history.group() || log->end.position <= span.end)
         return ok_status();
-    return Error{Errc::refused,
-                 "the archive ends at " + to_string(span.end) + " and the log of " + layout.db +
-                     " at " + to_string(log->end.position) +
-                     "; the daemon archives the rest, for --to-position, after: " + by_hand};
+    return refused("the archive ends at " + to_string(span.end) + " and the log of " + layout.db +
+                   " at " + to_string(log->end.position) +
+                   "; the daemon archives the rest, for --to-position, after: " + by_hand);
 }
 
 }  // namespace

@@ -7,16 +7,16 @@ namespace tanist {
 Result<failover::AuthorityRecord> record_in(const std::string& text, const GroupId& group) {
     const std::optional<failover::AuthorityRecord> record = failover::parse_authority_record(text);
     if (record && record->group == group) return *record;
-    return Error{Errc::refused,
-                 "it holds something other than this cluster's record; choose another name, or "
-                 "delete it there if nobody uses it"};
+    return refused(
+        "it holds something other than this cluster's record; choose another name, or "
+        "delete it there if nobody uses it");
 }
 
 Status check_speed(Nanos request, Nanos lease) {
     if (request <= lease / 4) return ok_status();
-    return Error{Errc::refused,
-                 "its answers take more than a quarter of the lease; choose a nearer one, or a "
-                 "slower failover_profile"};
+    return refused(
+        "its answers take more than a quarter of the lease; choose a nearer one, or a "
+        "slower failover_profile");
 }
 
 // An answer that takes longer than a lease is of no use.

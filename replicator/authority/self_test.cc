@@ -15,9 +15,9 @@ Status write_twice(Register& scratch, std::string& version, const std::string& t
     if (!first) return Error{Errc::io, "it refused a write whose condition was true"};
     const auto second = TANIST_TRY(scratch.swap(version, text + ", stale"));
     if (second) {
-        return Error{Errc::refused,
-                     "it accepted a stale write, so it could elect two primaries; use a server "
-                     "that honours conditional writes"};
+        return refused(
+            "it accepted a stale write, so it could elect two primaries; use a server "
+            "that honours conditional writes");
     }
     version = *first;
     return ok_status();
@@ -47,8 +47,7 @@ Result<Nanos> run_test(AuthorityAddress address, const GroupId& group, HttpClien
     TANIST_TRY(passed);
     if (!kept) return kept.error();
     if (!*kept || (*kept)->text != "replaced" || (*kept)->version != version) {
-        return Error{Errc::refused,
-                     "it does not return what was just written; use a server without a cache"};
+        return refused("it does not return what was just written; use a server without a cache");
     }
     TANIST_TRY(removed);
     return took / kTestWrites;

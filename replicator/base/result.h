@@ -35,6 +35,7 @@ struct Error {
 };
 
 inline Error invalid(std::string sentence) { return {Errc::invalid, std::move(sentence)}; }
+inline Error refused(std::string sentence) { return {Errc::refused, std::move(sentence)}; }
 inline Error corrupt(std::string sentence) { return {Errc::corrupt, std::move(sentence)}; }
 
 // Throws std::logic_error.

@@ -39,11 +39,10 @@ bool is_port(std::string_view text) {
 Status check_endpoint(const std::string& endpoint) {
     TANIST_TRY(check_any_endpoint(endpoint));
     if (is_local_endpoint(endpoint)) return ok_status();
-    return Error{Errc::refused,
-                 endpoint +
-                     " is on another machine, which needs keys: run `tanist members add` with the "
-                     "tanist:// address that the tanistd there prints (`tanist keys show` prints "
-                     "it again)"};
+    return refused(endpoint +
+                   " is on another machine, which needs keys: run `tanist members add` with the "
+                   "tanist:// address that the tanistd there prints (`tanist keys show` prints "
+                   "it again)");
 }
 
 bool is_local_endpoint(const std::string& endpoint) {

@@ -154,8 +154,7 @@ std::optional<GroupFile> find_group(const Layout& file) {
 Status refuse_file_of_group(const Layout& file) {
     const std::optional<GroupFile> found = find_group(file);
     if (!found) return ok_status();
-    return Error{Errc::refused,
-                 file.db + " belongs to a group; name its directory: " + found->group.root()};
+    return refused(file.db + " belongs to a group; name its directory: " + found->group.root());
 }
 
 Result<std::optional<Patterns>> take_group(const std::string& path,

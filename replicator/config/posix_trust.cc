@@ -31,8 +31,7 @@ Result<Bytes> read_if_trusted(const std::string& path, uint64_t bytes_max, bool 
     TANIST_TRY(file.check_trusted());
     const FileStat found = TANIST_TRY(file.stat());
     if (is_secret && (found.mode & kOthersAny) != 0) {
-        return Error{Errc::refused,
-                     path + " is no secret, because others can read it; run: chmod 600 " + path};
+        return refused(path + " is no secret, because others can read it; run: chmod 600 " + path);
     }
     return read_all(file, bytes_max);
 }
@@ -120,7 +119,7 @@ Status check_directory(const std::string& db, const std::string& directory) {
     if (judgement.trust == DirectoryTrust::absent || judgement.trust == DirectoryTrust::ours) {
         return ok_status();
     }
-    return Error{Errc::refused, std::move(judgement.why)};
+    return refused(std::move(judgement.why));
 }
 
 }  // namespace tanist

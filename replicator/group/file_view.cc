@@ -99,8 +99,8 @@ bool FileView::is_connected() const {
 
 Error FileView::changed() const {
     if (is_wal_mode_) return {Errc::busy, path_ + " is locked, or changes while it is read"};
-    return {Errc::refused,
-            path_ + " is written without a pause and has no WAL; set PRAGMA journal_mode=WAL"};
+    return refused(path_ +
+                   " is written without a pause and has no WAL; set PRAGMA journal_mode=WAL");
 }
 
 // -- choosing a state
@@ -132,9 +132,9 @@ Status FileView::look() {
     const LockKind users = lock_on(file_, kDatabaseLocks);
     is_open_ = index_.is_open() && is_connected();
     if (is_open_ && users == LockKind::none && held_ != Held::wal) {
-        return Error{Errc::refused, path_ +
-                                        " was replaced while a program has it open; let that "
-                                        "program close the database"};
+        return refused(path_ +
+                       " was replaced while a program has it open; let that "
+                       "program close the database");
     }
     if (is_open_) TANIST_TRY(look_at_wal());
     if (place_.wal.max_frame == 0) TANIST_TRY(look_at_file(users));
@@ -195,9 +195,9 @@ Status FileView::look_at_file(LockKind users) {
     page_bytes_ = load_be16(header + 16) == 1 ? limits::kPageBytesMax : load_be16(header + 16);
     if (users == LockKind::exclusive) return changed();
     if (!is_open_ && is_wal_mode_ && users == LockKind::shared) {
-        return Error{Errc::refused, path_ +
-                                        " was renamed while a program has it open; let that "
-                                        "program close the database"};
+        return refused(path_ +
+                       " was renamed while a program has it open; let that "
+                       "program close the database");
     }
     if (!is_open_ && (is_hot(path_ + "-wal") || is_hot(path_ + "-journal"))) {
         if (lock_on(file_, kDatabaseLocks) != LockKind::none) return changed();
@@ -205,7 +205,7 @@ Status FileView::look_at_file(LockKind users) {
         const bool is_short = uint64_t{load_be32(header + 28)} * page_bytes_ > place_.stamp.bytes;
         if (is_being_written(path_ + "-wal") || is_being_written(path_ + "-journal") ||
             (is_short && is_open_for_writing(file_.fd())))
-            return Error{Errc::refused, path_ + " is still being copied here"};
+            return refused(path_ + " is still being copied here");
         is_left_over_ = true;
         return Error{Errc::busy, path_ + " has a WAL or journal that is not recovered yet"};
     }
@@ -401,7 +401,7 @@ Status FileView::lock_wal() {
                         try_lock(index_, kConnectedLock, LockKind::shared);
     held_ = Held::wal;
     if (locked) return ok_status();
-    return Error{Errc::refused, path_ + ": a process keeps the write lock; end its transaction"};
+    return refused(path_ + ": a process keeps the write lock; end its transaction");
 }
 
 Status FileView::hold() {

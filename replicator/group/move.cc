@@ -58,15 +58,14 @@ struct MoveSide {
         rule.level = AckLevel::durable;
     }
     Status check() const {
-        if (cancelled != nullptr && *cancelled)
-            return Error{Errc::refused, "a signal has ended the move"};
+        if (cancelled != nullptr && *cancelled) return refused("a signal has ended the move");
         if (control && engine_lives(file.group.ship_lock()) && control->epoch.load() == epoch &&
             static_cast<Role>(control->role.load()) == Role::primary &&
             control->group.files_lead.load() != 0 &&
             lease_gate(*control, boot_now()) == LeaseGate::open)
             return ok_status();
-        return Error{Errc::refused, "no primary of " + file.group.root() +
-                                        " runs here; start it, or switch the group over to here"};
+        return refused("no primary of " + file.group.root() +
+                       " runs here; start it, or switch the group over to here");
     }
     Status has_replicas() const {
         const uint32_t peers = control->peers.load();
@@ -74,8 +73,8 @@ struct MoveSide {
         for (uint32_t i = 0; i < peers; ++i)
             streaming += control.peer(i).state == PeerState::streaming;
         if (!rule.waits() || streaming >= replicas_needed(rule, peers)) return ok_status();
-        return Error{Errc::refused, "too few replicas follow " + file.group.root() +
-                                        " to protect the database; see: tanist status"};
+        return refused("too few replicas follow " + file.group.root() +
+                       " to protect the database; see: tanist status");
     }
     // Waits as a commit to the file would.
     Status await(Nanos patience) const {
@@ -125,7 +124,7 @@ Status Move::copy_newest(const std::function<Status(PageList)>& write) {
 Status Move::create() {
     const auto refuse_taken = [&]() -> Status {
         if (!path_exists(to.path) && !path_exists(to.path + "-wal")) return ok_status();
-        return Error{Errc::refused, to.path + " exists already; move it away"};
+        return refused(to.path + " exists already; move it away");
     };
     TANIST_TRY(refuse_taken());
     TANIST_TRY(SqliteHandle::open(api, from.path, {.switch_to_wal = true}));

@@ -114,9 +114,9 @@ Status Pack::begin_write() {
 Status Pack::commit() { return sql_.run("COMMIT"); }
 
 Error Pack::damaged() const {
-    return {Errc::corrupt, handle_->path() +
-                               " is damaged; on a replica remove it, on a primary "
-                               "stop tanistd, remove it and run tanist init"};
+    return corrupt(handle_->path() +
+                   " is damaged; on a replica remove it, on a primary "
+                   "stop tanistd, remove it and run tanist init");
 }
 
 Result<int64_t> Pack::integer(const char* sql, Statements::Values values) {

@@ -116,10 +116,9 @@ uint64_t allow_many_descriptors() {
 Status check_group_directory(const std::string& directory) {
     // The extension finds a group by a file's real path.
     if (real_path(directory) != directory)
-        return Error{
-            Errc::refused,
+        return refused(
             directory +
-                " is a link, which a group does not follow; mount the directory there instead"};
+            " is a link, which a group does not follow; mount the directory there instead");
     return check_trusted_directory(directory);
 }
 

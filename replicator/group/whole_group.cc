@@ -85,10 +85,10 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
         }
     }
     if (!missing.empty()) {
-        return Error{Errc::refused, layout.path_of(*missing.begin()) +
-                                        " is missing or cannot be read, so the replicas would "
-                                        "delete it; copy it from a replica, or remove " +
-                                        layout.ledger()};
+        return refused(layout.path_of(*missing.begin()) +
+                       " is missing or cannot be read, so the replicas would "
+                       "delete it; copy it from a replica, or remove " +
+                       layout.ledger());
     }
     ledger.save();
     return pack.commit();
@@ -177,9 +177,9 @@ Status change_patterns(const SqliteApi& api, const Layout& layout, const Pattern
     const auto names = TANIST_TRY(pack ? (*pack)->names() : pack.error());
     for (const std::string& name : names) {
         if (patterns.match(name) || (before && !before->match(name))) continue;
-        return Error{Errc::refused, "the new patterns leave out " + layout.path_of(name) +
-                                        ", so the replicas would delete it; add its pattern, or "
-                                        "give the new ones to: tanist init --drop --pattern"};
+        return refused("the new patterns leave out " + layout.path_of(name) +
+                       ", so the replicas would delete it; add its pattern, or "
+                       "give the new ones to: tanist init --drop --pattern");
     }
     return patterns.write(layout);
 }
@@ -194,9 +194,9 @@ Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const 
 Status refuse_databases(const Layout& layout) {
     const Result<std::vector<std::string>> names = list_files(layout);
     if (!names || names->empty()) return names ? ok_status() : names.error();
-    return Error{Errc::refused, layout.root() + " holds " + names->front() +
-                                    "; choose an empty directory, make it a primary with tanist "
-                                    "init, or a replica with --replace"};
+    return refused(layout.root() + " holds " + names->front() +
+                   "; choose an empty directory, make it a primary with tanist "
+                   "init, or a replica with --replace");
 }
 
 Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::string& pack,
@@ -209,7 +209,7 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
         const std::string path = directory + "/" + name;
         TANIST_TRY(check_name(name));
         TANIST_TRY(make_parents(directory, name));
-        if (path_exists(path)) return Error{Errc::refused, path + " exists already; move it away"};
+        if (path_exists(path)) return refused(path + " exists already; move it away");
         TANIST_TRY(extract_named(*opened, name, {path}));
     }
     const Patterns patterns = TANIST_TRY(opened->patterns());

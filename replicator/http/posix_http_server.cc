@@ -41,7 +41,7 @@ Error cannot_listen(const std::string& address) {
 }
 
 Error no_address(const std::string& address) {
-    return {Errc::invalid, "\"" + address + "\" is not HOST:PORT, as in 127.0.0.1:7480"};
+    return invalid("\"" + address + "\" is not HOST:PORT, as in 127.0.0.1:7480");
 }
 
 Result<OwnedFd> listen_on(const std::string& address) {

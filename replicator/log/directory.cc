@@ -23,12 +23,11 @@ Result<RecordForm> form_of(const SegmentHeader& header,
     if (cipher != nullptr && cipher->id() == header.sealed_by) {
         return RecordForm(cipher, header.group);
     }
-    return Error{
-        Errc::refused,
+    return refused(
         "encrypted with the key " + key_name(header.sealed_by) + ", and " +
-            (cipher == nullptr ? "no key is here" : "the key here is " + key_name(cipher->id())) +
-            "; put its file back (<db>-tanist/log.key, or where encrypt_at_rest_key "
-            "says). Nothing was changed"};
+        (cipher == nullptr ? "no key is here" : "the key here is " + key_name(cipher->id())) +
+        "; put its file back (<db>-tanist/log.key, or where encrypt_at_rest_key "
+        "says). Nothing was changed");
 }
 
 Result<Opened> open_segment(const std::string& directory, const std::string& name,

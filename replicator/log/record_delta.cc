@@ -65,7 +65,7 @@ struct DeltaDecoder {
     }
 };
 
-Error malformed_run() { return {Errc::corrupt, "the deltas of a message are not whole records"}; }
+Error malformed_run() { return corrupt("the deltas of a message are not whole records"); }
 
 }  // namespace
 

@@ -22,9 +22,9 @@ Bytes bound_to(GroupId group, ByteView open) {
 }
 
 Error no_seal() {
-    return {Errc::corrupt,
-            "the record does not fit its seal: it was damaged, or changed by "
-            "somebody without the key"};
+    return corrupt(
+        "the record does not fit its seal: it was damaged, or changed by "
+        "somebody without the key");
 }
 
 // A delta record uses the header's reserved bytes. The checksum treats them as zeros.

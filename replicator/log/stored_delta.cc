@@ -9,7 +9,7 @@ namespace {
 
 constexpr uint32_t kKeptPageBytes = 4u << 20;
 
-Error malformed_delta() { return {Errc::corrupt, "the deltas of a record do not make its pages"}; }
+Error malformed_delta() { return corrupt("the deltas of a record do not make its pages"); }
 
 // GCC 12's std::ranges::copy copies const bytes one by one.
 uint8_t* copy_bytes(ByteView from, uint8_t* to) { return std::copy(from.begin(), from.end(), to); }

@@ -90,13 +90,10 @@ Result<File> File::open_directory(const std::string& path) {
         Result<File> file = open_at(AT_FDCWD, next, O_PATH | O_NOFOLLOW, path);
         const FileStat found = TANIST_TRY(file ? file->stat() : file.error());
         if (S_ISDIR(found.mode)) return file;
-        if (!S_ISLNK(found.mode))
-            return Error{Errc::refused, path + " is no directory; move that file away"};
+        if (!S_ISLNK(found.mode)) return refused(path + " is no directory; move that file away");
         if (!is_trusted_user(found.owner)) {
-            return Error{
-                Errc::refused,
-                next + " is a link that user " + std::to_string(found.owner) +
-                    " made, who could lead it to the files of another database; remove it"};
+            return refused(next + " is a link that user " + std::to_string(found.owner) +
+                           " made, who could lead it to the files of another database; remove it");
         }
         std::array<char, PATH_MAX + 1> target{};
         if (::readlinkat(file->fd(), "", target.data(), PATH_MAX) < 0)
@@ -127,9 +124,8 @@ Result<File> File::open_trusted(const std::string& path, Mode mode) {
     struct stat found {};
     if (file && mode != Mode::read && has_left_root() && ::fstat(file->fd(), &found) == 0 &&
         found.st_nlink > 1) {
-        return Error{
-            Errc::refused,
-            path + " has a second name (a hard link); remove that one, or run this as the owner"};
+        return refused(
+            path + " has a second name (a hard link); remove that one, or run this as the owner");
     }
     return file;
 }
@@ -137,15 +133,15 @@ Result<File> File::open_trusted(const std::string& path, Mode mode) {
 Status File::check_trusted() const {
     const FileStat found = TANIST_TRY(stat());
     if (!S_ISREG(found.mode) && !S_ISDIR(found.mode))
-        return Error{Errc::refused, path_ + " is no regular file; remove it"};
+        return refused(path_ + " is no regular file; remove it");
     if (!is_trusted_user(found.owner)) {
         const std::string user = std::to_string(acting_user());
-        return Error{Errc::refused, path_ + " belongs to user " + std::to_string(found.owner) +
-                                        ", and this program runs as user " + user +
-                                        "; run it as the owner, or: chown " + user + " " + path_};
+        return refused(path_ + " belongs to user " + std::to_string(found.owner) +
+                       ", and this program runs as user " + user +
+                       "; run it as the owner, or: chown " + user + " " + path_);
     }
     if ((found.mode & (S_IWGRP | S_IWOTH)) == 0) return ok_status();
-    return Error{Errc::refused, path_ + " can be written by others; run: chmod go-w " + path_};
+    return refused(path_ + " can be written by others; run: chmod go-w " + path_);
 }
 
 void OwnedFd::close() {
@@ -346,7 +342,7 @@ Status rename_to_new(const std::string& from, const std::string& to) {
         if (reason == 0) ::unlink(from.c_str());
     }
     if (reason == 0) return ok_status();
-    if (reason == EEXIST) return Error{Errc::refused, to + " exists already"};
+    if (reason == EEXIST) return refused(to + " exists already");
     return os_error("rename", from + " to " + to, reason);
 }
 
@@ -371,7 +367,7 @@ Status make_private(const std::string& path) {
     struct stat found {};
     if (::fstat(file.get(), &found) != 0 || S_ISLNK(found.st_mode) ||
         !is_trusted_user(found.st_uid))
-        return Error{Errc::refused, path + " is a link, or a file of another user; remove it"};
+        return refused(path + " is a link, or a file of another user; remove it");
     if (::chmod(("/proc/self/fd/" + std::to_string(file.get())).c_str(), 0600) == 0)
         return ok_status();
     return os_error("restrict", path, errno);

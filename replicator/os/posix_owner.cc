@@ -29,9 +29,9 @@ uint32_t& real_user_at_start() {
 }
 
 Error cannot_become(const std::string& db, uint32_t user) {
-    return {Errc::refused, db + " belongs to user " + std::to_string(user) +
-                               ", and root may not become that user here: " + std::strerror(errno) +
-                               "; run this as that user"};
+    return refused(db + " belongs to user " + std::to_string(user) +
+                   ", and root may not become that user here: " + std::strerror(errno) +
+                   "; run this as that user");
 }
 
 struct Login {
@@ -93,11 +93,10 @@ Status refuse_users_directory(const std::string& db) {
         const Result<FileStat> above = stat_path(directory_of(path));
         if (!above || above->owner == 0 || (top && above->owner == top->owner)) continue;
         const std::string user = std::to_string(above->owner);
-        return Error{Errc::refused,
-                     path + " belongs to root and its directory to user " + user +
-                         ", who could make root write anywhere; move it to a directory "
-                         "of root, or run: chown -hR " +
-                         user + " " + path + (path == db ? "*" : "")};
+        return refused(path + " belongs to root and its directory to user " + user +
+                       ", who could make root write anywhere; move it to a directory "
+                       "of root, or run: chown -hR " +
+                       user + " " + path + (path == db ? "*" : ""));
     }
     return ok_status();
 }
@@ -142,9 +141,8 @@ Result<uint32_t> owner_of(const std::string& db) {
         }
     }
     if (const std::string link = untrusted_link(db, target.st_uid, kLinksMax); !link.empty()) {
-        return Error{Errc::refused,
-                     db + " leads through " + link +
-                         ", a link that another user made; name the file itself: " + real};
+        return refused(db + " leads through " + link +
+                       ", a link that another user made; name the file itself: " + real);
     }
     if (target.st_uid == 0) TANIST_TRY(refuse_users_directory(real));
     return target.st_uid;

@@ -45,8 +45,8 @@ void remove_leftovers(const std::string& prefix) {
 Status refuse_taken_name(const std::string& out) {
     for (const char* suffix : {"", "-wal", "-journal"}) {
         if (!path_exists(out + suffix)) continue;
-        return Error{Errc::refused,
-                     out + suffix + " exists already; name another file, or remove that one first"};
+        return refused(out + suffix +
+                       " exists already; name another file, or remove that one first");
     }
     return ok_status();
 }

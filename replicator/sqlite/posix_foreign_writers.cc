@@ -106,7 +106,7 @@ std::string describe_foreign_writers(const std::string& db, const std::string& w
 Status refuse_foreign_writers(const std::string& db) {
     const std::string writers = find_foreign_writers(db);
     if (writers.empty()) return ok_status();
-    return Error{Errc::refused, describe_foreign_writers(db, writers)};
+    return refused(describe_foreign_writers(db, writers));
 }
 
 }  // namespace tanist

@@ -149,7 +149,7 @@ Error s3_error(const ClientReply& reply) {
                          code == "XAmzContentSHA256Mismatch";
     if (passing) return {Errc::unreachable, text};
     if (reply.status == 401 || reply.status == 403) {
-        return {Errc::invalid, text + "; check the credentials and this machine's clock"};
+        return invalid(text + "; check the credentials and this machine's clock");
     }
     return {Errc::io, text + "; check the bucket's name, the endpoint and the region"};
 }

@@ -76,9 +76,8 @@ class DirectoryStore final : public Store {
         const Result<uint32_t> owner = acting_user() == 0 ? owner_of(root_) : Result<uint32_t>(0);
         if (!owner && owner.error().code != Errc::not_found) return owner.error();
         if (owner && *owner != 0) {
-            return Error{Errc::refused,
-                         "user " + std::to_string(*owner) + " can change " + root_ +
-                             "; keep the archive of root's database in a directory of root"};
+            return refused("user " + std::to_string(*owner) + " can change " + root_ +
+                           "; keep the archive of root's database in a directory of root");
         }
         const std::string path = root_ + "/" + name;
         for (size_t end = root_.size(); end != std::string::npos; end = path.find('/', end + 1))

@@ -115,7 +115,7 @@ Status PageReader::read_as_stored(uint32_t first, MutableBytes images) {
     for (int tries = 0; tries < kReadTries; ++tries) {
         TANIST_TRY(refresh());
         if (page_bytes_ != page_bytes) {
-            return Error{Errc::refused, handle_->path() + ": the page size changed"};
+            return refused(handle_->path() + ": the page size changed");
         }
         TANIST_TRY(handle_->read_db(uint64_t{first - 1} * page_bytes, images));
         if (TANIST_TRY(read_frames(first, images))) return ok_status();

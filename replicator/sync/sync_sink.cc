@@ -211,7 +211,7 @@ Result<LogPoint> SyncSink::gather(LogReader& log, Lsn up_to, LogPages& records) 
         const bool is_commit = record.kind == RecordKind::commit;
         if (record.kind == RecordKind::gap ||
             (is_commit && record.page_bytes != began_.page_bytes)) {
-            return Error{Errc::refused, name + ": the database moved during the sync; sync anew"};
+            return refused(name + ": the database moved during the sync; sync anew");
         }
         if (TANIST_TRY(log.takes_effect(record))) TANIST_TRY(records.add(record));
         end = record.point();

@@ -41,13 +41,13 @@ Status refuse_public_path(const std::string& endpoint) {
     const Result<File> opened = File::open_directory(directory);
     if (!opened) return Error(opened.error()).in(endpoint);
     if (!opened->check_trusted()) {
-        return Error{Errc::refused, endpoint + ": another user can put a socket in " + directory +
-                                        "; choose a directory that only you can write"};
+        return refused(endpoint + ": another user can put a socket in " + directory +
+                       "; choose a directory that only you can write");
     }
     const std::optional<uint32_t> user = user_serving(endpoint.substr(6));
     if (!user || is_trusted_user(*user)) return ok_status();
-    return Error{Errc::refused, endpoint + " is served by user " + std::to_string(*user) +
-                                    "; run both ends as one user, or use keys"};
+    return refused(endpoint + " is served by user " + std::to_string(*user) +
+                   "; run both ends as one user, or use keys");
 }
 
 }  // namespace tanist

@@ -118,9 +118,9 @@ class ZmqLink final : public Link {
             return bind_error(endpoint, EADDRINUSE, "");
         }
         if (endpoint.starts_with("ipc://") && unix_path_is_taken(endpoint.substr(6))) {
-            return Error{Errc::refused, endpoint.substr(6) +
-                                            " is there and is no socket, so it is left alone; "
-                                            "choose another path to listen on"};
+            return refused(endpoint.substr(6) +
+                           " is there and is no socket, so it is left alone; "
+                           "choose another path to listen on");
         }
         Binder binder;
         binder.endpoint = endpoint;

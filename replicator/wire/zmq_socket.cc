@@ -60,7 +60,7 @@ bool take(zmq::socket_t& socket, zmq::message_t& part) {
 }
 
 Error not_an_endpoint(const std::string& endpoint) {
-    return {Errc::invalid, endpoint + " is not an endpoint; write tcp://HOST:PORT or ipc://PATH"};
+    return invalid(endpoint + " is not an endpoint; write tcp://HOST:PORT or ipc://PATH");
 }
 
 Error bind_error(const std::string& endpoint, int number, const char* text) {

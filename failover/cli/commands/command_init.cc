@@ -47,7 +47,7 @@ Exit run_init(const Options& options) {
         before = Error{Errc::not_found, "set aside"};
     }
     if (before && before->role == Role::replica) {
-        return Error{Errc::refused, layout.named() + " is a replica; run this on its primary"};
+        return refused(layout.named() + " is a replica; run this on its primary");
     }
     std::string unsafe = why_file_system_is_unsafe(layout.db);
     if (!unsafe.empty()) return invalid(unsafe);

@@ -99,9 +99,9 @@ Result<std::string> rotate(const Layout& layout) {
     Result<MemberList> list = read_member_list(layout);
     if (!list) return std::move(list).error();
     if (path_exists(layout.next_identity())) {
-        return Error{Errc::refused,
-                     "a rotation is going on already: it ends when every member has answered; "
-                     "bring them up, or remove those that are gone (tanist members remove)"};
+        return refused(
+            "a rotation is going on already: it ends when every member has answered; "
+            "bring them up, or remove those that are gone (tanist members remove)");
     }
     Identity fresh = TANIST_TRY(Identity::create());
     if (!list->binds(present.key())) {
@@ -161,12 +161,12 @@ Exit run_keys_show(const Options& options) {
 Exit run_keys_make(const Options& options) {
     const std::string path = options.target + "/identity";
     if (path_exists(path)) {
-        return Error{Errc::refused, path + " is there already"};
+        return refused(path + " is there already");
     }
     TANIST_TRY(make_directory(options.target));
     if (const Result<FileStat> stat = stat_path(options.target); stat && (stat->mode & 077) != 0) {
-        return Error{Errc::refused, options.target + " can be entered by others; run: chmod 700 " +
-                                        options.target};
+        return refused(options.target + " can be entered by others; run: chmod 700 " +
+                       options.target);
     }
     const Identity fresh = TANIST_TRY(Identity::create());
     TANIST_TRY(fresh.save(path));

@@ -84,8 +84,7 @@ Exit run_planned(const Options& options, const PlannedCommand& command) {
                      : command.print_plan(options.target, planned.value("plan", Json::object()));
         if (options.dry_run) return kExitDone;
         if (!flag(planned, "already") && !operator_agrees())
-            return Error{Errc::refused,
-                         command.not_done + ": nobody said yes (--yes does not ask)"};
+            return refused(command.not_done + ": nobody said yes (--yes does not ask)");
     }
     Json whole;
     const Result<Json> result = command_node(options, command.kind, command.patience, &whole);

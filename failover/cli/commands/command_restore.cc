@@ -186,7 +186,7 @@ Exit run_restore(const Options& options) {
     const Result<RestorePlan> plan = carry_out(options, *span, *target);
     const std::string list = "tanist restore --list '" + options.target + "'";
     if (!plan && plan.error().code == Errc::not_found) {
-        return Error{Errc::refused, plan.error().message + "; choose a moment from: " + list};
+        return refused(plan.error().message + "; choose a moment from: " + list);
     }
     if (!plan) return plan.error();
     print_restored(options, *span, *plan);

@@ -140,9 +140,8 @@ Result<std::string> archive_command_text(const std::string& command, const Archi
     for (size_t i = 0; i < command.size(); ++i) {
         const char next = command[i] == '%' && i + 1 < command.size() ? command[i + 1] : '\0';
         if (next == 'p' && !std::ranges::all_of(facts.path, is_plain)) {
-            return Error{Errc::refused,
-                         "a shell would not take " + facts.path +
-                             " as it stands; write \"$TANIST_PATH\" for %p in archive_command"};
+            return refused("a shell would not take " + facts.path +
+                           " as it stands; write \"$TANIST_PATH\" for %p in archive_command");
         }
         switch (next) {
             case 'p':

@@ -8,8 +8,7 @@ Status PageChanges::follow(LogReader& log, Lsn end) {
     while (through_ < end) {
         const RecordHeader record = TANIST_TRY(log.header_of(through_.next()));
         if (record.kind == RecordKind::gap) {
-            return Error{Errc::refused,
-                         "the database was changed in a way that the log did not see"};
+            return refused("the database was changed in a way that the log did not see");
         }
         if (record.kind == RecordKind::commit) TANIST_TRY(take(log, record));
         through_ = record.lsn;
