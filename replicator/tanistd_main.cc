@@ -395,11 +395,10 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
             !written)
             return fail(written.error());
     }
-    NodeOptions options;
-    options.db_path = layout.db;
-    options.settings = settings;
-    options.replace = arguments.replace;
-    options.leave_when_idle = arguments.engine;
+    NodeOptions options{.db_path = layout.db,
+                        .settings = settings,
+                        .replace = arguments.replace,
+                        .leave_when_idle = arguments.engine};
     Result<std::unique_ptr<Node>> node = arguments.engine ? start_in_turn(layout, options, stop_fd)
                                                           : start_service(layout, options, stop_fd);
     if (!node) return fail(node.error());

@@ -31,9 +31,8 @@ Status take_parameters(std::string query, const std::map<std::string, std::strin
 }
 
 Status take_s3(const std::string& text, AuthorityAddress& address) {
-    Location location = TANIST_TRY(parse_location(text));
-    address.bucket = location;
-    address.name = location.path;
+    address.bucket = TANIST_TRY(parse_location(text));
+    address.name = address.bucket.path;
     if (address.name.empty()) return invalid("it names no object; write s3://BUCKET/KEY");
     return ok_status();
 }

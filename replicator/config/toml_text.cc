@@ -168,8 +168,7 @@ Result<std::vector<TomlEntry>> parse_toml(const std::string& path, std::string_v
     }
     std::vector<TomlEntry> entries;
     TANIST_TRY(flatten_root(path, parsed.table(), entries));
-    std::ranges::stable_sort(
-        entries, [](const TomlEntry& a, const TomlEntry& b) { return a.line < b.line; });
+    std::ranges::stable_sort(entries, {}, &TomlEntry::line);
     return entries;
 }
 

@@ -10,17 +10,28 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 
-#include "replicator/base/result.h"
+#include "replicator/os/event.h"
+#include "replicator/status/status_history.h"
 
 namespace tanist {
 
 // Returns the status (status/status.h), with the state of one database of a group if that is named.
 // Runs on the server's thread.
 using StatusSource = std::function<std::string(const std::optional<std::string>& database)>;
+
+struct HttpConnection {
+    OwnedFd socket;
+    Instant since;
+    std::string received;
+    std::string answer;  // the part not sent yet
+    bool answered = false;
+};
 
 class HttpServer {
   public:
@@ -29,12 +40,24 @@ class HttpServer {
     static Result<std::unique_ptr<HttpServer>> start(const std::string& address,
                                                      StatusSource status);
     ~HttpServer();
-    const std::string& address() const;  // as bound
+    const std::string& address() const { return address_; }  // as bound
 
   private:
-    struct State;
-    explicit HttpServer(std::unique_ptr<State> state);
-    std::unique_ptr<State> state_;
+    void run();
+    bool wait();
+    void accept_all();
+    bool serve(HttpConnection& connection);
+    std::string answer(const std::string& received) const;
+
+    StatusSource status_;
+    StatusHistory history_;
+    Instant next_sample_;
+    std::string address_;
+    OwnedFd listener_;
+    Event stop_;
+    std::atomic<bool> stopping_{false};
+    std::list<HttpConnection> connections_;  // oldest first
+    std::thread thread_;
 };
 
 }  // namespace tanist

@@ -5,8 +5,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <list>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -14,17 +12,8 @@
 #include "replicator/http/http_server.h"
 #include "replicator/http/request.h"
 #include "replicator/os/clock.h"
-#include "replicator/os/event.h"
 
 namespace tanist {
-
-struct HttpConnection {
-    OwnedFd socket;
-    Instant since;
-    std::string received;
-    std::string answer;  // the part not sent yet
-    bool answered = false;
-};
 
 namespace {
 
@@ -78,93 +67,71 @@ int port_of(const OwnedFd& socket) {
 
 }  // namespace
 
-struct HttpServer::State {
-    StatusSource status;
-    StatusHistory history;
-    Instant next_sample;
-    std::string address;
-    OwnedFd listener;
-    Event stop;
-    std::atomic<bool> stopping{false};
-    std::list<HttpConnection> connections;  // oldest first
-    std::thread thread;
-
-    void run();
-    void wait(std::vector<pollfd>& polled);
-    void accept_all();
-    bool serve(HttpConnection& connection);
-    std::string answer(const std::string& received) const;
-};
-
-HttpServer::HttpServer(std::unique_ptr<State> state) : state_(std::move(state)) {}
-
 HttpServer::~HttpServer() {
-    state_->stopping.store(true);
-    state_->stop.signal();
-    if (state_->thread.joinable()) state_->thread.join();
+    stopping_.store(true);
+    stop_.signal();
+    if (thread_.joinable()) thread_.join();
 }
-
-const std::string& HttpServer::address() const { return state_->address; }
 
 Result<std::unique_ptr<HttpServer>> HttpServer::start(const std::string& address,
                                                       StatusSource status) {
-    auto state = std::make_unique<State>();
-    state->listener = TANIST_TRY(listen_on(address));
-    state->status = std::move(status);
-    state->address =
-        address.substr(0, address.rfind(':') + 1) + std::to_string(port_of(state->listener));
-    state->thread = std::thread([serving = state.get()] { serving->run(); });
-    return std::unique_ptr<HttpServer>(new HttpServer(std::move(state)));
+    auto server = std::make_unique<HttpServer>();
+    server->listener_ = TANIST_TRY(listen_on(address));
+    server->status_ = std::move(status);
+    server->address_ =
+        address.substr(0, address.rfind(':') + 1) + std::to_string(port_of(server->listener_));
+    server->thread_ = std::thread(&HttpServer::run, server.get());
+    return server;
 }
 
-void HttpServer::State::run() {
-    std::vector<pollfd> polled;
-    while (!stopping.load()) {
-        wait(polled);
-        if (polled[1].revents != 0) accept_all();
+void HttpServer::run() {
+    while (!stopping_.load()) {
+        if (wait()) accept_all();
         const Instant now = boot_now();
-        if (now >= next_sample) {
-            history.add(status({}), now);
-            next_sample = now + kSampleEvery;
+        if (now >= next_sample_) {
+            history_.add(status_({}), now);
+            next_sample_ = now + kSampleEvery;
         }
-        for (auto it = connections.begin(); it != connections.end();) {
+        for (auto it = connections_.begin(); it != connections_.end();) {
             const bool goes_on = now - it->since < kTimeForOne && serve(*it);
-            it = goes_on ? std::next(it) : connections.erase(it);
+            it = goes_on ? std::next(it) : connections_.erase(it);
         }
     }
 }
 
-// Waits for an event, for the next sample, or until the oldest connection times out.
-void HttpServer::State::wait(std::vector<pollfd>& polled) {
-    polled = {{stop.fd(), POLLIN, 0}, {listener.get(), POLLIN, 0}};
-    for (const HttpConnection& connection : connections) {
+// Waits for an event, for the next sample, or until the oldest connection times out. True: a
+// new connection waits.
+bool HttpServer::wait() {
+    std::vector<pollfd> polled = {{stop_.fd(), POLLIN, 0}, {listener_.get(), POLLIN, 0}};
+    for (const HttpConnection& connection : connections_) {
         const short wanted = connection.answered ? POLLOUT : POLLIN;
         polled.push_back({connection.socket.get(), wanted, 0});
     }
-    Instant until = next_sample;
-    if (!connections.empty()) until = std::min(until, connections.front().since + kTimeForOne);
+    Instant until = next_sample_;
+    if (!connections_.empty()) until = std::min(until, connections_.front().since + kTimeForOne);
     const Nanos left = until - boot_now();
     const int millis = static_cast<int>(std::max<int64_t>(left.count() / 1'000'000, 0)) + 1;
     ::poll(polled.data(), polled.size(), millis);
+    return polled[1].revents != 0;
 }
 
-void HttpServer::State::accept_all() {
+void HttpServer::accept_all() {
     for (;;) {
-        OwnedFd socket(::accept4(listener.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
-        if (!socket && errno == EMFILE && !connections.empty()) {
-            connections.pop_front();
+        OwnedFd socket(::accept4(listener_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+        if (!socket && errno == EMFILE && !connections_.empty()) {
+            connections_.pop_front();
             continue;
         }
         // Without a free descriptor the listener stays readable, and poll() would not wait.
         if (!socket && errno == EMFILE) pause_for(kNoDescriptorPause);
         if (!socket) return;
-        if (connections.size() >= kConnectionsMost) connections.pop_front();
-        connections.push_back({std::move(socket), boot_now(), "", "", false});
+        if (connections_.size() >= kConnectionsMost) connections_.pop_front();
+        connections_.push_back({std::move(socket), boot_now(), "", "", false});
     }
 }
 
 // False: close the connection.
-bool HttpServer::State::serve(HttpConnection& connection) {
+bool HttpServer::serve(HttpConnection& connection) {
     const int fd = connection.socket.get();
     char block[2048];
     while (!connection.answered) {
@@ -192,7 +159,7 @@ bool HttpServer::State::serve(HttpConnection& connection) {
     return false;
 }
 
-std::string HttpServer::State::answer(const std::string& received) const {
+std::string HttpServer::answer(const std::string& received) const {
     if (received.size() > kRequestBytesMax) {
         return response_text({431, "text/plain", "the request is too long\n"}, false);
     }
@@ -202,15 +169,15 @@ std::string HttpServer::State::answer(const std::string& received) const {
     if (head_only && request->method != "HEAD" && request->method != "OPTIONS") {
         return response_text({405, "text/plain", "only GET, HEAD and OPTIONS\n"}, false);
     }
-    if (is_local_endpoint("tcp://" + address) && names_foreign_host(*request)) {
+    if (is_local_endpoint("tcp://" + address_) && names_foreign_host(*request)) {
         return response_text({403, "text/plain",
                               "this server answers only to localhost or an IP address; "
                               "let a proxy send Host: localhost\n"},
                              head_only);
     }
-    const std::string document = status(request->database);
+    const std::string document = status_(request->database);
     return response_text(request->path == "/overview"
-                             ? answer_overview(document, history, boot_now())
+                             ? answer_overview(document, history_, boot_now())
                              : answer_http(request->path, request->lag, document),
                          head_only);
 }

@@ -325,17 +325,16 @@ Json said_by_application(const Layout& layout) {
 }
 
 Status add_members(Json& json, const Layout& layout, Role role, const Control* control) {
-    Result<MemberList> list = read_member_list(layout);
-    const Result<Identity> self = Identity::load(layout.identity());
-    if (!list || !self) return list ? self.error() : list.error();
+    MemberList list = TANIST_TRY(read_member_list(layout));
+    const Identity self = TANIST_TRY(Identity::load(layout.identity()));
     const bool leads = role == Role::primary || role == Role::fenced;
-    const Member* primary = leads ? &enter_self(*list, layout, self->key())
-                                  : list->named(read_primary_endpoint(layout));
-    if (primary == nullptr) primary = list->node_of(list->author);
+    const Member* primary =
+        leads ? &enter_self(list, layout, self.key()) : list.named(read_primary_endpoint(layout));
+    if (primary == nullptr) primary = list.node_of(list.author);
     Json members = Json::array();
     Json operators = Json::array();
     uint64_t who = 0;  // equal for lists with the same names, keys and rights
-    for (const Member& member : list->nodes) {
+    for (const Member& member : list.nodes) {
         who ^= hash64(view_of(member.name + to_string(member.server_key()) +
                               std::to_string(member.rights.bits)));
         if (is_operator(member.rights)) {
@@ -353,13 +352,13 @@ Status add_members(Json& json, const Layout& layout, Role role, const Control* c
                  {"endpoint", member.endpoint},
                  {"witness", member.witness},
                  {"priority", member.priority},
-                 {"may_lead", !member.witness && !member.nofailover && list->may_lead(member.key)},
+                 {"may_lead", !member.witness && !member.nofailover && list.may_lead(member.key)},
                  {"key", member.plain ? Json() : Json(to_string(member.key))},
                  {"state", state}});
     }
-    json["key"] = to_string(self->key());
+    json["key"] = to_string(self.key());
     json["member_list"] = {
-        {"epoch", list->epoch.value}, {"version", list->version}, {"digest", std::to_string(who)}};
+        {"epoch", list.epoch.value}, {"version", list.version}, {"digest", std::to_string(who)}};
     json["members"] = members;
     json["operators"] = operators;
     return ok_status();

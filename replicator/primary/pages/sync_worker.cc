@@ -86,10 +86,7 @@ void SyncWorker::run() {
 
 void SyncWorker::fail(SyncJob job, const Error& error) {
     pages_.close();
-    SyncWorkerAnswer answer;
-    answer.job = job;
-    answer.failure = error.message;
-    offer(std::move(answer));
+    offer({.job = job, .failure = error.message});
 }
 
 // Read the size after the base was fixed. If the size has changed since then, a record after the
@@ -97,13 +94,8 @@ void SyncWorker::fail(SyncJob job, const Error& error) {
 void SyncWorker::begin(const SyncWorkerAsk& ask, SyncPageSource& source) {
     auto db_pages = source.db_pages();
     if (!db_pages) return fail(ask.job, db_pages.error());
-    SyncWorkerAnswer answer;
-    answer.job = ask.job;
-    answer.begin = SyncBegin{.base = ask.base.position,
-                             .base_chain = ask.base.chain,
-                             .page_bytes = source.page_bytes(),
-                             .db_pages = *db_pages};
-    offer(std::move(answer));
+    offer({.job = ask.job,
+           .begin = SyncBegin{ask.base.position, ask.base.chain, source.page_bytes(), *db_pages}});
 }
 
 void SyncWorker::serve(const SyncWorkerAsk& ask) {
@@ -114,8 +106,7 @@ void SyncWorker::serve(const SyncWorkerAsk& ask) {
     Status answered = source.answer(
         *ask.ask,
         [&](uint32_t number, bool last, std::span<const uint32_t> pages, ByteView images) {
-            SyncWorkerAnswer answer;
-            answer.job = ask.job;
+            SyncWorkerAnswer answer{.job = ask.job};
             const SyncPages chunk{.ask = number,
                                   .last = last,
                                   .page_bytes = source.page_bytes(),

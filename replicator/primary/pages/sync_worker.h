@@ -31,10 +31,10 @@ struct SyncWorkerAsk {
 
 struct SyncWorkerAnswer {
     SyncJob job = 0;
-    Bytes envelope;  // of a sync_pages message; empty when the job failed
-    Bytes body;
-    std::string failure;
-    std::optional<SyncBegin> begin;
+    Bytes envelope = {};  // of a sync_pages message; empty when the job failed
+    Bytes body = {};
+    std::string failure = {};
+    std::optional<SyncBegin> begin = {};
 };
 
 class SyncWorker {

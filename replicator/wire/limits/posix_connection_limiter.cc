@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "replicator/base/bytes.h"
 #include "replicator/base/text/number.h"
 #include "replicator/os/notes.h"
 #include "replicator/wire/limits/connection_limiter.h"
@@ -32,7 +33,7 @@ constexpr int kCountAfter = 32;
 
 struct Address {
     sockaddr_storage storage{};
-    socklen_t bytes = 0;
+    socklen_t bytes = sizeof storage;
 };
 
 // "tcp://127.0.0.1:7400", "tcp://[::1]:*", "tcp://*:7400".
@@ -96,11 +97,7 @@ PeerNetwork network_of(const sockaddr_storage& address) {
     return network;
 }
 
-uint32_t word(const PeerNetwork& network, size_t at) {
-    uint32_t bytes = 0;
-    std::memcpy(&bytes, network.bytes.data() + at, sizeof bytes);
-    return ntohl(bytes);
-}
+uint32_t word(const PeerNetwork& network, size_t at) { return load_be32(&network.bytes[at]); }
 
 using Filter = std::vector<sock_filter>;
 
@@ -153,10 +150,10 @@ bool drop_from(int fd, const std::vector<PeerNetwork>& networks) {
     return ::setsockopt(fd, SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused) == 0;
 }
 
-int descriptors_allowed() {
+int descriptors_most() {
     rlimit limit{};
-    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return kDescriptorsMost;
-    return static_cast<int>(std::min<rlim_t>(limit.rlim_cur, 2 * kDescriptorsMost)) / 2;
+    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return 2 * kDescriptorsMost;
+    return static_cast<int>(std::min<rlim_t>(limit.rlim_cur, 2 * kDescriptorsMost));
 }
 
 }  // namespace
@@ -172,7 +169,7 @@ std::unique_ptr<ConnectionLimiter> ConnectionLimiter::open(const std::string& en
     std::string bound =
         endpoint.substr(0, endpoint.rfind(':') + 1) + std::to_string(port_of(address));
     return std::unique_ptr<ConnectionLimiter>(new ConnectionLimiter(
-        std::move(fd), std::move(bound), port_of(address), descriptors_allowed()));
+        std::move(fd), std::move(bound), port_of(address), descriptors_most() / 2));
 }
 
 int ConnectionLimiter::share() const { return ::fcntl(fd(), F_DUPFD_CLOEXEC, 0); }
@@ -181,17 +178,13 @@ int ConnectionLimiter::share() const { return ::fcntl(fd(), F_DUPFD_CLOEXEC, 0);
 // descriptors; this function only queries them.
 std::vector<PeerNetwork> ConnectionLimiter::connections() const {
     std::vector<PeerNetwork> found;
-    rlimit limit{};
-    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return found;
-    const int end = static_cast<int>(std::min<rlim_t>(limit.rlim_cur, 2 * kDescriptorsMost));
+    const int end = descriptors_most();
     for (int fd = 0; fd < end; ++fd) {
         Address peer;
-        peer.bytes = sizeof peer.storage;
         auto* at = reinterpret_cast<sockaddr*>(&peer.storage);
         if (::getpeername(fd, at, &peer.bytes) != 0) continue;
         if (peer.storage.ss_family != AF_INET && peer.storage.ss_family != AF_INET6) continue;
         Address own;
-        own.bytes = sizeof own.storage;
         if (::getsockname(fd, reinterpret_cast<sockaddr*>(&own.storage), &own.bytes) != 0) continue;
         if (port_of(own) == port_) found.push_back(network_of(peer.storage));
     }
