@@ -13,8 +13,6 @@ bool is_operator(const Config& config, const NodeKey& key) {
            config.operators.end();
 }
 
-Error refused(std::string why) { return Error{Errc::refused, std::move(why)}; }
-
 }  // namespace
 
 const char* to_string(VoteKind kind) {
