@@ -43,7 +43,7 @@ using namespace std::literals;
 
 constexpr auto kDrainPatience = 10s;
 constexpr auto kHandOverPatience = 5s;
-constexpr Nanos kTurnLookEvery = 50ms;
+constexpr Nanos kTurnPollEvery = 50ms;
 constexpr std::chrono::hours kForEver = 24h * 365 * 100;
 constexpr Nanos kTurnPatience = kDrainPatience + 5s;
 constexpr Nanos kMakesWayWithin = 3s;
@@ -329,7 +329,7 @@ Result<bool> wait_for_turn(const Layout& layout, int stop_fd) {
         const bool dying = life_sign(control->engine_life.load()) == LifeSign::died;
         if (!dying && boot_now() >= give_up) return false;
         if (wait_readable(stop_fd, pause)) return false;
-        pause = std::min(pause * 2, kTurnLookEvery);
+        pause = std::min(pause * 2, kTurnPollEvery);
     }
     Result<NodeFile> node = read_node_file(layout.node());
     return node.ok() && (node->role == Role::primary || node->role == Role::fenced);
@@ -372,7 +372,7 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
         const auto state = static_cast<EngineState>((*control)->engine_state.load());
         if (state == EngineState::draining) asked = now;
         if (now - asked >= kMakesWayWithin || now >= give_up) break;
-        if (wait_readable(stop_fd, kTurnLookEvery)) return std::unique_ptr<Node>();
+        if (wait_readable(stop_fd, kTurnPollEvery)) return std::unique_ptr<Node>();
     }
     return start_when_disk_allows(linked_sqlite(), options, false, stop_fd);
 }

@@ -14,7 +14,7 @@ namespace {
 
 constexpr Nanos kTicketPatience = 5s;
 // How often to check that the daemon that got the command still lives.
-constexpr Nanos kLookEvery = 250ms;
+constexpr Nanos kPollEvery = 250ms;
 
 // True if the daemon that got the command is gone, so that no answer can come.
 using IsGone = std::function<bool()>;
@@ -30,7 +30,7 @@ Result<std::string> exchange(Call& call, const Options& ask, Nanos patience,
     call.ask(Command{operator_command_json(ask)});
     bool gone = false;  // wait once more: a last answer may be in flight
     for (const Instant deadline = boot_now() + patience; boot_now() < deadline; gone = is_gone()) {
-        const Result<CommandResult> result = call.answer<CommandResult>(kLookEvery, "");
+        const Result<CommandResult> result = call.answer<CommandResult>(kPollEvery, "");
         if (result) return result->json;
         if (result.error().code != Errc::unreachable) return result.error();
         if (!gone) continue;

@@ -9,7 +9,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kElectionWait = 250ms;
-constexpr Nanos kLookAtRole = 2ms;  // while a role changes and events wait
+constexpr Nanos kRolePoll = 2ms;  // while a role changes and events wait
 constexpr Nanos kPublishEvery = 200ms;
 // After a start, a voter that is silent for this time and kAskRounds counts as unreachable.
 constexpr Nanos kAskListsFor = 1s;
@@ -128,7 +128,7 @@ void FailoverHost::decide_whether_to_stand(Instant now) {
 }
 
 Nanos FailoverHost::until_deadline(Instant now) const {
-    if (!deferred_.empty() || !ticked_) return kLookAtRole;
+    if (!deferred_.empty() || !ticked_) return kRolePoll;
     return std::clamp(node_->deadline() - now, Nanos(0), kElectionWait);
 }
 

@@ -22,7 +22,7 @@ constexpr Nanos kAskEvery = 2s;
 // How long a witness waits for the list while a data member lacks it. The wait is limited: that
 // data member may be down, and the witness may be needed for a majority.
 constexpr Nanos kDataFirst = 2s;
-constexpr Nanos kLookAtKeysEvery = 500ms;
+constexpr Nanos kKeysPollEvery = 500ms;
 
 }  // namespace
 
@@ -141,7 +141,7 @@ bool VoteLink::is_dead(Peer& peer, Instant now) const {
 void VoteLink::maintain(Instant now) {
     if (first_maintained_.ns == 0) first_maintained_ = now;
     receive_all(now);
-    look_at_keys(now);
+    poll_keys(now);
     for (auto& [node, peer] : peers_) {
         if (is_dead(peer, now)) {
             peer.patience = std::min(2 * peer.patience, kSilentAtMost);
@@ -185,9 +185,9 @@ bool VoteLink::data_lacks_list(Instant now) const {
     });
 }
 
-void VoteLink::look_at_keys(Instant now) {
-    if (now - keys_looked_ < kLookAtKeysEvery) return;
-    keys_looked_ = now;
+void VoteLink::poll_keys(Instant now) {
+    if (now - keys_polled_ < kKeysPollEvery) return;
+    keys_polled_ = now;
     peer_auth_.reload(*link_);
 }
 

@@ -63,14 +63,14 @@ class VoteLink {
     void receive_all(Instant now);
     void hand_list(Peer& peer, Instant now);
     bool data_lacks_list(Instant now) const;
-    void look_at_keys(Instant now);
+    void poll_keys(Instant now);
 
     PeerAuth peer_auth_;
     std::unique_ptr<Link> link_;
     failover::ConfigId list_id_;  // zero: failover is manual, and the primary alone sends the list
     Instant first_maintained_{0};
     std::map<NodeKey, Peer> peers_;
-    Instant keys_looked_{0};
+    Instant keys_polled_{0};
 };
 
 }  // namespace tanist

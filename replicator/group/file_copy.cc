@@ -170,11 +170,11 @@ Status FileCopy::check_unknown_file() const {
 
 // Returns whether the file has the mark. It gets the mark only after it was saved, so that a crash
 // in between does not end the doubt.
-Result<bool> FileCopy::look(FileView& view) {
-    Status looked = view.look();
+Result<bool> FileCopy::refresh(FileView& view) {
+    Status looked = view.refresh();
     if (looked && is_write_protected(path_)) {
         let_owner_write(path_);
-        looked = view.look();
+        looked = view.refresh();
     }
     if (!looked) looked = view.hold();
     const Result<bool> marked = looked ? view.is_marked() : looked.error();
@@ -186,7 +186,7 @@ Result<bool> FileCopy::look(FileView& view) {
 
 Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t bytes_max) {
     FileView view(api_, path_);
-    const Result<bool> looked = look(view);
+    const Result<bool> looked = refresh(view);
     if (!looked || view.page_bytes() != packed.page_bytes) {
         const bool is_absent = !looked && looked.error().code == Errc::not_found;
         if (!looked && !is_absent && !is_no_database(looked.error())) return looked.error();
@@ -321,7 +321,7 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
 // A file that is no database, or unknown and unreadable, never came from the pack, and stays.
 Status FileCopy::remove(Pack& pack) {
     FileView view(api_, path_);
-    const Result<bool> marked = look(view);
+    const Result<bool> marked = refresh(view);
     view.close();
     if (marked) {
         // A user's copy of a database has the mark, too.

@@ -44,7 +44,7 @@ class FileCopy {
     Result<bool> follow(Pack& pack, uint64_t bytes_max);
     Result<bool> repair(Pack& pack, const PackedFile& packed, uint64_t bytes_max);
     Status check_unknown_file() const;
-    Result<bool> look(FileView& view);
+    Result<bool> refresh(FileView& view);
     Status save(FileView& view, const std::string& folder);
     Status write(Pack& pack, const PackedFile& packed, PageList pages);
     Status note_wal();

@@ -115,7 +115,7 @@ Status FileView::open_files(uint64_t inode) {
     return index_.is_open() ? open_once(wal_, path_ + "-wal", File::Mode::read) : ok_status();
 }
 
-Status FileView::look() {
+Status FileView::refresh() {
     is_open_ = is_left_over_ = false;
     const int64_t clock_ns = file_clock_ns();
     const Result<FileStamp> stamp = stamp_of(path_);
@@ -136,8 +136,8 @@ Status FileView::look() {
                        " was replaced while a program has it open; let that "
                        "program close the database");
     }
-    if (is_open_) TANIST_TRY(look_at_wal());
-    if (place_.wal.max_frame == 0) TANIST_TRY(look_at_file(users));
+    if (is_open_) TANIST_TRY(read_wal_state());
+    if (place_.wal.max_frame == 0) TANIST_TRY(read_file_state(users));
     indexed_after_ = place_.wal.max_frame;
     const Result<FileStamp> after = stamp_of(path_);
     if (!after || after->inode != stamp->inode) return changed();
@@ -145,15 +145,15 @@ Status FileView::look() {
     return is_open_ || place_.stamp_counts || held_ == Held::file ? ok_status() : changed();
 }
 
-Status FileView::look_steadily() {
-    Status looked = look();
+Status FileView::refresh_steadily() {
+    Status looked = refresh();
     if (is_left_over_) {
         TANIST_TRY(keep());
-        looked = look();
+        looked = refresh();
     }
     if (!is_open_ || (!looked && looked.error().code != Errc::busy)) return looked;
     TANIST_TRY(pin());
-    return look();
+    return refresh();
 }
 
 Status FileView::read_index(FilePlace& place) const {
@@ -170,7 +170,7 @@ Status FileView::read_index(FilePlace& place) const {
     return changed();
 }
 
-Status FileView::look_at_wal() {
+Status FileView::read_wal_state() {
     is_wal_mode_ = true;
     is_written_ = lock_on(index_, kWriteLock) != LockKind::none;
     TANIST_TRY(read_index(place_));
@@ -187,7 +187,7 @@ Status FileView::look_at_wal() {
 }
 
 // The header: https://www.sqlite.org/fileformat2.html#the_database_header
-Status FileView::look_at_file(LockKind users) {
+Status FileView::read_file_state(LockKind users) {
     uint8_t header[kHeaderBytes] = {};
     TANIST_TRY(file_.read_at(0, header));
     file_was_read_ = true;
@@ -405,8 +405,8 @@ Status FileView::lock_wal() {
 }
 
 Status FileView::hold() {
-    Status done = look();
-    if (is_left_over_) done = look_steadily();
+    Status done = refresh();
+    if (is_left_over_) done = refresh_steadily();
     const bool is_in_use =
         done || done.error().code == Errc::busy || done.error().code == Errc::refused;
     if (held_ != Held::nothing || !is_in_use || (is_open_ && !done)) return done;
@@ -418,7 +418,7 @@ Status FileView::hold() {
         held_ = Held::file;
         done = try_lock(file_, kDatabaseLocks, LockKind::exclusive) ? ok_status() : changed();
     }
-    if (done) done = look();
+    if (done) done = refresh();
     if (done && held_ == Held::nothing) done = changed();
     if (!done) let_go();
     return done;
@@ -488,7 +488,7 @@ void FileView::close() {
     if (connection_ && !file_.is_in_place() && !has_other_users() &&
         connection_->checkpoint_passive() && wal_.is_in_place() &&
         !is_locked_by_other_process(index_, kConnectedLock)) {
-        static_cast<void>(remove_wal_of(path_));  // the next look() meets what is left
+        static_cast<void>(remove_wal_of(path_));  // the next refresh() meets what is left
     }
     connection_.reset();
     file_.close();

@@ -1,7 +1,7 @@
 // One committed state of a database that other programs use, read without SQLite and without a
 // lock. So those programs checkpoint, close, rename and delete the file as if nobody looked.
 //
-// look() chooses the state that the wal-index shows. The results of read() and changed_since()
+// refresh() chooses the state that the wal-index shows. The results of read() and changed_since()
 // count only if check() succeeds afterwards. If a file changes faster than it can be read, pin()
 // stops its checkpoints, except that of the last close. Only keep() and hold() stop that one. They
 // are the last resort: the WAL outlives the program's close, and damages a file that is put there.
@@ -50,9 +50,9 @@ class FileView {
     FileView(const FileView&) = delete;
     ~FileView() { close(); }
 
-    Status look();
+    Status refresh();
     // Also pins an open file, and recovers what a killed program left.
-    Status look_steadily();
+    Status refresh_steadily();
     const FilePlace& place() const { return place_; }
     uint32_t page_bytes() const { return page_bytes_; }
     uint32_t pages() const { return pages_; }
@@ -60,7 +60,7 @@ class FileView {
     bool is_open() const { return is_open_; }        // a connection uses its WAL
     bool is_written() const { return is_written_; }  // a commit may follow without another write
     bool is_wal_mode() const { return is_wal_mode_; }
-    bool is_left_over() const { return is_left_over_; }  // look() needs keep()
+    bool is_left_over() const { return is_left_over_; }  // refresh() needs keep()
     bool is_closing() const { return lock_on(file_, kDatabaseLocks) == LockKind::exclusive; }
     bool has_other_users() const;
 
@@ -76,10 +76,10 @@ class FileView {
     // Recovers what a killed program left. While the connection lasts, SQLite deletes no WAL.
     Status keep();
     bool is_kept() const { return connection_ != nullptr; }
-    Status pin();  // requires is_open(); look() again
+    Status pin();  // requires is_open(); refresh() again
     void unpin();
-    // A passive checkpoint on another thread. Only look() and reading do not wait for it. Requires:
-    // keep().
+    // A passive checkpoint on another thread. Only refresh() and reading do not wait for it.
+    // Requires: keep().
     void begin_write_back();
     bool writes_back() const;
     // Stops writers until let_go() or close(), and looks. If no connection uses a WAL, this stops
@@ -95,8 +95,8 @@ class FileView {
 
   private:
     Status open_files(uint64_t inode);
-    Status look_at_wal();
-    Status look_at_file(LockKind users);
+    Status read_wal_state();
+    Status read_file_state(LockKind users);
     Status read_index(FilePlace& place) const;
     Status index_after(uint32_t frame);
     Status read_stored(uint32_t pgno, MutableBytes image);

@@ -8,7 +8,7 @@ namespace tanist {
 
 class PackJob {
   public:
-    // Requires: view.look() has succeeded, and the view stays at that state until the last step.
+    // Requires: view.refresh() has succeeded, and the view stays at that state until the last step.
     static Result<PackJob> begin(Pack& pack, FileView& view, std::string name,
                                  const KnownFile& known);
     // True: the pack has the view's state.

@@ -87,7 +87,7 @@ class Packer {
     Status catch_up(const std::string& name);
     Status save_lost(const std::string& name, Work& work, const PackedFile& packed);
     Status advance(const std::string& name, Work& work);
-    Status look(const std::string& name, Work& work);
+    Status refresh(const std::string& name, Work& work);
     Status begin_job(const std::string& name, Work& work);
     Status finish_job(const std::string& name, Work& work);
     void drop_job(Work& work);

@@ -21,7 +21,7 @@ constexpr size_t kLongJobsMax = 32;
 constexpr size_t kWriteBacksMax = 2;
 
 // The longer something has lasted, the less it matters when its end is seen.
-Instant next_look(Instant since) {
+Instant next_poll(Instant since) {
     const Instant now = boot_now();
     return now + std::clamp<Nanos>((now - since) / 8, 2ms, 1s);
 }
@@ -31,7 +31,7 @@ Instant next_look(Instant since) {
 Status Packer::advance(const std::string& name, Work& work) {
     if (behind_.contains(name)) TANIST_TRY(catch_up(name));
     if (!work.job) {
-        const Status looked = look(name, work);
+        const Status looked = refresh(name, work);
         if (!looked && looked.error().code == Errc::not_found) return forget(name, work);
         TANIST_TRY(looked);
         TANIST_TRY(begin_job(name, work));
@@ -63,7 +63,7 @@ Status Packer::catch_up(const std::string& name) {
     return ok_status();
 }
 
-Status Packer::look(const std::string& name, Work& work) {
+Status Packer::refresh(const std::string& name, Work& work) {
     if (!watch_.patterns().match(name)) return Error{Errc::not_found, name};
     if (const Status here = check_directory(directory_part(name)); !here) {
         scan_due_ = std::min(scan_due_, boot_now() + kRecoverAfter);
@@ -86,10 +86,11 @@ Status Packer::look(const std::string& name, Work& work) {
     work.is_written_back = work.began_write_back && !view.writes_back();
     if (draining_) {
         const Status held = view.hold();
-        return !held && held.error().code == Errc::io ? view.look() : held;  // nobody may write it
+        return !held && held.error().code == Errc::io ? view.refresh()
+                                                      : held;  // nobody may write it
     }
     if (busy_for >= kConnectAfter && work.broken_reads >= kBrokenReadsMax) TANIST_TRY(view.keep());
-    return starves ? view.look_steadily() : view.look();
+    return starves ? view.refresh_steadily() : view.refresh();
 }
 
 // The file is the truth, so the replicas will go back, too. Some of the commits may be confirmed.
@@ -117,7 +118,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         return ok_status();
     }
     if (job->is_long() && view.is_open()) {
-        TANIST_TRY(view.look_steadily());
+        TANIST_TRY(view.refresh_steadily());
         job = PackJob::begin(*pack_, view, name, known);
         if (!job) return job.error();
     }
@@ -172,9 +173,9 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     if (draining_) {
         work.due = {INT64_MAX};
     } else if (!is_settled || work.releases) {
-        work.due = next_look(work.changed_at);
+        work.due = next_poll(work.changed_at);
     } else if (stays) {
-        work.due = std::max(work.committed_at + kKeepFor, next_look(work.committed_at + kKeepFor));
+        work.due = std::max(work.committed_at + kKeepFor, next_poll(work.committed_at + kKeepFor));
     } else {
         work_.erase(name);
     }
@@ -221,7 +222,7 @@ void Packer::retry(const std::string& name, Work& work, const Error& error) {
     // A file that never was a database has no commits at risk.
     if (error.code == Errc::invalid && ledger_.get(name).tag == 0) work.pending_since = {};
     work.changed = true;
-    work.due = next_look(work.failing_since);
+    work.due = next_poll(work.failing_since);
     if (boot_now() - work.failing_since < kReportAfter) return;
     ledger_.set_problem(name, error);
     work.asked.clear();
@@ -234,7 +235,7 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
     const std::string path = layout_.path_of(name);
     if (known.marked == marked && is_at_rest(path, known.place)) return ok_status();
     if (!refuse_own_node(path) || is_write_protected(path)) return ok_status();
-    Status looked = view.look();
+    Status looked = view.refresh();
     if (!looked && (marked || known.marked)) looked = view.hold();
     if (!looked) {
         const Errc code = looked.error().code;

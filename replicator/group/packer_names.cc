@@ -11,7 +11,7 @@ namespace {
 // inotify does not report writes through a hard link elsewhere, or through a mapping.
 constexpr Nanos kScanEvery = 60s;
 constexpr Nanos kScanInTrouble = 1s;
-constexpr size_t kBacklogLooks = 256;
+constexpr size_t kBacklogPolls = 256;
 constexpr size_t kBacklogJobs = 32;
 constexpr const char* kAccept = ".group-accept";
 
@@ -82,7 +82,7 @@ Status Packer::take_backlog() {
         return one.second.due <= now && !one.second.job;
     });
     jobs = std::min(jobs, kBacklogJobs - 1);
-    for (size_t looks = 0; looks < kBacklogLooks && jobs < kBacklogJobs && !backlog_.empty();
+    for (size_t looks = 0; looks < kBacklogPolls && jobs < kBacklogJobs && !backlog_.empty();
          ++looks, backlog_.pop_front()) {
         const std::string& name = backlog_.front();
         const KnownFile known = ledger_.get(name);

@@ -15,7 +15,7 @@ constexpr Nanos kChoreLongest = 5ms;
 constexpr Nanos kUnpackLongest = 20ms;
 constexpr Nanos kRescanEvery = 60s;
 constexpr Nanos kDeleteEvery = 10s;
-constexpr Nanos kLookAtLongWork = 5ms;
+constexpr Nanos kLongWorkPoll = 5ms;
 constexpr Nanos kLockedFilePatience = 1s;
 // Making a file system durable may take seconds, for the data of other programs.
 constexpr size_t kFilesSyncedSingly = 200;
@@ -64,8 +64,8 @@ Nanos Unpacker::until_due() const {
     const Instant now = boot_now();
     Instant due = open_.empty() ? now + 1s : close_due_;
     for (const auto& [name, behind] : behind_)
-        due = std::min(due,
-                       behind.is_long ? std::max(behind.due, now + kLookAtLongWork) : behind.due);
+        due =
+            std::min(due, behind.is_long ? std::max(behind.due, now + kLongWorkPoll) : behind.due);
     if (!backlog_.empty()) due = now;
     return pack_ ? due - now : 1s;
 }
@@ -77,7 +77,7 @@ Status Unpacker::finish(Lsn applied) {
     const Instant give_up = boot_now() + kLockedFilePatience;
     while (!pack_ || !behind_.empty()) {
         if (boot_now() >= give_up) return failure_;
-        pause_for(kLookAtLongWork);
+        pause_for(kLongWorkPoll);
         round(applied, UINT64_MAX);
     }
     ledger_.save();

@@ -11,8 +11,8 @@
 namespace tanist {
 namespace {
 
-constexpr int kLooksAtFile = 20;
-constexpr Nanos kBetweenLooks = 5ms;
+constexpr int kFilePolls = 20;
+constexpr Nanos kBetweenPolls = 5ms;
 constexpr Nanos kCommitEvery = 100ms;
 constexpr Nanos kDaemonFollowsWithin = 3s;
 
@@ -46,7 +46,7 @@ Result<std::vector<std::string>> list_files(const Layout& layout) {
 
 Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
                             Instant& committed) {
-    TANIST_TRY(view.look_steadily());
+    TANIST_TRY(view.refresh_steadily());
     const Result<bool> marked = view.is_marked();
     PackJob job = TANIST_TRY(marked ? PackJob::begin(pack, view, name, {}) : marked.error());
     for (;;) {
@@ -76,7 +76,7 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
         if (!check_name(name) || !refuse_own_node(layout.path_of(name))) continue;
         FileView view(api, layout.path_of(name));
         // The packer goes on trying, and reports the file.
-        for (int looks = 0; looks < kLooksAtFile; ++looks, pause_for(kBetweenLooks)) {
+        for (int looks = 0; looks < kFilePolls; ++looks, pause_for(kBetweenPolls)) {
             const Result<KnownFile> known = pack_file(pack, view, name, committed);
             if (pack.failed()) return known.error();
             if (known) ledger.set(name, *known);
@@ -111,8 +111,8 @@ Status narrow(const SqliteApi& api, const Layout& layout, Pack& pack, const std:
               Difference& difference) {
     const auto packed = TANIST_TRY(pack.find(name));
     FileView view(api, layout.path_of(name));
-    Status looked = view.look();
-    if (looked && view.bytes() >= limits::kLargeFileBytes) looked = view.look_steadily();
+    Status looked = view.refresh();
+    if (looked && view.bytes() >= limits::kLargeFileBytes) looked = view.refresh_steadily();
     if (!looked) return looked.error().code == Errc::not_found && !packed ? ok_status() : looked;
     if (!packed || packed->page_bytes != view.page_bytes())
         return corrupt("the pack does not have this database");
@@ -253,7 +253,7 @@ Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
         return Error{Errc::not_found, layout.path_of(only) + " does not exist"};
     FilesCompared result;
     for (const auto& [name, difference] : open) result.names.push_back(name);
-    for (Instant give_up; !open.empty(); pause_for(10 * kBetweenLooks)) {
+    for (Instant give_up; !open.empty(); pause_for(10 * kBetweenPolls)) {
         result.differing.clear();
         for (auto& [name, difference] : open) {
             TANIST_TRY(pack->commit());

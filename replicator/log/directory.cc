@@ -45,8 +45,8 @@ Result<Opened> open_segment(const std::string& directory, const std::string& nam
 }
 
 // Tries both forms, because the segment header that names the form may never have been written.
-bool stands_record(ByteView bytes, const std::shared_ptr<const LogCipher>& cipher, GroupId group,
-                   Lsn at_least) {
+bool holds_record_from(ByteView bytes, const std::shared_ptr<const LogCipher>& cipher,
+                       GroupId group, Lsn at_least) {
     for (const RecordForm& form : {RecordForm(), RecordForm(cipher, group)}) {
         Result<StoredHead> head = form.open_head(bytes);
         if (head.ok() && head->header.lsn >= at_least) return true;
@@ -149,7 +149,7 @@ class Finder {
         Bytes bytes(kSealedHeadBytes);
         const size_t got = TANIST_TRY(file.read_at(kRecordsAt, bytes));
         bytes.resize(got);
-        return stands_record(bytes, cipher_, group_, *parse_segment_name(name));
+        return holds_record_from(bytes, cipher_, group_, *parse_segment_name(name));
     }
 
     Status check_place(const FoundSegment& segment) {

@@ -69,7 +69,7 @@ class Scanner {
         if (source_.bytes < kRecordsAt) return corrupt("the segment is shorter than its head");
         for (;;) {
             if (ask_.until && scan_.end.position.lsn.next() == *ask_.until) break;
-            Spot spot = TANIST_TRY(look());
+            Spot spot = TANIST_TRY(read_spot());
             if (spot.kind != Spot::Kind::good) {
                 TANIST_TRY(judge_end(spot));
                 break;
@@ -99,7 +99,7 @@ class Scanner {
                may_be_missing(lsn);
     }
 
-    Result<Spot> look() {
+    Result<Spot> read_spot() {
         const uint64_t at = scan_.end_offset;
         const ByteView bytes = TANIST_TRY(window_.at(at, ask_.form.head_bytes(), ahead()));
         Spot spot;

@@ -21,8 +21,8 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kLookSoon = 20ms;    // while watching an application, or waiting for answers
-constexpr Nanos kLookEvery = 500ms;  // otherwise
+constexpr Nanos kPollSoon = 20ms;    // while watching an application, or waiting for answers
+constexpr Nanos kPollEvery = 500ms;  // otherwise
 
 }  // namespace
 
@@ -164,7 +164,7 @@ Status Node::Parts::start() {
 void Node::Parts::run() {
     while (!stopping.load()) {
         for (NodeOrder& order : orders.wait(
-                 elections.watches_application() || handover.is_busy() ? kLookSoon : kLookEvery)) {
+                 elections.watches_application() || handover.is_busy() ? kPollSoon : kPollEvery)) {
             if (stopping.load()) return;
             // A replica's network thread may have written a new cluster id or epoch to the file.
             if (role.replica()) static_cast<void>(role.read_again());
@@ -259,7 +259,7 @@ void Node::hand_over(Nanos patience) {
         parts_->orders.put(node_order::Leave{[told](bool soon) { told->set_value(soon); }});
         if (again.wait_for(give_up - boot_now()) != std::future_status::ready || !again.get())
             return;
-        pause_for(kLookEvery);
+        pause_for(kPollEvery);
     }
 }
 

@@ -7,7 +7,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kTakeOverPatience = 10s;
-constexpr Nanos kLookAgain = 250ms;
+constexpr Nanos kPollAgain = 250ms;
 
 // Returns why a hand-over to `member` would fail now, and when to ask again; "": it would not. A
 // member that does not vote for itself loses the election to another candidate.
@@ -18,11 +18,11 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
             return {"runs an earlier version of Tanist; upgrade it first", Nanos(0)};
         if (member.held) return {"is held; first: tanist hold --release", Nanos(0)};
         const bool knows = member.list == std::pair(list.epoch, list.version);
-        return {knows ? "" : "lacks the newest member list; it is told soon", kLookAgain};
+        return {knows ? "" : "lacks the newest member list; it is told soon", kPollAgain};
     }
-    if (!member.votes) return {"does not vote yet; it is told soon who the voters are", kLookAgain};
+    if (!member.votes) return {"does not vote yet; it is told soon who the voters are", kPollAgain};
     if (member.elected != elected) {
-        return {"has not heard yet who the primary is; it is told soon", kLookAgain};
+        return {"has not heard yet who the primary is; it is told soon", kPollAgain};
     }
     if (member.withholds <= Nanos(0)) return {"", Nanos(0)};
     const auto tenths = (member.withholds + 99ms) / 100ms;

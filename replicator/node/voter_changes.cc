@@ -17,7 +17,7 @@ constexpr Nanos kChangeEvery = 2s;
 // A voter that has died since its answer could cost the group its majority.
 constexpr Nanos kFreshAnswer = 1500ms;
 constexpr Nanos kHoldPatience = 1s;  // writers wait at most this long for a change
-constexpr Nanos kVoterChangeLook = 1ms;
+constexpr Nanos kVoterChangePoll = 1ms;
 
 }  // namespace
 
@@ -162,7 +162,7 @@ bool Elections::all_follow(const failover::Config& list, Lsn end) const {
 // Requires: writers are held. True if each data member of `list` has every confirmed commit.
 bool Elections::all_hold_the_log(const failover::Config& list) const {
     const Instant give_up = boot_now() + kHoldPatience;
-    for (; boot_now() < give_up; pause_for(kVoterChangeLook)) {
+    for (; boot_now() < give_up; pause_for(kVoterChangePoll)) {
         if (all_follow(list, role_.engine()->log_end().position.lsn)) return true;
     }
     return false;

@@ -204,8 +204,8 @@ void JoinHandler::take_list(Link& link, const Incoming& incoming, const Envelope
 
 void JoinHandler::tick(Link& link) {
     const Instant now = boot_now();
-    if (looked_.ns != 0 && now - looked_ < kJoinTickEvery) return;
-    looked_ = now;
+    if (polled_.ns != 0 && now - polled_ < kJoinTickEvery) return;
+    polled_ = now;
     peer_auth_.reload(link);
     if (invitation_ && unix_now_ns() >= invitation_->expires_unix_ns) {
         peer_auth_.set_inviting(link, false);

@@ -55,7 +55,7 @@ class JoinHandler {
     LinkId primary_ = 0;      // sender of the last member list, and its session
     uint64_t session_ = 0;
     NodeKey announced_;
-    Instant looked_{0};
+    Instant polled_{0};
     std::string breach_;  // alarm that the current join causes; "": none
 };
 

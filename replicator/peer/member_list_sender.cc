@@ -9,7 +9,7 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kAnnounceLookEvery = 500ms;
+constexpr Nanos kAnnouncePollEvery = 500ms;
 constexpr Nanos kSendListEvery = 1s;  // until the member keeps it
 
 void note_failure(const char* what, const Status& outcome) {
@@ -142,11 +142,11 @@ void MemberListSender::finish_own(Link& link, const std::vector<Member>& members
     finish_member(link, peer_auth_.identity().key());
 }
 
-void MemberListSender::look(Link& link, const std::vector<Member>& members,
-                            const std::vector<MemberLink>& links) {
+void MemberListSender::maintain(Link& link, const std::vector<Member>& members,
+                                const std::vector<MemberLink>& links) {
     const Instant now = boot_now();
-    if (looked_.ns == 0 || now - looked_ >= kAnnounceLookEvery) {
-        looked_ = now;
+    if (polled_.ns == 0 || now - polled_ >= kAnnouncePollEvery) {
+        polled_ = now;
         peer_auth_.reload(link);
         finish_own(link, members);
         for (const MemberLink& member : links) {

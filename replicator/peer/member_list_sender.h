@@ -47,7 +47,8 @@ class MemberListSender {
     bool takes(Link& link, const MemberLink& member, const Body& body);
     // Call regularly: reads a changed list file, and continues a rotation. `members`: all that must
     // keep the list. `links`: the connected ones. May replace the PeerAuth's identity.
-    void look(Link& link, const std::vector<Member>& members, const std::vector<MemberLink>& links);
+    void maintain(Link& link, const std::vector<Member>& members,
+                  const std::vector<MemberLink>& links);
     // Returns the newest list version that all members with keys have stored.
     uint64_t kept_by_all(const std::vector<Member>& members) const;
 
@@ -70,7 +71,7 @@ class MemberListSender {
         uint64_t new_keys = 0;
     };
     std::map<LinkId, Sent> sent_;  // last on this connection
-    Instant looked_{0};
+    Instant polled_{0};
 };
 
 }  // namespace tanist

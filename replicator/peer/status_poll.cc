@@ -40,7 +40,7 @@ class Poll {
 
     void ask(PeerAuth& peer_auth, const Member& member, Nanos patience, PolledStatus& answer) {
         EndpointProbe probe(member.endpoint);
-        if (probe.look() == EndpointProbe::Seen::refused) return;
+        if (probe.poll() == EndpointProbe::Seen::refused) return;
         auto to = peer_auth.connect(link_, member.endpoint, member.server_key());
         if (!to) return;
         if (!send_message(link_, *to, 0, Epoch{}, StatusAsk{})) return;
@@ -48,7 +48,7 @@ class Poll {
     }
 
     void run() {
-        for (look(); !asked_.empty(); look()) {
+        for (poll(); !asked_.empty(); poll()) {
             std::vector<int> probes;
             Instant until = asked_.front().give_up;
             for (const Question& question : asked_) {
@@ -74,7 +74,7 @@ class Poll {
     }
 
     // Reads the probes, and removes the questions that are given up.
-    void look() {
+    void poll() {
         const Instant now = boot_now();
         std::erase_if(asked_, [&](Question& question) {
             if (now >= question.probes_at) {
@@ -82,7 +82,7 @@ class Poll {
                 question.probes_at = kNever;
             }
             const bool hoped = question.probe.fd() >= 0;
-            const auto seen = question.probe.look();
+            const auto seen = question.probe.poll();
             const bool again = question.probes_again < kProbesAgainAfter.size();
             const bool due = question.probes_at != kNever;
             if (seen == EndpointProbe::Seen::dropped && again && !due)

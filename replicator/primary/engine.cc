@@ -30,7 +30,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kSyncPatience = 5s;
-constexpr Nanos kSyncLook = 200us;
+constexpr Nanos kSyncPoll = 200us;
 constexpr Nanos kServiceStays = 300ms;
 
 // A new boot of the machine starts a new epoch: the log's unsynced tail may be gone, and its LSNs
@@ -460,7 +460,7 @@ Status Engine::sync_log() {
     while (state_->control->durable_lsn.load(std::memory_order_acquire) < end) {
         if (boot_now() >= give_up) return Error{Errc::busy, "the log's disk takes too long"};
         state_->control.wake_engine(true);
-        pause_for(kSyncLook);
+        pause_for(kSyncPoll);
     }
     return ok_status();
 }

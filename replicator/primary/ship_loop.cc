@@ -177,8 +177,8 @@ bool ShipLoop::may_take_list() {
     const Instant now = boot_now();
     if (options_.host != nullptr && options_.host->changes_members()) members_changing_ = now;
     const bool awaited = now - members_changing_ < kAnswerIsRead;
-    if (awaited && now - list_looked_ < kAnswerFirst) return false;
-    list_looked_ = now;
+    if (awaited && now - list_polled_ < kAnswerFirst) return false;
+    list_polled_ = now;
     return true;
 }
 
@@ -203,7 +203,7 @@ void ShipLoop::maintain_keys() {
         members.insert(members.end(), witnesses_.begin(), witnesses_.end());
         witness_links_->maintain(*link_, witnesses_, now);
     }
-    if (may_take_list()) member_list_sender_->look(*link_, members, links);
+    if (may_take_list()) member_list_sender_->maintain(*link_, members, links);
     members_kept_.store(member_list_sender_->kept_by_all(members));
     if (options_.self.node == peer_auth_->identity().key()) return;
     options_.self.node = peer_auth_->identity().key();
@@ -299,7 +299,7 @@ void ShipLoop::reached_by(Peer& peer, const NodeKey& node) {
     peer.answered_as = node;
     if (peer.member.plain && peer.member.key != node) {
         members_file_.reset();
-        members_looked_ = keys_maintained_ = Instant{0};
+        members_polled_ = keys_maintained_ = Instant{0};
     }
     for (const auto& other : peers_) {
         if (other.get() == &peer || node.is_zero() || other->progress->view().node != node)

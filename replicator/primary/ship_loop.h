@@ -154,8 +154,8 @@ class ShipLoop {
     std::vector<Member> witnesses_;
     std::optional<Bytes> members_file_;  // its content when it last needed no change
     bool has_members_ = false;
-    Instant members_looked_{0};
-    Instant list_looked_{0};
+    Instant members_polled_{0};
+    Instant list_polled_{0};
     Instant keys_maintained_{0};
     Instant news_waits_until_{0};  // see LogView
     Instant members_changing_{0};  // when a command was last changing members

@@ -59,8 +59,8 @@ void ShipLoop::complete(MemberList& list) const {
 // second call does that, because writers wait for this engine during the first.
 void ShipLoop::reload_members() {
     const Instant now = boot_now();
-    if (members_looked_.ns != 0 && now - members_looked_ < kMembersEvery) return;
-    members_looked_ = now;
+    if (members_polled_.ns != 0 && now - members_polled_ < kMembersEvery) return;
+    members_polled_ = now;
     const Layout& layout = options_.layout;
     const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);
     if (bytes && *bytes == members_file_) return;

@@ -12,12 +12,12 @@ namespace {
 
 // A replica applies nothing while it hashes a range.
 constexpr size_t kBytesTogether = 2u << 20;
-constexpr int kLooksMax = 10;
+constexpr int kComparisonsMax = 10;
 constexpr Nanos kReplicaPatience = 30s;  // for one range
 constexpr Nanos kConnectPatience = 5s;
 constexpr Nanos kDeltaSyncPatience = 12h;  // no replica is compared meanwhile
 constexpr Nanos kCapturePatience = 10s;
-constexpr Nanos kLookAgain = 2ms;
+constexpr Nanos kPollAgain = 2ms;
 constexpr Nanos kStateWait = 500ms;
 constexpr size_t kPagesShown = 1000;
 constexpr int kRetriesAfterFailure = 24;  // within the usual interval
@@ -158,7 +158,7 @@ void Verifier::compare_as_usual() {
 // An engine that was just started is still connecting. A replica that streams has applied `since`
 // soon, unless it applies late on purpose.
 std::vector<Verifier::Copy> Verifier::wait_for_replicas(Lsn since) {
-    for (const Instant give_up = boot_now() + kConnectPatience;; pause_for(kLookAgain)) {
+    for (const Instant give_up = boot_now() + kConnectPatience;; pause_for(kPollAgain)) {
         std::vector<Copy> copies;
         bool all = true;
         const uint64_t late = control_->late_peers.load();
@@ -223,16 +223,17 @@ Status Verifier::compare_range(Work& work, uint32_t first, uint32_t count) {
     for (Copy& copy : work.copies) {
         if (copy.why_not.empty()) asked.push_back(&copy);
     }
-    for (int looks = 0; looks < kLooksMax && !asked.empty(); ++looks) {
-        asked = TANIST_TRY(look(work, first, count, asked));
+    for (int looks = 0; looks < kComparisonsMax && !asked.empty(); ++looks) {
+        asked = TANIST_TRY(compare_once(work, first, count, asked));
     }
     for (Copy* copy : asked) ++copy->changing;
     return ok_status();
 }
 
 // Returns the replicas whose range must be compared again.
-Result<std::vector<Verifier::Copy*>> Verifier::look(Work& work, uint32_t first, uint32_t count,
-                                                    const std::vector<Copy*>& asked) {
+Result<std::vector<Verifier::Copy*>> Verifier::compare_once(Work& work, uint32_t first,
+                                                            uint32_t count,
+                                                            const std::vector<Copy*>& asked) {
     const Lsn from = committed();
     auto hashes = TANIST_TRY(work.source.hashes(first, count));
     const std::vector<Compared> answers = ask({++asks_, first, count, std::move(hashes)}, asked);

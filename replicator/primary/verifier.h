@@ -95,8 +95,8 @@ class Verifier {
     Result<std::string> compare_from(Lsn since);
     std::vector<Copy> wait_for_replicas(Lsn since);
     Status compare_range(Work& work, uint32_t first, uint32_t count);
-    Result<std::vector<Copy*>> look(Work& work, uint32_t first, uint32_t count,
-                                    const std::vector<Copy*>& asked);
+    Result<std::vector<Copy*>> compare_once(Work& work, uint32_t first, uint32_t count,
+                                            const std::vector<Copy*>& asked);
     std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked);
     bool streams(const std::string& endpoint) const;
     Status take_log(Work& work);

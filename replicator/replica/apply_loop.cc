@@ -16,14 +16,14 @@ namespace {
 
 constexpr Nanos kIdle = 1s;     // then settle the database
 constexpr Nanos kRetry = 50ms;  // after a failed apply or install
-constexpr Nanos kLookEvery = 1s;
+constexpr Nanos kPollEvery = 1s;
 // If records keep coming quickly, all that arrive within kApplyTogether form one local commit.
 constexpr Nanos kQuickTurn = 700us;
 constexpr int kQuickTurns = 3;
 constexpr Nanos kApplyTogether = 2ms;
 constexpr uint64_t kWorthAPause = 2;  // records
 // Records compared at each check. They are fewer than at a start, because commits wait meanwhile.
-constexpr uint64_t kRecordsPerLook = 50;
+constexpr uint64_t kRecordsPerPoll = 50;
 
 // A sync replaces a damaged file, such as a partial copy. It must not replace a file that only
 // lacks permissions.
@@ -117,10 +117,10 @@ Status ApplyLoop::begin_anew(const std::string& happened) {
 // The operator of this machine may restore the database at any time. An idle loop checks in each
 // turn, because it settles afterwards. Earlier changes by others would then count as the replica's
 // own.
-void ApplyLoop::look_after_database(bool idle) {
+void ApplyLoop::maintain_database(bool idle) {
     const Instant now = boot_now();
-    if (stuck_ || (!idle && now - looked_at_ < kLookEvery)) return;
-    looked_at_ = now;
+    if (stuck_ || (!idle && now - polled_at_ < kPollEvery)) return;
+    polled_at_ = now;
     const Result<FileStat> found = stat_path(shared_.layout.db);
     const bool untouched =
         found && found->inode == database_.inode && found->modified_ns == database_.modified_ns;
@@ -128,7 +128,7 @@ void ApplyLoop::look_after_database(bool idle) {
     Result<std::string> happened = std::string();
     if (!untouched) {
         happened = why_not_ours(applier_->handle(), *reader_,
-                                {database_.inode, intent_written_ns(), at, at, kRecordsPerLook});
+                                {database_.inode, intent_written_ns(), at, at, kRecordsPerPoll});
     }
     if (happened.ok() && happened->empty()) {
         if (found) database_ = *found;
@@ -154,7 +154,7 @@ void ApplyLoop::need_sync(const std::string& reason) {
 }
 
 // SQLite does not notice that a reader's file was replaced, as by a sync with another page size.
-void ApplyLoop::look_after_former_readers() {
+void ApplyLoop::maintain_former_readers() {
     if (!former_file_.is_open()) return;
     const bool is_read = former_file_.others();
     if (!is_read) former_file_ = {};
@@ -226,10 +226,10 @@ void ApplyLoop::run() {
             apply_what_is_due();
         if (unpacker_ && applier_ && !syncing_ && told == tellings_) tell_applied();
         const bool idle = commands.empty() && for_files >= kIdle / 2;
-        look_after_former_readers();
-        if (applier_ && !syncing_) look_after_database(idle);
+        maintain_former_readers();
+        if (applier_ && !syncing_) maintain_database(idle);
         if (applier_ && !syncing_) maintain(idle);
-        const bool nobody_waits = !syncing_ && boot_now() < shared_.net_looks_at.load();
+        const bool nobody_waits = !syncing_ && boot_now() < shared_.net_polls_at.load();
         if (quick_turns == kQuickTurns && nobody_waits) {
             const uint64_t before = shared_.durable_lsn.load();
             pause_for(kApplyTogether);
@@ -278,7 +278,7 @@ void ApplyLoop::tell_applied() {
     }
     applied_to(applier_->applied());
     shared_.to_net.put_quietly(receiver_event::Applied{shown, std::move(late)});
-    if (boot_now() >= shared_.net_looks_at.load()) shared_.to_net.wake();
+    if (boot_now() >= shared_.net_polls_at.load()) shared_.to_net.wake();
 }
 
 // The last record that may be applied now.

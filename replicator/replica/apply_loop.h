@@ -56,9 +56,9 @@ class ApplyLoop {
     void need_sync(const std::string& reason);
     Status open_applier();
     Status compare_with_note(const Intent& last);
-    void look_after_database(bool idle);
+    void maintain_database(bool idle);
     void follow_file();
-    void look_after_former_readers();
+    void maintain_former_readers();
     int64_t intent_written_ns() const;
     Status begin_anew(const std::string& happened);
     std::string why_log_does_not_fit(const LogPoint& at);
@@ -81,7 +81,7 @@ class ApplyLoop {
     bool wal_is_lost_ = false;              // they were removed, and no sync has begun since
     SharedLock file_;                       // of the applier; it shows readers, and is never taken
     SharedLock former_file_;                // was replaced, and has readers
-    Instant looked_at_;
+    Instant polled_at_;
     bool syncing_ = false;
     bool stuck_ = false;            // the net thread was told that a sync is needed
     bool retry_ = false;            // the last apply failed, but may succeed later

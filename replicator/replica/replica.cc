@@ -18,7 +18,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kHoldPatience = 5s;
-constexpr Nanos kHoldLook = 1ms;
+constexpr Nanos kHoldPoll = 1ms;
 
 }  // namespace
 
@@ -138,7 +138,7 @@ Result<Lsn> Replica::hold(bool held) {
             return Error{Errc::busy, shared.layout.db +
                                          " is still applying a large commit; it obeys after that"};
         }
-        pause_for(kHoldLook);
+        pause_for(kHoldPoll);
     }
     return Lsn(shared.control->applied_lsn.load());
 }

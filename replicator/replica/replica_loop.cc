@@ -39,7 +39,7 @@ void ReplicaLoop::run() {
     give_way(shared_.gives_way);
     for (Instant looked;;) {
         Instant due = receiver_->deadline();
-        if (looked < promised_look_) due = std::min(due, promised_look_);
+        if (looked < promised_poll_) due = std::min(due, promised_poll_);
         const Nanos left = due - boot_now();
         link_->wait({shared_.to_net.fd(), shared_.host->answers_fd()},
                     std::clamp(left, Nanos(0), kNetWait));
@@ -95,7 +95,7 @@ void ReplicaLoop::receive_all() {
         if (hello != nullptr && !shared_.host->epoch_guard().votes())
             hello->node = peer_auth_->first_key_of(hello->node);
         if (!admitted(*incoming, *envelope, *body)) continue;
-        if (envelope->type == MessageType::data) promise_look(*envelope);
+        if (envelope->type == MessageType::data) promise_poll(*envelope);
         const bool ends = envelope->type == MessageType::refuse;
         if ((ends || envelope->type == MessageType::heartbeat) && envelope->offset != 0 &&
             receiver_->view().link == incoming->from)
@@ -114,9 +114,9 @@ void ReplicaLoop::receive_all() {
 }
 
 // This thread polls soon, so the apply thread need not wake it for each commit.
-void ReplicaLoop::promise_look(const Envelope& data) {
-    promised_look_ = boot_now() + kLazyAckAfter;
-    shared_.net_looks_at.store((data.flags & kDataReceiptWanted) != 0 ? Instant{} : promised_look_);
+void ReplicaLoop::promise_poll(const Envelope& data) {
+    promised_poll_ = boot_now() + kLazyAckAfter;
+    shared_.net_polls_at.store((data.flags & kDataReceiptWanted) != 0 ? Instant{} : promised_poll_);
 }
 
 JoinHandler::Followed ReplicaLoop::followed() const {

@@ -26,7 +26,7 @@ class ReplicaLoop {
     void run();
     void hear_others();
     void receive_all();
-    void promise_look(const Envelope& data);
+    void promise_poll(const Envelope& data);
     JoinHandler::Followed followed() const;
     void step(const ReceiverEvent& event);
     void perform_all(const ReceiverEvent& event);
@@ -65,7 +65,7 @@ class ReplicaLoop {
     LagHistory history_;                    // of the primary's log
     std::string told_refusal_;
     Position synced_;  // see primary_synced.h
-    Instant promised_look_;
+    Instant promised_poll_;
     std::thread thread_;
     std::atomic<bool> stopping_{false};
 };

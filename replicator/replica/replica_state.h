@@ -80,7 +80,7 @@ struct ReplicaShared {
     std::atomic<uint64_t> sync_durable_lsn{0};  // store writes; of the sync's log
     std::atomic<uint64_t> committed_lsn{0};     // net writes
     // net writes: when the net thread next polls to_net. Zero: a commit waits, so wake it at once.
-    std::atomic<Instant> net_looks_at{};
+    std::atomic<Instant> net_polls_at{};
     std::atomic<uint64_t> keep_from_lsn{0};  // apply writes: the log is needed from here on
     // apply writes: the database is moving from the log to the sync's log.
     std::atomic<bool> installing{false};

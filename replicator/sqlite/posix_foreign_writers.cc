@@ -72,7 +72,7 @@ std::string name_of_process(const fs::path& process) {
     return "process " + process.filename().string() + " (" + name + ")";
 }
 
-std::string look_once(const std::string& db, const FileId& wal) {
+std::string scan_processes(const std::string& db, const FileId& wal) {
     const std::string base = fs::path(db).filename().string();
     const std::string self = std::to_string(::getpid());
     std::string found;
@@ -90,9 +90,9 @@ std::string look_once(const std::string& db, const FileId& wal) {
 
 std::string find_foreign_writers(const std::string& db) {
     const std::optional<FileId> wal = id_of(db + "-wal");
-    if (!wal || look_once(db, *wal).empty()) return "";
+    if (!wal || scan_processes(db, *wal).empty()) return "";
     pause_for(kOpeningTakes);
-    return look_once(db, *wal);
+    return scan_processes(db, *wal);
 }
 
 std::string describe_foreign_writers(const std::string& db, const std::string& writers) {

@@ -307,12 +307,12 @@ Json failover_json(Json json, Instant now) {
 
 // Returns the extension's last message to the operator; null if there is none.
 Json said_by_application(const Layout& layout) {
-    constexpr uint64_t kLookedAt = 16 << 10;
+    constexpr uint64_t kTailBytes = 16 << 10;
     Result<File> log = File::open(layout.engine_log(), File::Mode::read);
     if (!log) return {};
     const Result<FileStat> stat = log->stat();
     if (!stat) return {};
-    Bytes bytes(std::min(stat->bytes, kLookedAt));
+    Bytes bytes(std::min(stat->bytes, kTailBytes));
     if (!log->read_exactly_at(stat->bytes - bytes.size(), bytes)) return {};
     const std::string tail(bytes.begin(), bytes.end());
     const std::string mark = std::string(" ") + kSaidByApplication;

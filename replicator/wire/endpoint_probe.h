@@ -9,7 +9,7 @@ namespace tanist {
 
 // A connection attempt in the background. Destroying the object ends the attempt. The server of a
 // Link sends the first byte, so `greeted` comes after one round trip. Host names are not looked up:
-// for them look() always returns `nothing`.
+// for them poll() always returns `nothing`.
 class EndpointProbe {
   public:
     enum class Seen {
@@ -21,9 +21,9 @@ class EndpointProbe {
     };
     explicit EndpointProbe(const std::string& endpoint);
 
-    // Readable when look() may return something new. -1: the result is final.
+    // Readable when poll() may return something new. -1: the result is final.
     int fd() const { return fd_.get(); }
-    Seen look();
+    Seen poll();
 
   private:
     OwnedFd fd_;

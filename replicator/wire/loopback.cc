@@ -36,9 +36,9 @@ Status Loopback::serve(const std::string& endpoint) {
     return ok_status();
 }
 
-std::optional<CurveKey> LoopbackSearch::look(Instant now) {
-    if (now < next_look_) return std::nullopt;
-    next_look_ = now + std::clamp<Nanos>((now - begun_) / 4, kPauseLeast, kPauseMost);
+std::optional<CurveKey> LoopbackSearch::poll(Instant now) {
+    if (now < next_poll_) return std::nullopt;
+    next_poll_ = now + std::clamp<Nanos>((now - begun_) / 4, kPauseLeast, kPauseMost);
     const PortHolder holder = holder_of_port(loopback_port(endpoint_));
     if (!holder.key) {
         if (obstacle_.empty() && now - begun_ >= kObstacleAfter) find_obstacle(holder);

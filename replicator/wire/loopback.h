@@ -40,8 +40,8 @@ class LoopbackSearch {
         : endpoint_(std::move(endpoint)), begun_(now) {}
     // Returns the server's key if a new socket must be opened now. Nothing: keep the current
     // socket.
-    std::optional<CurveKey> look(Instant now);
-    Instant next_look() const { return next_look_; }
+    std::optional<CurveKey> poll(Instant now);
+    Instant next_poll() const { return next_poll_; }
     // Returns which other program serves the port, with the remedy; "": none was found yet.
     const std::string& obstacle() const { return obstacle_; }
 
@@ -50,7 +50,7 @@ class LoopbackSearch {
 
     std::string endpoint_;
     Instant begun_;
-    Instant next_look_{0};
+    Instant next_poll_{0};
     Instant opened_{0};  // when the last socket was opened
     CurveKey key_;
     std::string obstacle_;

@@ -66,7 +66,7 @@ EndpointProbe::EndpointProbe(const std::string& endpoint) {
     fd_.close();
 }
 
-EndpointProbe::Seen EndpointProbe::look() {
+EndpointProbe::Seen EndpointProbe::poll() {
     if (!fd_) return seen_;
     char first = 0;
     const ssize_t got = ::recv(fd(), &first, 1, MSG_DONTWAIT);
@@ -84,7 +84,7 @@ bool refuses_connections(const std::string& endpoint) {
     EndpointProbe probe(endpoint);
     pollfd answer{probe.fd(), POLLOUT, 0};
     if (probe.fd() >= 0) ::poll(&answer, 1, kPatienceMs);
-    return probe.look() == EndpointProbe::Seen::refused;
+    return probe.poll() == EndpointProbe::Seen::refused;
 }
 
 }  // namespace tanist

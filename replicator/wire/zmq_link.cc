@@ -169,7 +169,7 @@ class ZmqLink final : public Link {
             connector.endpoint = endpoint;
             connector.search.emplace(endpoint, boot_now());
             connector.socket = make_connector(context_, connector.endpoint);
-            look_for_server(connector);
+            find_server(connector);
             connectors_.emplace(++last_id_, std::move(connector));
             return last_id_;
         } catch (const zmq::error_t& error) {
@@ -230,7 +230,7 @@ class ZmqLink final : public Link {
             news_.push_back(nullptr);
         }
         for (auto& [id, connector] : connectors_) {
-            longest = std::min(longest, look_for_server(connector));
+            longest = std::min(longest, find_server(connector));
             flush(connector);
             watch(connector.socket, connector.news, longest, !connector.pending.empty());
         }
@@ -317,11 +317,11 @@ class ZmqLink final : public Link {
 
     // Returns the time until the next lookup. Until the socket has taken a message, another process
     // may have become the server of a loopback endpoint.
-    Nanos look_for_server(Connector& connector) {
+    Nanos find_server(Connector& connector) {
         if (connector.connected || !connector.search) return Nanos::max();
         const Instant now = boot_now();
-        const std::optional<CurveKey> server = connector.search->look(now);
-        if (!server) return std::max(connector.search->next_look() - now, Nanos(0));
+        const std::optional<CurveKey> server = connector.search->poll(now);
+        if (!server) return std::max(connector.search->next_poll() - now, Nanos(0));
         try {
             connector.socket = make_connector(context_, connector.endpoint);
             set_curve_client(connector.socket, loopback_.pair(), *server);
@@ -329,7 +329,7 @@ class ZmqLink final : public Link {
         } catch (const zmq::error_t&) {  // the next lookup tries again
         }
         connector.news = {};
-        return connector.search->next_look() - now;
+        return connector.search->next_poll() - now;
     }
 
     // Returns how long wait() may block.

@@ -78,7 +78,7 @@ bool is_writable(const fs::path& process, const fs::path& descriptor) {
     return false;
 }
 
-void look_at_files(const fs::path& process, const Layout& layout, Program& program) {
+void read_open_files(const fs::path& process, const Layout& layout, Program& program) {
     std::error_code error;
     for (fs::directory_iterator at(process / "fd", error), end; !error && at != end;
          at.increment(error)) {
@@ -93,7 +93,7 @@ void look_at_files(const fs::path& process, const Layout& layout, Program& progr
     }
 }
 
-void look_at_code(const fs::path& process, Program& program) {
+void read_mapped_code(const fs::path& process, Program& program) {
     std::set<std::string> files;
     std::ifstream maps(process / "maps");
     for (std::string line; std::getline(maps, line);) {
@@ -201,11 +201,11 @@ void find_processes(const Layout& layout, Findings& findings) {
         const std::string number = at->path().filename().string();
         if (number.find_first_not_of("0123456789") != std::string::npos) continue;
         Program program;
-        look_at_files(at->path(), layout, program);
+        read_open_files(at->path(), layout, program);
         if (!program.opens) continue;
         ++seen;
         program.name = name_of(at->path());
-        look_at_code(at->path(), program);
+        read_mapped_code(at->path(), program);
         findings.push_back(judge(program, layout, now));
     }
     const std::string foreign = find_foreign_writers(layout.db);

@@ -19,7 +19,7 @@ constexpr Nanos kRoleChangePatience = 10s;
 constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;
 constexpr uint64_t kRoomForRole = 256u << 10;  // node file, intent, audit, the mark on page 1
-constexpr Nanos kRoleChangeLook = 1ms;
+constexpr Nanos kRoleChangePoll = 1ms;
 
 Error replica_has_no_fence(const Layout& layout) {
     return {Errc::refused,
@@ -98,7 +98,7 @@ Status RoleChange::mark_fenced(Nanos patience) {
         const Instant give_up = boot_now() + patience;
         Status marked = engine->set_files_writable(false);
         engine->resume_files();
-        for (; !marked && boot_now() < give_up; pause_for(kRoleChangeLook))
+        for (; !marked && boot_now() < give_up; pause_for(kRoleChangePoll))
             marked = engine->set_files_writable(false);
         TANIST_TRY(marked);
     }
@@ -257,7 +257,7 @@ Status RoleChange::all_is_captured(WriteHold& hold) {
                                          (problem.empty() ? "" : ": " + problem)};
         }
         site_.control.wake_engine(true);
-        pause_for(kRoleChangeLook);
+        pause_for(kRoleChangePoll);
     }
 }
 

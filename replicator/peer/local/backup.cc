@@ -18,7 +18,7 @@ namespace {
 
 constexpr size_t kBytesTogether = 1u << 20;
 constexpr Nanos kPositionPatience = 2s;
-constexpr Nanos kPositionLook = 50ms;
+constexpr Nanos kPositionPoll = 50ms;
 constexpr uint8_t kWal = 2;
 
 // A snapshot of the database.
@@ -70,7 +70,7 @@ std::optional<Position> captured_position(const Layout& layout, const WalIndexHe
         }
         if (boot_now() >= give_up) return {};
         control->wake_engine(true);
-        control->wait_captured(tick, kPositionLook);
+        control->wait_captured(tick, kPositionPoll);
     }
 }
 

@@ -34,20 +34,20 @@ std::vector<ArchiveAction> ArchiveCommand::step(const ArchiveEvent& event, Insta
     return out;
 }
 
-void ArchiveCommand::look(Actions& out) {
-    phase_ = Phase::looking;
-    out.emplace_back(archive_action::Look{kept_ ? kept_->position.lsn : Lsn(0)});
+void ArchiveCommand::find_segment(Actions& out) {
+    phase_ = Phase::finding;
+    out.emplace_back(archive_action::Find{kept_ ? kept_->position.lsn : Lsn(0)});
 }
 
 void ArchiveCommand::on(const archive_event::Tick&, Instant now, Actions& out) {
-    if (phase_ == Phase::idle) return look(out);
+    if (phase_ == Phase::idle) return find_segment(out);
     if (phase_ != Phase::resting || now < wake_) return;
-    if (!taken_) return look(out);
+    if (!taken_) return find_segment(out);
     keep(LogPoint(*taken_), out);
 }
 
-void ArchiveCommand::on(const archive_event::Looked& event, Instant, Actions& out) {
-    if (phase_ != Phase::looking) return;
+void ArchiveCommand::on(const archive_event::Found& event, Instant, Actions& out) {
+    if (phase_ != Phase::finding) return;
     if (!event.next) {
         phase_ = Phase::idle;
         return;
@@ -95,7 +95,7 @@ void ArchiveCommand::on(const archive_event::Kept& event, Instant now, Actions& 
             archive_action::Say{NoteLevel::info, "the log is archived again",
                                 "through record " + std::to_string(kept_->position.lsn.value)});
     }
-    look(out);
+    find_segment(out);
 }
 
 // Reports one line for as long as the archive fails, however often and for whatever reasons.

@@ -22,7 +22,7 @@ namespace tanist {
 
 namespace archive_event {
 // The log's oldest closed segment after kept(), lent until Ended. Nothing: there is none.
-struct Looked {
+struct Found {
     std::optional<ClosedSegment> next;
 };
 struct Ended {
@@ -33,11 +33,11 @@ struct Kept {  // answer to archive_action::Keep
 };
 struct Tick {};
 }  // namespace archive_event
-using ArchiveEvent = std::variant<archive_event::Looked, archive_event::Ended, archive_event::Kept,
+using ArchiveEvent = std::variant<archive_event::Found, archive_event::Ended, archive_event::Kept,
                                   archive_event::Tick>;
 
 namespace archive_action {
-struct Look {  // look for a segment after this LSN
+struct Find {  // look for a segment after this LSN
     Lsn after;
 };
 struct Run {  // run the command with this segment
@@ -52,7 +52,7 @@ struct Say {
     std::string reason;
 };
 }  // namespace archive_action
-using ArchiveAction = std::variant<archive_action::Look, archive_action::Run, archive_action::Keep,
+using ArchiveAction = std::variant<archive_action::Find, archive_action::Run, archive_action::Keep,
                                    archive_action::Say>;
 
 struct ArchiveView {
@@ -65,10 +65,10 @@ struct ArchiveView {
 constexpr Nanos kArchiveRetryFirst = std::chrono::seconds(1);
 constexpr Nanos kArchiveRetryLast = std::chrono::seconds(60);
 
-//   idle    --Tick: Look--> looking --nothing--> idle
-//   looking --Looked: Run--> running --Ended: Keep--> keeping --Kept: Look--> looking
-//   looking, no position stored yet --Looked: Keep the log's beginning--> keeping
-//   running --failed--> resting --Tick, when due: Look--> looking
+//   idle    --Tick: Find--> finding --nothing--> idle
+//   finding --Found: Run--> running --Ended: Keep--> keeping --Kept: Find--> finding
+//   finding, no position stored yet --Found: Keep the log's beginning--> keeping
+//   running --failed--> resting --Tick, when due: Find--> finding
 //   keeping --failed--> resting --Tick, when due: Keep--> keeping
 class ArchiveCommand {
   public:
@@ -85,13 +85,13 @@ class ArchiveCommand {
     bool at_rest() const { return phase_ == Phase::idle || phase_ == Phase::resting; }
 
   private:
-    enum class Phase { idle, looking, running, keeping, resting };
+    enum class Phase { idle, finding, running, keeping, resting };
     using Actions = std::vector<ArchiveAction>;
-    void on(const archive_event::Looked& event, Instant now, Actions& out);
+    void on(const archive_event::Found& event, Instant now, Actions& out);
     void on(const archive_event::Ended& event, Instant now, Actions& out);
     void on(const archive_event::Kept& event, Instant now, Actions& out);
     void on(const archive_event::Tick& event, Instant now, Actions& out);
-    void look(Actions& out);
+    void find_segment(Actions& out);
     void keep(const LogPoint& position, Actions& out);
     void fail(const std::string& why, Instant now, Actions& out);
 

@@ -76,9 +76,9 @@ void ArchiveCommandLoop::step(const ArchiveEvent& event) {
     }
 }
 
-void ArchiveCommandLoop::perform(const archive_action::Look& action) {
+void ArchiveCommandLoop::perform(const archive_action::Find& action) {
     const Lsn durable(control_->durable_lsn.load(std::memory_order_acquire));
-    events_.push_back(archive_event::Looked{log_.lend(action.after, durable)});
+    events_.push_back(archive_event::Found{log_.lend(action.after, durable)});
 }
 
 void ArchiveCommandLoop::perform(const archive_action::Run& action) {

@@ -43,7 +43,7 @@ class ArchiveCommandLoop {
     std::optional<LogPoint> find_kept();
     void run();
     void step(const ArchiveEvent& event);
-    void perform(const archive_action::Look& action);
+    void perform(const archive_action::Find& action);
     void perform(const archive_action::Run& action);
     void perform(const archive_action::Keep& action);
     void perform(const archive_action::Say& action);

@@ -7,7 +7,7 @@ namespace {
 
 constexpr uint64_t kWaitingBytesMax = 4u << 20;
 constexpr Nanos kSourceIdle = 500ms;  // then the page source is closed
-constexpr Nanos kSourceLook = 50ms;
+constexpr Nanos kSourcePoll = 50ms;
 // A replica may ask again before this thread has noted its last answer.
 constexpr int kUnansweredMax = 2 * limits::kSyncAsksInFlight;
 
@@ -71,7 +71,7 @@ bool SyncWorker::offer(SyncWorkerAnswer answer) {
 void SyncWorker::run() {
     Instant used;
     while (!stopping_.load()) {
-        std::deque<SyncWorkerAsk> asks = asks_.wait(pages_.is_open() ? kSourceLook : Nanos(1h));
+        std::deque<SyncWorkerAsk> asks = asks_.wait(pages_.is_open() ? kSourcePoll : Nanos(1h));
         for (const SyncWorkerAsk& ask : asks) {
             if (!wanted(ask.job)) continue;
             serve(ask);

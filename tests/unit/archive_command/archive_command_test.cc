@@ -44,12 +44,12 @@ struct Desk {
             }
         }
     }
-    void perform(const archive_action::Look& look, std::vector<ArchiveEvent>& events) {
+    void perform(const archive_action::Find& look, std::vector<ArchiveEvent>& events) {
         const auto next = std::find_if(closed.begin(), closed.end(), [&](const auto& one) {
             return one.last.position.lsn > look.after;
         });
         events.push_back(
-            archive_event::Looked{next == closed.end() ? std::nullopt : std::optional(*next)});
+            archive_event::Found{next == closed.end() ? std::nullopt : std::optional(*next)});
     }
     void perform(const archive_action::Run& action, std::vector<ArchiveEvent>& events) {
         run.push_back(action.segment.name);
@@ -184,7 +184,7 @@ TEST_CASE("archive: at rest when there is nothing to do, or when it fails") {
     CHECK(desk.archive.at_rest());
     desk.closed = {segment(1, 10)};
     auto actions = desk.archive.step(archive_event::Tick{}, desk.now);
-    desk.archive.step(archive_event::Looked{desk.closed[0]}, desk.now);
+    desk.archive.step(archive_event::Found{desk.closed[0]}, desk.now);
     CHECK_FALSE(desk.archive.at_rest());
     desk.archive.step(archive_event::Ended{"full"}, desk.now);
     CHECK(desk.archive.at_rest());

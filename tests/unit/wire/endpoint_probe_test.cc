@@ -45,9 +45,9 @@ TEST_CASE("endpoint_probe: who serves a link greets, who only listens does not")
     EndpointProbe silent(listener.endpoint);
     pollfd greeting{served.fd(), POLLIN, 0};
     REQUIRE(::poll(&greeting, 1, 60'000) == 1);
-    CHECK(served.look() == EndpointProbe::Seen::greeted);
+    CHECK(served.poll() == EndpointProbe::Seen::greeted);
     CHECK(served.fd() == -1);
-    CHECK(silent.look() == EndpointProbe::Seen::nothing);
+    CHECK(silent.poll() == EndpointProbe::Seen::nothing);
 }
 
 TEST_CASE("endpoint_probe: who closes a connection without a word has dropped it") {
@@ -56,7 +56,7 @@ TEST_CASE("endpoint_probe: who closes a connection without a word has dropped it
     listener.close();
     pollfd end{probe.fd(), POLLIN, 0};
     REQUIRE(::poll(&end, 1, 60'000) == 1);
-    CHECK(probe.look() == EndpointProbe::Seen::dropped);
+    CHECK(probe.poll() == EndpointProbe::Seen::dropped);
     CHECK(probe.fd() == -1);
 }
 
