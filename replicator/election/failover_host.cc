@@ -69,15 +69,15 @@ Status FailoverHost::open() {
     node_ = std::make_unique<failover::Node>(start, *signer_, now, first_);
     if (node_->config().authority() != nullptr) {
         authority_.emplace(start_.settings.failover.authority, node_->config(),
-                           [this](const failover::AuthorityAnswer& answer) { tell(answer); });
+                           [this](const failover::AuthorityAnswer& answer) { post(answer); });
     }
     keeper_ = std::make_unique<HardStateKeeper>(
         std::move(store), manual() ? "" : start_.layout.canary(), timing.lease / 3,
-        [this](failover::Event event) { tell(std::move(event)); });
+        [this](failover::Event event) { post(std::move(event)); });
     std::lock_guard lock(epoch_guard_.mutex_);
     epoch_guard_.node_ = node_.get();
     epoch_guard_.acked_.clear();
-    epoch_guard_.wake_ = [this] { tell(failover::event::Tick{}); };
+    epoch_guard_.wake_ = [this] { post(failover::event::Tick{}); };
     set_gate({});
     return ok_status();
 }
@@ -86,7 +86,7 @@ void FailoverHost::stop(bool for_good) {
     if (std::exchange(stopped_, true)) return;
     for_good_.store(for_good);
     stopping_.store(true);
-    tell(failover::event::Tick{});
+    post(failover::event::Tick{});
     if (thread_.joinable()) thread_.join();
     if (keeper_) keeper_->stop();
     std::lock_guard lock(epoch_guard_.mutex_);
@@ -224,7 +224,7 @@ void FailoverHost::act(failover::action::AppendBarrier&) {
     const std::optional<failover::LogState> log = start_.log_state();
     if (!log) return;
     const Position end = log->end.position;
-    tell(failover::event::BarrierAppended{{{end.epoch, end.lsn.next()}, {}}});
+    post(failover::event::BarrierAppended{{{end.epoch, end.lsn.next()}, {}}});
     start_.ordered(failover::action::AppendBarrier{});
 }
 

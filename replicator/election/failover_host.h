@@ -53,11 +53,11 @@ class FailoverHost {
     void stop(bool for_good);
 
     // Any thread.
-    void tell(failover::Event event) { inbox_.put(std::move(event)); }
+    void post(failover::Event event) { inbox_.put(std::move(event)); }
     // Manual failover: the node file now records the end of the role, so the release may be sent.
     void stepped_down() {
         steps_down_.store(false);
-        tell(failover::event::Tick{});
+        post(failover::event::Tick{});
     }
     failover::NodeView view() const;
     bool manual() const { return start_.list.config.manual(); }

@@ -15,11 +15,11 @@ constexpr uint64_t kSpaceLeast = 64u << 10;
 }  // namespace
 
 HardStateKeeper::HardStateKeeper(failover::HardStateStore store, std::string canary,
-                                 Nanos canary_every, Tell tell)
+                                 Nanos canary_every, Post post)
     : store_(std::move(store)),
       canary_(std::move(canary)),
       canary_every_(canary_every),
-      tell_(std::move(tell)),
+      post_(std::move(post)),
       thread_([this] { run(); }) {}
 
 void HardStateKeeper::stop() {
@@ -33,7 +33,7 @@ void HardStateKeeper::run() {
     while (true) {
         // Checking the free space is cheap, so it is done more often than the canary.
         const bool fails = disk_is_full() || canary_fails_;
-        if (disk_fails_.exchange(fails) != fails) tell_(failover::event::Tick{});
+        if (disk_fails_.exchange(fails) != fails) post_(failover::event::Tick{});
         const Nanos left = std::min(canary_every_ - (boot_now() - tried), canary_every_ / 3);
         auto orders = orders_.wait(std::max(left, Nanos(0)));
         if (orders.empty() && orders_.closed()) return;
@@ -44,9 +44,9 @@ void HardStateKeeper::run() {
         if (!orders.empty()) {
             const failover::HardState& newest = orders.back().hard_state;
             if (auto written = store_.write(newest, token); !written) {
-                return tell_(failover::event::PersistFailed{written.error().message});
+                return post_(failover::event::PersistFailed{written.error().message});
             }
-            tell_(failover::event::Persisted{newest.serial});
+            post_(failover::event::Persisted{newest.serial});
         }
         if (boot_now() - tried < canary_every_) continue;
         tried = boot_now();
@@ -71,7 +71,7 @@ void HardStateKeeper::try_canary() {
     Bytes bytes;
     ByteWriter(bytes).u64(++canaries_);
     canary_fails_ = !canary_file_.write_at(0, bytes) || !canary_file_.sync_data();
-    if (!canary_fails_ && !disk_is_full()) tell_(failover::event::Progress{});
+    if (!canary_fails_ && !disk_is_full()) post_(failover::event::Progress{});
 }
 
 }  // namespace tanist

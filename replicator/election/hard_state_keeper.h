@@ -16,9 +16,9 @@ namespace tanist {
 
 class HardStateKeeper {
   public:
-    using Tell = std::function<void(failover::Event)>;  // called on the keeper's thread
+    using Post = std::function<void(failover::Event)>;  // called on the keeper's thread
     HardStateKeeper(failover::HardStateStore store, std::string canary, Nanos canary_every,
-                    Tell tell);
+                    Post post);
     ~HardStateKeeper() { stop(); }
     void put(failover::action::Persist order) { orders_.put(std::move(order)); }
     void stop();                                            // writes the waiting states first
@@ -32,7 +32,7 @@ class HardStateKeeper {
     failover::HardStateStore store_;
     std::string canary_;
     Nanos canary_every_;
-    Tell tell_;
+    Post post_;
     File canary_file_;
     uint64_t canaries_ = 0;
     bool canary_fails_ = false;

@@ -243,7 +243,7 @@ void Elections::take(failover::event::Received& vote) {
                           (list().nodes != started_with_ || !voters_.config.votes(vote.from));
     if ((does == failover::NodeRole::stopped || outdated) && !start_manual()) return;
     needed_ = boot_now();
-    host_->tell(std::move(vote));
+    host_->post(std::move(vote));
 }
 
 Status Elections::start_host() {
@@ -323,7 +323,7 @@ void Elections::watch_application() {
     if (app_missed_.ns == 0) app_missed_ = now;
     if (now - app_missed_ < kAppGoneAfter) return;
     app_seen_ = false;
-    host_->tell(failover::event::AppGone{});
+    host_->post(failover::event::AppGone{});
 }
 
 void Elections::deliver(failover::event::Received vote) {
@@ -333,7 +333,7 @@ void Elections::deliver(failover::event::Received vote) {
         return orders_.put(std::move(vote));
     }
     std::lock_guard lock(mutex_);
-    if (host_) host_->tell(std::move(vote));
+    if (host_) host_->post(std::move(vote));
 }
 
 // -- members

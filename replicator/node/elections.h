@@ -84,7 +84,7 @@ class Elections {
     // -- voter_changes.cc
     void found_voters_when_due();
     void change_voters_when_due();
-    void tell(const std::string& problem, const Status& done);
+    void publish_outcome(const std::string& problem, const Status& done);
     void enter_answers();
     Status check_answer(const Member& member) const;
     Status found();

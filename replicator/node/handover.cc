@@ -156,7 +156,7 @@ Status Handover::begin_pause(PendingCommand& begun) {
     if (view.policy.paused == pause) return ok_status();
     TANIST_TRY(audit_begun(begun, ""));
     begun.give_up = boot_now() + kPausePatience;
-    elections_.host()->tell(failover::event::Pause{pause});
+    elections_.host()->post(failover::event::Pause{pause});
     return ok_status();
 }
 
@@ -251,11 +251,11 @@ void Handover::on(failover::action::BeginEpoch& order) {
     // starts.
     if (!elections_.manual() && role_.replica() && order.token.release) {
         const Lsn barrier = order.token.terms.base.position.lsn.next();
-        elections_.host()->tell(failover::event::BarrierAppended{{{next, barrier}, {}}});
+        elections_.host()->post(failover::event::BarrierAppended{{{next, barrier}, {}}});
     }
     const Status done = unconfirmed ? change_.ship_barrier(next) : lead(next);
     if (!done) return cannot_lead(done.error());
-    elections_.host()->tell(failover::event::BarrierAppended{role_.log_state()->end});
+    elections_.host()->post(failover::event::BarrierAppended{role_.log_state()->end});
     if (elections_.manual() && !unconfirmed) opened();
 }
 
@@ -265,7 +265,7 @@ void Handover::on(failover::action::Committed& order) {
     if (elections_.host()->view().promised > order.watermark.epoch) return;
     const Status done = lead(order.watermark.epoch);
     if (done && elections_.manual()) opened();
-    if (done) return elections_.host()->tell(failover::event::Tick{});
+    if (done) return elections_.host()->post(failover::event::Tick{});
     cannot_lead(done.error());
 }
 
@@ -336,7 +336,7 @@ void Handover::elected(Epoch epoch, const NodeKey& leader) {
 
 void Handover::on(failover::action::Drain&) {
     if (change_.drain(elections_.host()->list().config.timing.drain)) {
-        elections_.host()->tell(failover::event::Drained{});
+        elections_.host()->post(failover::event::Drained{});
     }
 }
 

@@ -241,7 +241,7 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     const failover::Timing& timing = elections_.host()->list().config.timing;
     begun.node = elections_.host()->self();
     begun.give_up = boot_now() + timing.promise + timing.lease + kElectionSlack;
-    elections_.host()->tell(failover::event::Promote{elections_.host()->sign(order)});
+    elections_.host()->post(failover::event::Promote{elections_.host()->sign(order)});
     return ok_status();
 }
 

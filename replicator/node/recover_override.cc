@@ -72,7 +72,7 @@ Status Handover::begin_recovery(PendingCommand& begun) {
     TANIST_TRY(audit_begun(begun, what + plan.json.value("end", "")));
     begun.log_counts = plan.word.log_counts;
     begun.give_up = boot_now() + kDonePatience;
-    elections_.host()->tell(failover::event::Recover{plan.word});
+    elections_.host()->post(failover::event::Recover{plan.word});
     return ok_status();
 }
 

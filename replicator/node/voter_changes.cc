@@ -21,7 +21,7 @@ constexpr Nanos kVoterChangePoll = 1ms;
 
 }  // namespace
 
-void Elections::tell(const std::string& problem, const Status& done) {
+void Elections::publish_outcome(const std::string& problem, const Status& done) {
     const std::string why = done ? "" : problem + ": " + done.error().message;
     if (std::exchange(told_, why) == why) return;
     if (!manual()) {
@@ -100,13 +100,13 @@ Status Elections::found() {
 void Elections::found_voters_when_due() {
     const bool wanted = site_.settings.failover.automatic && !site_.host.epoch_guard().votes() &&
                         role_.engine() && role_.file().role == Role::primary;
-    if (!wanted && manual()) tell("", ok_status());
+    if (!wanted && manual()) publish_outcome("", ok_status());
     if (!wanted) return;
     seeks_voters_.store(true);
     const Status founded = found();
     const bool may_answer =
         !founded && founded.error().code == Errc::unreachable && boot_now() - began_ < kFreshAnswer;
-    if (!may_answer) tell("failover is not automatic yet", founded);
+    if (!may_answer) publish_outcome("failover is not automatic yet", founded);
 }
 
 // -- changes
@@ -189,7 +189,7 @@ void Elections::change_voters_when_due() {
     } else if (*next) {
         changed = change_voters(now, **next);
     }
-    tell("the voters are not changed yet", changed);
+    publish_outcome("the voters are not changed yet", changed);
 }
 
 Status Elections::change_voters(const failover::Config& now, const failover::Config& wanted) {

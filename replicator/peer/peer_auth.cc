@@ -12,7 +12,7 @@ namespace tanist {
 namespace {
 
 // At most one note about denied messages in this time.
-constexpr Nanos kTellEvery = 5s;
+constexpr Nanos kReportEvery = 5s;
 
 std::string who(const Caller& caller) {
     switch (caller.kind) {
@@ -167,7 +167,7 @@ bool PeerAuth::is_genuine(Link& link, const Incoming& incoming, const Envelope& 
 // A member that sends a forbidden message raises an alarm. A stranger causes only a note.
 void PeerAuth::report_denied(const Caller& caller, MessageType type, const char* why) {
     const Instant now = boot_now();
-    if (told_.ns != 0 && now - told_ < kTellEvery) return;
+    if (told_.ns != 0 && now - told_ < kReportEvery) return;
     told_ = now;
     if (caller.kind == Caller::Kind::member) {
         raise_alarm(layout_, who(caller),
@@ -180,7 +180,7 @@ void PeerAuth::report_denied(const Caller& caller, MessageType type, const char*
 
 void PeerAuth::report_refused(const std::string& what, const std::string& why) {
     const Instant now = boot_now();
-    if (told_.ns != 0 && now - told_ < kTellEvery) return;
+    if (told_.ns != 0 && now - told_ < kReportEvery) return;
     told_ = now;
     note(NoteLevel::warning, what + " refused", {{"reason", why}});
 }

@@ -286,7 +286,7 @@ Status Engine::State::run(const SqliteApi& api) {
         *log, control, *capture);
     verifier = std::make_unique<Verifier>(
         api, layout, options.settings.verify_every,
-        [this](const auto& endpoint, Body message) { ship->tell(endpoint, std::move(message)); },
+        [this](const auto& endpoint, Body message) { ship->send_to(endpoint, std::move(message)); },
         *log, control, *capture);
     TANIST_TRY(open_archiver(api));
     TANIST_TRY(capture->start());

@@ -226,7 +226,7 @@ LogView ShipLoop::log_view() {
             .bytes = bytes,
             .news_waits_until = news_waits_until_,
             .synced = Lsn(control_->durable_lsn.load()),
-            .tells_synced = commits_wait() && control_->lease_deadline_ns.load() == 0};
+            .sends_synced = commits_wait() && control_->lease_deadline_ns.load() == 0};
 }
 
 void ShipLoop::receive_all() {

@@ -59,7 +59,7 @@ class ShipLoop {
     void log_grew() { wake_.signal(); }
     // Sends a message within the session with a member. If there is no session, the message is
     // lost. NeedSync is not sent: it begins a delta sync. Any thread.
-    void tell(const std::string& endpoint, Body message) {
+    void send_to(const std::string& endpoint, Body message) {
         told_.put({endpoint, std::move(message)});
     }
     // The newest version of the signed member list that every member with a key has stored.

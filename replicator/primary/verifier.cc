@@ -44,12 +44,12 @@ void keep_result(const Layout& layout, const Json& report) {
 
 }  // namespace
 
-Verifier::Verifier(const SqliteApi& api, Layout layout, Nanos every, Tell tell, Log& log,
+Verifier::Verifier(const SqliteApi& api, Layout layout, Nanos every, Send send, Log& log,
                    Control& control, CaptureLoop& capture)
     : api_(api),
       layout_(std::move(layout)),
       every_(every),
-      tell_(std::move(tell)),
+      send_(std::move(send)),
       log_(log),
       control_(control),
       capture_(capture) {}
@@ -123,7 +123,7 @@ Status Verifier::resync(const std::string& endpoint) {
     };
     wait_for_replicas(Lsn(0));
     set_repaired(endpoint);
-    tell_(endpoint, NeedSync{"an operator ordered it"});
+    send_(endpoint, NeedSync{"an operator ordered it"});
     std::optional<PeerState> after;  // the state after the sync
     bool begun = false;
     for (const Instant ordered = boot_now();
@@ -271,7 +271,7 @@ std::vector<Verifier::Compared> Verifier::ask(const SyncAsk& ask, const std::vec
         open_ask_ = {ask.ask, ask.first, ask.count, {}};
         for (const Copy* copy : asked) open_ask_.awaited.insert(copy->endpoint);
     }
-    for (const Copy* copy : asked) tell_(copy->endpoint, ask);
+    for (const Copy* copy : asked) send_(copy->endpoint, ask);
     std::vector<Compared> answers;
     const Instant give_up = boot_now() + kReplicaPatience;
     while (answers.size() < asked.size() && !answers_.closed() && boot_now() < give_up) {

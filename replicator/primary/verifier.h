@@ -37,7 +37,7 @@ namespace tanist {
 class Verifier {
   public:
     // Sends a message to a member that is connected; otherwise the message is lost. Any thread.
-    using Tell = std::function<void(const std::string& endpoint, Body message)>;
+    using Send = std::function<void(const std::string& endpoint, Body message)>;
     struct Order {
         std::string resync;  // first repair this member's database by a delta sync; "": none
         // Gets the report as a JSON object, on the verifier's thread.
@@ -46,7 +46,7 @@ class Verifier {
 
     // `every`: how often the databases are compared without an order; zero: never. All references
     // must outlive this object.
-    Verifier(const SqliteApi& api, Layout layout, Nanos every, Tell tell, Log& log,
+    Verifier(const SqliteApi& api, Layout layout, Nanos every, Send send, Log& log,
              Control& control, CaptureLoop& capture);
     ~Verifier() { stop(); }
     // Call it when the replicas can be reached.
@@ -108,7 +108,7 @@ class Verifier {
     Layout layout_;
     Nanos every_;
     Instant next_{INT64_MAX};  // the next comparison without an order
-    Tell tell_;
+    Send send_;
     Log& log_;
     Control& control_;
     CaptureLoop& capture_;

@@ -5,22 +5,22 @@
 
 namespace tanist {
 
-void HookRunner::tell(HookFacts facts) {
+void HookRunner::post(HookFacts facts) {
     if (command_of(settings_, facts.event).empty()) return;
-    told_.put(std::move(facts));
+    posted_.put(std::move(facts));
     if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
 }
 
 void HookRunner::stop() {
-    told_.close();
+    posted_.close();
     if (thread_.joinable()) thread_.join();
 }
 
 void HookRunner::run() {
     while (true) {
         // Read before the queue: everything queued before the close must run.
-        const bool closed = told_.closed();
-        const auto facts = told_.wait(1s);
+        const bool closed = posted_.closed();
+        const auto facts = posted_.wait(1s);
         for (const HookFacts& one : facts) run_one(one);
         if (facts.empty() && closed) return;
     }

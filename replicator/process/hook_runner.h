@@ -15,7 +15,7 @@ class HookRunner {
     explicit HookRunner(HookSettings settings) : settings_(std::move(settings)) {}
     ~HookRunner() { stop(); }
     // Call from one thread only. Does nothing if no command is set for the event.
-    void tell(HookFacts facts);
+    void post(HookFacts facts);
     // Runs all queued hooks first, each within its time limit.
     void stop();
 
@@ -24,7 +24,7 @@ class HookRunner {
     void run_one(const HookFacts& facts);
 
     HookSettings settings_;
-    Mailbox<HookFacts> told_;
+    Mailbox<HookFacts> posted_;
     std::thread thread_;  // started by the first event
 };
 

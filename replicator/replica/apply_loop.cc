@@ -209,12 +209,12 @@ void ApplyLoop::stop() {
 
 void ApplyLoop::run() {
     give_way(shared_.gives_way);
-    if (unpacker_) tell_applied();
+    if (unpacker_) publish_applied();
     for (int quick_turns = 0;;) {
         const Nanos for_files = unpacker_ && !syncing_ ? unpacker_->until_due() : kIdle;
         const Nanos next =
             std::clamp(std::min(delay_.next() - boot_now(), for_files), Nanos(1ms), kIdle);
-        const uint64_t told = tellings_;
+        const uint64_t told = publications_;
         const Instant ready = boot_now();
         std::deque<ApplyCommand> commands = shared_.to_apply.wait(retry_ ? kRetry : next);
         quick_turns = boot_now() - ready < kQuickTurn ? std::min(quick_turns + 1, kQuickTurns) : 0;
@@ -224,7 +224,7 @@ void ApplyLoop::run() {
             try_install();
         else
             apply_what_is_due();
-        if (unpacker_ && applier_ && !syncing_ && told == tellings_) tell_applied();
+        if (unpacker_ && applier_ && !syncing_ && told == publications_) publish_applied();
         const bool idle = commands.empty() && for_files >= kIdle / 2;
         maintain_former_readers();
         if (applier_ && !syncing_) maintain_database(idle);
@@ -268,8 +268,8 @@ void ApplyLoop::applied_to(const LogPoint& point) {
 }
 
 // In a group a record is applied when the databases show it.
-void ApplyLoop::tell_applied() {
-    ++tellings_;
+void ApplyLoop::publish_applied() {
+    ++publications_;
     Lsn shown = applier_->applied().position.lsn;
     LateFiles late;
     if (shared_.layout.is_group()) {
@@ -308,7 +308,7 @@ void ApplyLoop::apply_what_is_due() {
     // Catching up may take minutes. Commits that wait, and an operator's hold, cannot wait for its
     // end.
     auto outcome = applier_->apply(*reader_, target, [&] {
-        tell_applied();
+        publish_applied();
         return shared_.held.load() == held;
     });
     if (!outcome) {
@@ -320,7 +320,7 @@ void ApplyLoop::apply_what_is_due() {
     }
     if (retry_) shared_.control.set_problem("");
     retry_ = false;
-    tell_applied();
+    publish_applied();
     if (outcome->needs_sync) need_sync(outcome->sync_reason);
 }
 

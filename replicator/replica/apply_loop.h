@@ -64,7 +64,7 @@ class ApplyLoop {
     std::string why_log_does_not_fit(const LogPoint& at);
     void applied_to(const LogPoint& point);
     void open_files();
-    void tell_applied();
+    void publish_applied();
 
     ReplicaShared& shared_;
     ApplyDelay delay_;
@@ -86,7 +86,7 @@ class ApplyLoop {
     bool stuck_ = false;            // the net thread was told that a sync is needed
     bool retry_ = false;            // the last apply failed, but may succeed later
     bool maintain_failed_ = false;  // the last maintain() or settle() failed
-    uint64_t tellings_ = 0;         // calls of tell_applied()
+    uint64_t publications_ = 0;     // calls of publish_applied()
     int asks_in_flight_ = 0;
     std::optional<SyncEnd> end_;
     std::unique_ptr<LogReader> sync_reader_;  // of the sync's log, until it is installed

@@ -8,7 +8,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kRetainEvery = 500ms;
-constexpr uint64_t kTellWritten = 1u << 20;  // of a large record, between two reports
+constexpr uint64_t kPublishWritten = 1u << 20;  // of a large record, between two reports
 // A batch larger than this means heavy load. The next batch then starts only after kPauseUnderLoad.
 constexpr uint64_t kLargeBatchBytes = 256u << 10;
 constexpr Nanos kPauseUnderLoad = 8ms;
@@ -104,7 +104,7 @@ void LogWriter::fail(const Error& error) {
 void LogWriter::handle(receiver_action::AppendBegin& command) {
     if (failed_) return;
     // Records before a long record must not wait until the long one is durable.
-    if (command.header.payload_bytes > kTellWritten) publish_durable();
+    if (command.header.payload_bytes > kPublishWritten) publish_durable();
     taken_bytes_ = 0;
     open_ = true;
     auto begun = shared_.appended_to().begin(command.header.payload_bytes);
@@ -116,7 +116,7 @@ void LogWriter::handle(receiver_action::AppendPart& command) {
     if (auto written = shared_.appended_to().write(command.bytes); !written)
         return fail(written.error());
     taken_bytes_ += command.bytes.size();
-    if (taken_bytes_ < kTellWritten) return;
+    if (taken_bytes_ < kPublishWritten) return;
     to_net_.push_back(receiver_event::Written{taken_bytes_});
     shared_.to_net.put_all(to_net_);
     taken_bytes_ = 0;

@@ -152,7 +152,7 @@ Status RunningRole::suspect_short_log(const NodeKey& voter) {
 
 void RunningRole::run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                            uint64_t lost_commits) {
-    hooks_.tell({.event = event,
+    hooks_.post({.event = event,
                  .database = site_.layout.db,
                  .epoch = file_.epoch,
                  .position = site_.control.captured().position,

@@ -15,7 +15,7 @@ constexpr uint64_t kBudgetMin = limits::kBodyBytesMax + kDataPrefixBytes;
 // If only the sync socket is lost before the replica answers, nothing else notices it.
 constexpr Nanos kSyncUnansweredAfter = std::chrono::seconds(10);
 
-constexpr Nanos kTellSyncedEvery = std::chrono::milliseconds(20);
+constexpr Nanos kSendSyncedEvery = std::chrono::milliseconds(20);
 
 // splitmix64.
 uint64_t next_random(uint64_t& state) {
@@ -212,7 +212,7 @@ void ReplicaProgress::State::beat() {
 }
 
 Instant ReplicaProgress::State::beat_at() const {
-    if (log.tells_synced && synced_told < log.end.position.lsn) return last_beat + kTellSyncedEvery;
+    if (log.sends_synced && synced_told < log.end.position.lsn) return last_beat + kSendSyncedEvery;
     const bool idle = now - last_commit >= limits::kIdleAfter;
     return last_beat + (idle ? Nanos(limits::kHeartbeatIdleEvery) : Nanos(limits::kHeartbeatEvery));
 }

@@ -33,7 +33,7 @@ struct LogView {
     // Until this time, a new `committed` is sent only together with a record.
     Instant news_waits_until{0};
     Lsn synced = {};            // each heartbeat tells it: see config/primary_synced.h
-    bool tells_synced = false;  // commits wait for replicas, so these must hear of each sync soon
+    bool sends_synced = false;  // commits wait for replicas, so these must hear of each sync soon
 };
 
 namespace replica_progress_event {

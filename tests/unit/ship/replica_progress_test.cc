@@ -314,7 +314,7 @@ TEST_CASE_FIXTURE(ReplicaProgressFixture,
 }
 
 TEST_CASE_FIXTURE(ReplicaProgressFixture, "follower: while commits wait, it hears of a sync soon") {
-    log.tells_synced = true;
+    log.sends_synced = true;
     stream();
     log.synced = Lsn(10);
     REQUIRE(progress.deadline() == now + std::chrono::milliseconds(20));
