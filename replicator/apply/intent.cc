@@ -89,7 +89,7 @@ std::optional<Intent> IntentFile::read() const {
     return newest->intent;
 }
 
-void IntentFile::speaks_of(const std::string& db_path) {
+void IntentFile::set_database(const std::string& db_path) {
     const Result<FileStat> file = stat_path(db_path);
     inode_ = file ? file->inode : 0;
     db_path_ = db_path;

@@ -53,7 +53,7 @@ class IntentFile {
     bool bounded() const { return bounded_; }
     void set_bounded(bool bounded) { bounded_ = bounded; }
     // Later writes record the inode of the file that is at `db_path` now; 0 if there is none.
-    void speaks_of(const std::string& db_path);
+    void set_database(const std::string& db_path);
     Status write(const Intent& intent, bool durable);
     // Like write(), for a database that is no longer written. Waits some milliseconds, until the
     // file clock has passed the database's last change. The intent is then newer than that change:

@@ -50,7 +50,7 @@ void AuthorityLink::run() {
             const Result<const char*> said =
                 request.write ? write(*request.write, answer) : read(answer);
             if (requests_.closed()) return;
-            note_answer(said, boot_now() - began, request.write.has_value());
+            record_answer(said, boot_now() - began, request.write.has_value());
             answered_(answer);
         }
     }
@@ -82,7 +82,7 @@ Result<const char*> AuthorityLink::write(const failover::AuthorityRecord& record
 
 // One error, or one slow handshake, is no problem. A read follows every failed write, and proves
 // nothing about writes.
-void AuthorityLink::note_answer(const Result<const char*>& answer, Nanos took, bool wrote) {
+void AuthorityLink::record_answer(const Result<const char*>& answer, Nanos took, bool wrote) {
     const bool after_failed_write = std::exchange(write_failed_, wrote && !answer);
     const std::string before = report().problem;
     std::string problem = before;

@@ -44,7 +44,7 @@ class AuthorityLink {
     Result<const char*> read(failover::AuthorityAnswer& answer);
     Result<const char*> write(const failover::AuthorityRecord& record,
                               failover::AuthorityAnswer& answer);
-    void note_answer(const Result<const char*>& answer, Nanos took, bool wrote);
+    void record_answer(const Result<const char*>& answer, Nanos took, bool wrote);
 
     const failover::Config config_;
     const Answered answered_;

@@ -34,7 +34,7 @@ std::string why_not_eligible(const FailoverFacts& facts) {
 }
 
 // Returns why the configuration prevents an automatic failover, or "".
-std::string note_on(const failover::Config& config) {
+std::string why_config_prevents_failover(const failover::Config& config) {
     size_t data = 0;
     size_t electable = 0;
     for (const failover::Member& member : config.members) {
@@ -142,7 +142,7 @@ std::string problem_of(const FailoverFacts& facts) {
         return "no primary is known to take writes; `tanist status` on this machine names the way "
                "on";
     std::string why = authority_problem(facts);
-    if (why.empty()) why = note_on(facts.list.config);
+    if (why.empty()) why = why_config_prevents_failover(facts.list.config);
     if (why.empty() && facts.view.policy.paused) why = "it is paused; `tanist resume` ends that";
     if (why.empty() && facts.view.leader == failover::LeaderPhase::open)
         why = why_irreplaceable(facts);
@@ -185,7 +185,7 @@ std::string failover_status(const FailoverFacts& facts,
     const failover::NodeView& view = facts.view;
     const failover::Config& config = facts.list.config;
     const std::string why_not = why_not_eligible(facts);
-    std::string note = note_on(config);
+    std::string note = why_config_prevents_failover(config);
     const bool possible = note.empty();
     if (view.leader == failover::LeaderPhase::starting) {
         note = "elected, and opens when " + std::to_string(view.policy.k) +

@@ -253,14 +253,14 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages) {
     TANIST_TRY(WalWriter(*handle_, *handle_).commit(source, false, Nanos(0)));
     known_.tag = packed.tag;
     known_.marked = known_.place.stamp_counts = true;
-    TANIST_TRY(note_wal());
+    TANIST_TRY(record_wal());
     if (known_.place.wal.max_frame >=
         known_.place.backfilled + kWriteBackFrames + packed.id % kWriteBackFrames)
         write_back();
     return ok_status();
 }
 
-Status FileCopy::note_wal() {
+Status FileCopy::record_wal() {
     const auto header = handle_->header();
     const Result<WalCheckpointInfo> info = handle_->checkpoint_info();
     if (!header || !*header || !info) {
@@ -277,7 +277,7 @@ Status FileCopy::note_wal() {
 bool FileCopy::write_back() {
     FilePlace& place = known_.place;
     if (!handle_ || place.backfilled == place.wal.max_frame || !is_untouched()) return true;
-    if (!handle_->checkpoint_passive() || !note_wal()) return false;
+    if (!handle_->checkpoint_passive() || !record_wal()) return false;
     if (const Result<FileStamp> stamp = age(path_)) place.stamp = *stamp;
     return place.backfilled == place.wal.max_frame;
 }

@@ -47,7 +47,7 @@ class FileCopy {
     Result<bool> refresh(FileView& view);
     Status save(FileView& view, const std::string& folder);
     Status write(Pack& pack, const PackedFile& packed, PageList pages);
-    Status note_wal();
+    Status record_wal();
     Status create(Pack& pack, const PackedFile& packed);
     Status remove(Pack& pack);
     Status set_aside(const std::string& folder);

@@ -420,11 +420,11 @@ Status FileView::hold() {
     }
     if (done) done = refresh();
     if (done && held_ == Held::nothing) done = changed();
-    if (!done) let_go();
+    if (!done) release();
     return done;
 }
 
-void FileView::let_go() {
+void FileView::release() {
     if (std::exchange(held_, Held::nothing) == Held::nothing) return;
     unlock(index_, kWriteLock);
     unlock(index_, kConnectedLock);
@@ -460,7 +460,7 @@ Status FileView::set_mark(bool marked, FilePlace& known) {
     TANIST_TRY(hold());
     unpin();
     const Status done = is_open_ ? commit_mark(marked) : write_mark(marked, known);
-    let_go();
+    release();
     return done;
 }
 
@@ -484,7 +484,7 @@ Status FileView::commit_moved() {
 void FileView::close() {
     write_back_ = {};
     unpin();
-    let_go();
+    release();
     if (connection_ && !file_.is_in_place() && !has_other_users() &&
         connection_->checkpoint_passive() && wal_.is_in_place() &&
         !is_locked_by_other_process(index_, kConnectedLock)) {

@@ -82,11 +82,11 @@ class FileView {
     // Requires: keep().
     void begin_write_back();
     bool writes_back() const;
-    // Stops writers until let_go() or close(), and looks. If no connection uses a WAL, this stops
+    // Stops writers until release() or close(), and looks. If no connection uses a WAL, this stops
     // readers, too.
     Status hold();
-    void let_go();
-    // Includes hold() and let_go(). `known` still describes the same pages afterwards, if it did
+    void release();
+    // Includes hold() and release(). `known` still describes the same pages afterwards, if it did
     // before.
     Status set_mark(bool marked, FilePlace& known);
     // Makes the database empty and read-only for good. Requires: keep() and hold().

@@ -186,7 +186,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     }
     TANIST_TRY(move.create());
     if (const Status ready = move.catch_up_and_hold(); !ready) {
-        move.view.let_go();
+        move.view.release();
         if (!path_exists(move.from.path)) return ready.error();  // the copy is all that is left
         TANIST_TRY(remove_path(move.to.path));
         TANIST_TRY(remove_wal_of(move.to.path));
@@ -195,7 +195,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     move.from.cancelled = nullptr;
     // After a failover of the old group, a replica without this commit would take writes again.
     Status gone = move.view.commit_moved();
-    move.view.let_go();
+    move.view.release();
     if (gone) gone = move.from.await(kWritersWaitLongest);
     if (!gone) {
         return Error{Errc::unknown_outcome, gone.error().message + "; " + move.to.path +

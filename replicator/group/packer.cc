@@ -347,7 +347,7 @@ Status Packer::drain(Nanos patience) {
 void Packer::resume() {
     const auto lock = enter();
     draining_ = false;
-    for (auto& [name, work] : work_) touch(name).view.let_go();
+    for (auto& [name, work] : work_) touch(name).view.release();
     control_->group.writers_wait.store(0);
     wake_.signal();
 }

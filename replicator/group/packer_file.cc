@@ -245,7 +245,7 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
     }
     const bool is_marked = TANIST_TRY(view.is_marked());
     if (is_marked != marked && !view.is_moved()) TANIST_TRY(view.set_mark(marked, known.place));
-    if (!draining_) view.let_go();
+    if (!draining_) view.release();
     known.marked = marked;
     ledger_.set(name, known);
     return ok_status();

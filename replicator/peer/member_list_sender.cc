@@ -12,7 +12,7 @@ namespace {
 constexpr Nanos kAnnouncePollEvery = 500ms;
 constexpr Nanos kSendListEvery = 1s;  // until the member keeps it
 
-void note_failure(const char* what, const Status& outcome) {
+void log_failure(const char* what, const Status& outcome) {
     if (!outcome) note(NoteLevel::error, what, {{"reason", outcome.error().message}});
 }
 
@@ -73,14 +73,14 @@ bool MemberListSender::takes(Link& link, const MemberLink& member, const Body& b
     // Each announcement costs syncs on the shipping thread.
     if (++sent_[member.link].new_keys > kNewKeysMax) return true;
     Status entered = enter_new_key(link, member.server, *announced);
-    note_failure("a member's new key was refused", entered);
+    log_failure("a member's new key was refused", entered);
     Status kept =
         audit(peer_auth_.layout(), {.who = "key " + to_string(member.server),
                                     .what = "keys rotate",
                                     .target = to_string(announced->key),
                                     .result = entered ? "announced" : entered.error().message,
                                     .by_peer = true});
-    note_failure("the audit log cannot be written", kept);
+    log_failure("the audit log cannot be written", kept);
     send_list(link, member);
     return true;
 }
@@ -135,7 +135,7 @@ void MemberListSender::finish_own(Link& link, const std::vector<Member>& members
         if (peer_auth_.is_voter()) return;
         if (kept_by_all(members) < peer_auth_.list().version) return;
         Status taken = peer_auth_.take_next_identity(link);
-        note_failure("the new key is not used", taken);
+        log_failure("the new key is not used", taken);
         if (!taken) return;
     }
     // An earlier process may have switched the identity and ended before it changed the list.

@@ -56,7 +56,7 @@ Status ApplyLoop::open(std::string* sync_reason) {
                        "file knows no group; remove " +
                        shared_.layout.directory + " and the database to start anew");
     reader_ = shared_.log->reader();
-    intent_.speaks_of(shared_.layout.db);
+    intent_.set_database(shared_.layout.db);
     if (!last->syncing) TANIST_TRY(compare_with_note(*last));
     if (!path_exists(shared_.layout.db)) return ok_status();
     if (Status opened = open_applier(); !opened) {
@@ -108,7 +108,7 @@ Status ApplyLoop::begin_anew(const std::string& happened) {
     not_ours_ = shared_.layout.db + " " + happened;
     note(NoteLevel::warning, "a delta sync makes the replica anew", {{"reason", not_ours_}});
     shared_.control.set_problem(not_ours_);  // until the sync is installed
-    intent_.speaks_of(shared_.layout.db);
+    intent_.set_database(shared_.layout.db);
     Status noted = intent_.write({.syncing = true}, true);
     shared_.leave_database_version();
     return noted;

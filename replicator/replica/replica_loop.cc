@@ -81,7 +81,7 @@ void ReplicaLoop::receive_all() {
             envelope->type == MessageType::members || envelope->type == MessageType::roster;
         if (shared_.host->join_handler().takes(*link_, *incoming, *envelope, *body, followed()) ||
             is_list) {
-            if (is_list) note_primary();
+            if (is_list) record_primary();
             continue;
         }
         if (const auto* history = std::get_if<History>(&*body)) {
@@ -263,7 +263,7 @@ void ReplicaLoop::check_tail() {
     if (tail_check_.begin(receiver_->view(), base, *shared_.log)) go_on_with_sync();
 }
 
-void ReplicaLoop::note_primary() {
+void ReplicaLoop::record_primary() {
     const std::string name = receiver_->view().primary_name;
     for (const Member& member : peer_auth_->list().nodes) {
         if (member.name == name) keep_primary_endpoint(shared_.layout, member.endpoint);

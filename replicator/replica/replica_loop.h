@@ -48,7 +48,7 @@ class ReplicaLoop {
     void send(LinkId to, const Message& message);
     bool admitted(const Incoming& incoming, const Envelope& envelope, const Body& body);
     void publish_view();
-    void note_primary();
+    void record_primary();
     void keep_synced(Position synced);
     void check_tail();
     void go_on_with_sync();

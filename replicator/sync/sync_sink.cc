@@ -268,7 +268,7 @@ Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
     const bool staged = staging_.is_whole(plan.page_bytes);
     if (plan.replaces && !staged) {
         // The staged pages have become the database; otherwise they would still be here.
-        intent.speaks_of(db_path_);
+        intent.set_database(db_path_);
         return intent.write_at_rest(Intent::at(plan.end, plan.end), true);
     }
     if (!staged) return corrupt("the pages of a sync are gone");
@@ -303,7 +303,7 @@ Status SyncSink::update_database(PageSource& pages, const LogPoint& end, IntentF
     current_.reset();
     old_copy_.reset();
     checkpoints.reset();
-    intent.speaks_of(db_path_);
+    intent.set_database(db_path_);
     return intent.write_at_rest(Intent::at(end, end), true);
 }
 
@@ -327,7 +327,7 @@ Status SyncSink::stage_rest(LogPages& records) {
 Status SyncSink::replace_database(uint32_t db_pages, const LogPoint& end, IntentFile& intent) {
     TANIST_TRY(intent.write({.target = end, .syncing = true}, true));
     TANIST_TRY(staging_.become_database(db_pages));
-    intent.speaks_of(db_path_);
+    intent.set_database(db_path_);
     return intent.write_at_rest(Intent::at(end, end), true);
 }
 

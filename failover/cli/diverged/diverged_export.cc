@@ -31,7 +31,7 @@ struct LastImage {
 };
 using LastImages = std::map<uint32_t, LastImage>;
 
-Status note_pages(LogReader& log, const RecordHeader& record, LastImages& last) {
+Status record_pages(LogReader& log, const RecordHeader& record, LastImages& last) {
     const std::vector<Pgno> pages = TANIST_TRY(log.page_list(record));
     for (uint32_t i = 0; i < pages.size(); ++i) last[pages[i].value] = {record, i};
     return ok_status();
@@ -48,7 +48,7 @@ Status write_commits(SqliteHandle& out, Log& tail, LastImages& last) {
             "INSERT INTO tanist_commit VALUES(" + std::to_string(record.epoch.value) + "," +
             std::to_string(lsn.value) + "," + std::to_string(record.commit_time_ns) + "," +
             std::to_string(record.page_count) + "," + std::to_string(record.db_pages) + ")"));
-        TANIST_TRY(note_pages(*log, record, last));
+        TANIST_TRY(record_pages(*log, record, last));
     }
     return ok_status();
 }

@@ -302,7 +302,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
         end = log->end();
     }
     auto intent = TANIST_TRY(IntentFile::open(site_.layout.intent()));
-    intent.speaks_of(site_.layout.db);
+    intent.set_database(site_.layout.db);
     TANIST_TRY(intent.write({.done = end, .target = end, .durable = end}, true));
     NodeFile next = role_.file();
     next.role = Role::replica;
