@@ -1,3 +1,5 @@
+// This folder is tanist.so in the application. It may use sqlite, shm, config, members and status.
+//
 // The VFS `tanist` wraps the VFS that was the default at registration. That VFS opens the files of
 // databases without replication in the same memory, so they cost nothing. Of a replicated database,
 // the main file and its -wal are wrapped.

@@ -1,3 +1,6 @@
+// This folder loads the library and registers its SQL functions. It may use extension, and what
+// that may use.
+//
 // Registers Tanist with the SQLite of this process. Repeated calls do no harm.
 #pragma once
 

@@ -1,3 +1,5 @@
+// This folder is the election protocol's disk. It may use failover/core.
+//
 // The files <db>-tanist/ballot and <db>-tanist/token on disk. Format: docs/failover.md.
 //
 // write() returns when both are durable. It writes the hard state first, into the slot that does

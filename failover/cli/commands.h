@@ -1,3 +1,6 @@
+// This folder is the command line `tanist`, with subfolders for its commands. It may use peer, what
+// peer may use but apply, status, archive, group, authority and failover/adapters.
+//
 // The commands of `tanist`; tanist_main.cc parses their options and says what each one means. A
 // command prints its answer and returns the exit code. If it returns an error, main prints that.
 #pragma once

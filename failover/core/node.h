@@ -1,3 +1,5 @@
+// This folder is the election protocol, without clock, disk or network. It may use base.
+//
 // The failover logic of one node: voter, candidate and leader behind one step(event, now) ->
 // actions. Pure: no clock, random source, thread, file or socket. The simulator runs the same code.
 //

@@ -1,3 +1,5 @@
+// This folder writes the log into a replica's database. It may use sqlite and log.
+//
 // Applies committed records from the log to the replica's database; merges several into one local
 // commit if the replica is behind. Runs on its own thread and does not use the network.
 //

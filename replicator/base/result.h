@@ -1,3 +1,5 @@
+// This folder has values, limits, and their text and byte forms. It may use no other folder.
+//
 // Result<T>: a value, or an error that tells the caller what to do.
 //
 // A code exists only if some caller acts differently on it. An error means that the operation did

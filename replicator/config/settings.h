@@ -1,3 +1,5 @@
+// This folder has the settings, the node file and the rules of trust. It may use base and os.
+//
 // The settings in <db>-tanist/tanist.toml and their overrides. Environment variables TANIST_*
 // override the file. Options or URI parameters of the same names override both. An unknown key, a
 // wrong type, or a setting without meaning in this role is an error with file and line.

@@ -1,3 +1,6 @@
+// This folder runs failover/core in a daemon. It may use wire, shm, config, members, process,
+// status, authority, peer, failover/core and failover/adapters.
+//
 // Runs the failover::Node of a voting node. One thread owns the clock, the messages and the order
 // of the actions. The rules of the protocol are in failover/core.
 //

@@ -1,3 +1,5 @@
+// This folder keeps a group and its pack equal. It may use sqlite, shm, config and apply.
+//
 // The pack: the one SQLite database that a group replicates. It holds the pages of all the group's
 // databases. Format: docs/log-format.md, "Pack". Reasons: docs/decisions/0019.
 //

@@ -1,3 +1,5 @@
+// This folder serves probes, metrics and the page. It may use config and status.
+//
 // The answers of `tanistd --http`, made from the node's status in JSON (status/status.h). Pure.
 //
 //   /metrics   Prometheus text format 0.0.4

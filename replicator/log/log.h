@@ -1,3 +1,5 @@
+// This folder keeps the log of records. It may use base and os.
+//
 // The durable sequence of records of one group: segments in <db>-tanist/log/.
 // Format, torn-tail rule, recycling: docs/log-format.md.
 //

@@ -1,3 +1,5 @@
+// This folder has identities, the member list, invitations and set-up. It may use config.
+//
 // The one document that lists the members of a cluster: <db>-tanist/members. It has the names,
 // addresses, keys and rights, and with automatic failover the voters and their rules. Only the
 // primary changes it. Every node keeps the same signed text. Format: docs/failover.md.

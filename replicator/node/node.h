@@ -1,3 +1,6 @@
+// This folder is one daemon: roles begin and end here. It may use all of replicator and failover
+// but http, sync, store, cli and the subfolders of the roles.
+//
 // The part of a daemon that serves one database: the engine of a primary, or a replica, and the
 // change between these roles while the process runs. The Node owns what outlives a role: the flock
 // on ship.lock, the bound endpoints, the admin socket, and the node file.

@@ -1,3 +1,5 @@
+// This folder has files, clocks, wake-ups, users and randomness. It may use base.
+//
 // Files and directories. posix_file.cc is the implementation. Only the posix_*.cc files include OS
 // headers.
 //

@@ -1,3 +1,6 @@
+// This folder has the contact with other nodes, for both roles. It may use sqlite, log, wire, shm,
+// config, members, process, apply, sync and failover/core.
+//
 // The keys of a running node: its identity and the signed member list. They secure the link's
 // endpoints and connections, and decide which messages a sender may send. Rules: wire/authority.h,
 // members/member_list.h and members/invitation.h.

@@ -1,3 +1,6 @@
+// This folder is the engine of a primary. It may use its subfolders, peer, what peer may use,
+// status, archive and group.
+//
 // The primary's engine: capture, log and shipping together. There is one per database, the holder
 // of the flock on ship.lock. It runs in tanistd or, with ship=thread, in a thread of the
 // application.

@@ -1,3 +1,5 @@
+// This folder has signals, daemons, hooks and commands. It may use config.
+//
 // Runs an operator's command on the calling thread until it ends: `/bin/sh -c TEXT` in its own
 // process group. The command gets `environment`, no input, and none of this process's descriptors.
 #pragma once

@@ -1,3 +1,6 @@
+// This folder joins receive, log and apply. It may use its subfolder, peer, what peer may use,
+// status, archive and group.
+//
 // A replica: receives, logs, applies and syncs, and serves one endpoint.
 //
 // Threads: net (owns the link and the Receiver), store (appends and group fdatasync), apply (owns

@@ -1,3 +1,5 @@
+// This folder has the memory that application and engine share. It may use base and os.
+//
 // The control block: a small mmap'ed file (<db>-tanist/control) that the engine and the extension's
 // VFS in the application's processes share. There is one per database. A commit on the hot path
 // only reads this memory to learn whether it may go on. The block never holds the only copy of

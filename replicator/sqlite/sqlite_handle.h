@@ -1,3 +1,5 @@
+// This folder has SQLite's file formats, locks and functions. It may use base and os.
+//
 // An idle SQLite connection. Through its file pointers it uses the unix VFS's own methods for
 // shared memory, locks and files. So the engine and the applier work beside SQLite's readers,
 // writers and checkpointers like another SQLite process.

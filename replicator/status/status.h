@@ -1,3 +1,5 @@
+// This folder makes the status and its history. It may use shm, config and members.
+//
 // The status document: the state of a database on this machine as JSON. Every report derives from
 // it: `tanist status` and `doctor`, the SQL functions, the answers to other nodes, and HTTP.
 //

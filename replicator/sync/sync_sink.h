@@ -1,3 +1,5 @@
+// This folder has both sides of a delta sync. It may use sqlite, log, wire and apply.
+//
 // Delta sync, the replica's side. Requests page ranges with the hashes of the pages that it has,
 // stages the received pages, and installs them together with the log. Readers see the install as
 // one step.

@@ -1,3 +1,5 @@
+// This folder has messages, connections and access rules. It may use base and os.
+//
 // The messages between nodes. Byte layout and rules: docs/wire-protocol.md. Pure.
 //
 // A message is one or two ZeroMQ frames: a fixed 64-byte envelope and, when body_bytes is not zero,

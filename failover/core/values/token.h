@@ -1,3 +1,5 @@
+// This folder has tokens, configs, messages and their bytes. It may use base.
+//
 // Certificates: which node is the primary of an epoch, and that it gave the epoch up. Pure; a
 // Signer makes and checks the signatures.
 //

@@ -1,3 +1,5 @@
+// This folder has JSON, times and foreign bytes as text. It may use no other folder.
+//
 // Untrusted text (names, paths, answers of other nodes) must not inject terminal escape sequences.
 #pragma once
 

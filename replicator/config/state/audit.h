@@ -1,3 +1,5 @@
+// This folder has small files in which a node records what happened. It may use base and os.
+//
 // The audit log <db>-tanist/audit.log: who gave which command, when, and its result. One JSON
 // object per line:
 //   {"time":"2026-11-25T18:00:00Z","who":"uid 1000 (anna)","what":"members add","target":"...",

@@ -1,3 +1,5 @@
+// This folder has the role that runs, and the steps to another one. It may use what node may use.
+//
 // The role that this node has now: the node file, and the engine, replica or witness that runs.
 // RoleChange (role_change.h) decides in which order roles end and begin.
 //

@@ -1,3 +1,5 @@
+// This folder has a node's own files, for both roles. It may use what peer may use.
+//
 // The flock on <db>-tanist/ship.lock. Only the process that holds it serves the database, as engine
 // or replica. The kernel releases the lock when that process dies. The file contains the process's
 // pid, for display.

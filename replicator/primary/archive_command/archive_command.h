@@ -1,3 +1,6 @@
+// This folder gives closed segments to the operator's command. It may use log, shm, config, process
+// and peer.
+//
 // The archive: a command of the operator gets each closed segment of a primary's log, once and in
 // order. A segment is retried until the command takes it. This class decides which segment is next,
 // when to retry, what is given up and what is reported. Pure; archive_command_loop.h runs the

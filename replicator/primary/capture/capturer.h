@@ -1,3 +1,5 @@
+// This folder copies commits from SQLite's WAL to the log. It may use sqlite, log and shm.
+//
 // Capture: from SQLite's wal-index to the log. The wal-index header is the truth about commits, not
 // the bytes of the WAL. There is one Capturer per database, on the engine's capture thread. It owns
 // the log's writing end while it lives.

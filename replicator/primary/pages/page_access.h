@@ -1,3 +1,5 @@
+// This folder reads the database for a sync or a comparison. It may use what primary may use.
+//
 // Opens a primary's database to read its pages beside capture, and tells capture about it
 // (file_use.h). Only one thread uses an object.
 #pragma once

@@ -1,3 +1,5 @@
+// This folder is the protocol with one replica. It may use log and wire.
+//
 // One replica as the primary sees it: connect, hello, stream or sync, silence, reconnect. Pure:
 // step(event, now) -> actions; no clock, socket, thread or file.
 //

@@ -1,3 +1,5 @@
+// This folder is the protocol with the primary. It may use log and wire.
+//
 // The replica's side of a session: which primary is accepted, which record comes next, gaps,
 // repeats, acknowledgements and credit. Pure: step(event, now) -> actions.
 //

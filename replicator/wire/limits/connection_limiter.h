@@ -1,3 +1,5 @@
+// This folder bounds the connections and the memory of strangers. It may use base and os.
+//
 // The listening TCP socket of a secured endpoint. It limits connections so that strangers cannot
 // use up the process's descriptors: libzmq accepts every connection, and spins when no descriptor
 // is left. A connection that sends nothing is accepted only some seconds later (TCP_DEFER_ACCEPT).
