@@ -1,5 +1,6 @@
 #include "replicator/http/answers.h"
 
+#include "replicator/base/text/json_text.h"
 #include "replicator/config/settings.h"
 
 namespace tanist {
@@ -9,7 +10,6 @@ constexpr double kHeardLately = 5;  // seconds
 
 // CMake makes a string literal of page.html.
 constexpr const char* kPage =
-#include "replicator/base/text/json_text.h"
 #include "replicator/http/page.inc"
     ;
 
