@@ -93,6 +93,7 @@ Status ApplyLoop::compare_with_note(const Intent& last) {
     }
     if (!database) return std::move(database).error();
     if (!(*database)->switched_from().empty()) return begin_anew(kNotOurs);  // maybe a backup
+    const bool was_written = outside_.found_at_start(**database, last.done.position.lsn);
     const bool same_boot = last.boot == boot_id();
     const DatabaseNote note{
         .inode = last.inode,
@@ -100,6 +101,7 @@ Status ApplyLoop::compare_with_note(const Intent& last) {
         .at = (same_boot ? last.done : last.durable).position.lsn,
         .through = same_boot ? last.target.position.lsn : shared_.log->end().position.lsn};
     std::string happened = TANIST_TRY(why_not_ours(**database, *reader_, note));
+    if (happened.empty() && was_written) happened = kNotOurs;
     return happened.empty() ? ok_status() : begin_anew(happened);
 }
 
@@ -125,8 +127,8 @@ void ApplyLoop::maintain_database(bool idle) {
     const bool untouched =
         found && found->inode == database_.inode && found->modified_ns == database_.modified_ns;
     const Lsn at = applier_->applied().position.lsn;
-    Result<std::string> happened = std::string();
-    if (!untouched) {
+    Result<std::string> happened = std::string(outside_.take_truncation() ? kNotOurs : "");
+    if (!untouched && happened->empty()) {
         happened = why_not_ours(applier_->handle(), *reader_,
                                 {database_.inode, intent_written_ns(), at, at, kRecordsPerPoll});
     }
@@ -135,14 +137,33 @@ void ApplyLoop::maintain_database(bool idle) {
         wal_is_lost_ = wal_inodes(shared_.layout.db) != wal_inodes_;
         if (wal_is_lost_) happened = std::string("has lost its -wal or -shm");
     }
-    if (!happened.ok() || happened->empty()) return;
+    if (happened.ok() && !happened->empty()) give_up_database(*happened);
+}
+
+// A sync relies on the pages that it has found in place, so it begins again, too.
+void ApplyLoop::begin_turn() {
+    if (!applier_ || installed_ || !outside_.found(applier_->handle())) return;
+    if (stuck_ && !syncing_) return;
+    if (syncing_) sync_failed({Errc::busy, shared_.layout.db + " " + kNotOurs});
+    give_up_database(kNotOurs);
+}
+
+void ApplyLoop::end_turn() {
+    if (!applier_) return;
+    const bool follows = !syncing_ && !stuck_ && !shared_.promoted.load();
+    outside_.end_turn(applier_->handle(), retry_ || maintain_failed_,
+                      follows ? std::optional(applier_->applied().position.lsn) : std::nullopt);
+}
+
+void ApplyLoop::give_up_database(const std::string& happened) {
+    const bool exists = path_exists(shared_.layout.db);
     // The applier's connections may have the former file open.
     unpacker_.reset();
     applier_.reset();
-    if (!found) follow_file();
-    if (Status anew = begin_anew(*happened); !anew) {
+    if (!exists) follow_file();
+    if (Status anew = begin_anew(happened); !anew) {
         shared_.control.set_problem(anew.error().message);
-    } else if (found && !wal_is_lost_) {
+    } else if (exists && !wal_is_lost_) {
         static_cast<void>(open_applier());  // the sync replaces what cannot be opened
     }
     need_sync(not_ours_);
@@ -188,6 +209,7 @@ Status ApplyLoop::open_applier() {
     if (auto file = stat_path(shared_.layout.db)) database_ = *file;
     wal_inodes_ = wal_inodes(shared_.layout.db);
     if (file_.inode() != database_.inode) follow_file();
+    outside_.follow(file_);
     if (const std::optional<RecordHeader> last = applier_->waits_for()) {
         // If may_be_at() cannot exclude the record, the replay waits for the primary.
         Result<bool> there = may_be_at(applier_->handle(), *reader_, *last);
@@ -210,6 +232,7 @@ void ApplyLoop::stop() {
 void ApplyLoop::run() {
     give_way(shared_.gives_way);
     if (unpacker_) publish_applied();
+    end_turn();
     for (int quick_turns = 0;;) {
         const Nanos for_files = unpacker_ && !syncing_ ? unpacker_->until_due() : kIdle;
         const Nanos next =
@@ -219,6 +242,7 @@ void ApplyLoop::run() {
         std::deque<ApplyCommand> commands = shared_.to_apply.wait(retry_ ? kRetry : next);
         quick_turns = boot_now() - ready < kQuickTurn ? std::min(quick_turns + 1, kQuickTurns) : 0;
         if (commands.empty() && shared_.to_apply.closed()) break;
+        begin_turn();
         for (ApplyCommand& command : commands) std::visit([&](auto& c) { handle(c); }, command);
         if (syncing_)
             try_install();
@@ -229,6 +253,7 @@ void ApplyLoop::run() {
         maintain_former_readers();
         if (applier_ && !syncing_) maintain_database(idle);
         if (applier_ && !syncing_) maintain(idle);
+        end_turn();
         const bool nobody_waits = !syncing_ && boot_now() < shared_.net_polls_at.load();
         if (quick_turns == kQuickTurns && nobody_waits) {
             const uint64_t before = shared_.durable_lsn.load();
@@ -237,12 +262,13 @@ void ApplyLoop::run() {
         }
     }
     end_sync();
+    begin_turn();
     apply_what_is_due();
     unpacker_.reset();
-    if (applier_)
-        if (auto settled = applier_->settle(); !settled)
-            note(NoteLevel::warning, "the replica's stop is not durable",
-                 {{"reason", settled.error().message}});
+    const Status settled = applier_ ? applier_->settle() : ok_status();
+    if (settled) return end_turn();
+    note(NoteLevel::warning, "the replica's stop is not durable",
+         {{"reason", settled.error().message}});
 }
 
 void ApplyLoop::maintain(bool idle) {

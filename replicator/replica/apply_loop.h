@@ -10,6 +10,7 @@
 #include "replicator/group/unpacker.h"
 #include "replicator/process/progress.h"
 #include "replicator/replica/apply_delay.h"
+#include "replicator/replica/outside_writes.h"
 #include "replicator/replica/replica_state.h"
 #include "replicator/sqlite/shared_lock.h"
 #include "replicator/sync/sync_sink.h"
@@ -56,7 +57,10 @@ class ApplyLoop {
     void need_sync(const std::string& reason);
     Status open_applier();
     Status compare_with_note(const Intent& last);
+    void begin_turn();
+    void end_turn();
     void maintain_database(bool idle);
+    void give_up_database(const std::string& happened);
     void follow_file();
     void maintain_former_readers();
     int64_t intent_written_ns() const;
@@ -80,7 +84,8 @@ class ApplyLoop {
     std::array<uint64_t, 2> wal_inodes_{};  // of the applier's -wal and -shm
     bool wal_is_lost_ = false;              // they were removed, and no sync has begun since
     SharedLock file_;                       // of the applier; it shows readers, and is never taken
-    SharedLock former_file_;                // was replaced, and has readers
+    OutsideWrites outside_{shared_.control};
+    SharedLock former_file_;  // was replaced, and has readers
     Instant polled_at_;
     bool syncing_ = false;
     bool stuck_ = false;            // the net thread was told that a sync is needed

@@ -166,6 +166,13 @@ struct ControlArchive {
     std::atomic<uint8_t> failing[kArchiveTextBytes];
 };
 
+// A replica's database file as its daemon has left it. See replica/outside_writes.h.
+struct ControlReplicaFile {
+    std::atomic<int64_t> modified_ns;  // 0: unknown; set last
+    std::atomic<uint64_t> salts;       // of the WAL; 0: it is empty
+    std::atomic<uint64_t> lsn;
+};
+
 // A LateFiles, under a sequence word.
 struct ControlLateFiles {
     std::atomic<uint32_t> sequence;
@@ -350,6 +357,9 @@ struct ControlBlock {
 
     ControlArchive archive[2];  // by ArchiveKind
     ControlGroup group;
+    ControlReplicaFile replica_file;
+    // Engine: above 0 while it writes the WAL back. A last close then waits for the disk.
+    std::atomic<uint32_t> writes_back;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

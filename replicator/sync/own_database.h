@@ -17,11 +17,11 @@ namespace tanist {
 constexpr const char* kNotOurs = "was restored or written by another program";
 
 struct DatabaseNote {
-    uint64_t inode = 0;           // 0: unknown
-    int64_t written_ns = 0;       // time of the note, by the file clock; 0: unknown
-    Lsn at;                       // the database has everything up to here...
-    Lsn through;                  // ...and perhaps up to here
-    uint64_t records_max = 1000;  // of the log, compared with the database
+    uint64_t inode = 0;            // 0: unknown
+    int64_t written_ns = 0;        // time of the note, by the file clock; 0: unknown
+    Lsn at;                        // the database has everything up to here...
+    Lsn through;                   // ...and perhaps up to here
+    uint64_t records_max = 16000;  // of the log, compared with the database
 };
 
 // Returns what happened to the database, such as "was removed". "" if it is the database of the

@@ -415,3 +415,42 @@ TEST_CASE_FIXTURE(Restored,
     commit_by_log("other", "new");
     CHECK(saved() == "aside;");
 }
+
+// The log's last commits change nothing in sum, so no comparison with them shows the restore.
+struct WithUndoneCommits : Pair {
+    const std::string endpoint = replica_daemon.endpoint();
+
+    WithUndoneCommits() : Pair("CREATE TABLE t AS SELECT 'old' x; CREATE TABLE job AS SELECT 2 n") {
+        REQUIRE(equal_soon());
+        StockSqlite(replica).must("PRAGMA wal_checkpoint");
+        fs::copy_file(replica, dir.path("backup.db"));
+        StockSqlite app(primary);
+        app.must("PRAGMA synchronous=OFF; UPDATE t SET x = 'new'");
+        for (int i = 0; i < 17000; ++i) app.must("UPDATE job SET n = 5 - n");
+        REQUIRE(equal_soon());
+        REQUIRE(eventually([&] { return fs::file_size(replica + "-wal") == 0; }));
+    }
+    void restore() const { shell(dir, "dd conv=notrunc if=backup.db of=replica.db"); }
+};
+
+TEST_CASE_FIXTURE(WithUndoneCommits, "replica file: a restore shows whichever pages differ") {
+    SUBCASE("under the daemon") { restore(); }
+    SUBCASE("while the daemon is stopped") {
+        REQUIRE(replica_daemon.stop() == 0);
+        restore();
+        start_replica(endpoint);
+    }
+    CHECK(eventually([&] { return replica_daemon.says("was restored or written"); }));
+    CHECK(equal_soon());
+}
+
+TEST_CASE("replica file: another program's checkpoints cause no sync") {
+    WithBackup pair;
+    for (const std::string mode : {"PASSIVE", "RESTART", "TRUNCATE", "PASSIVE"}) {
+        pair.ask("UPDATE t SET x = random()");
+        REQUIRE(pair.equal_soon());
+        StockSqlite(pair.replica).ask("PRAGMA wal_checkpoint(" + mode + ")");
+    }
+    REQUIRE(pair.replica_daemon.stop() == 0);
+    CHECK_FALSE(pair.told("makes the replica anew"));
+}

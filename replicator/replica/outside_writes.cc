@@ -1,0 +1,60 @@
+#include "replicator/replica/outside_writes.h"
+
+namespace tanist {
+namespace {
+
+bool others_checkpoint(SqliteHandle& database) {
+    if (!database.lock(kLockCheckpoint, 1, true)) return true;
+    database.unlock(kLockCheckpoint, 1, true);
+    return false;
+}
+
+}  // namespace
+
+// A checkpoint changes the wal-index before it writes the file, so the file is read first.
+std::optional<OutsideWrites::Seen> OutsideWrites::see(SqliteHandle& database) {
+    const Result<FileStat> file = stat_path(database.path());
+    const auto header = database.header();
+    const Result<WalCheckpointInfo> info = database.checkpoint_info();
+    if (!file || !header || !*header || !info) return std::nullopt;
+    const WalIndexHeader& wal = **header;
+    return Seen{*file, uint64_t{wal.salt.salt1} << 32 | wal.salt.salt2, wal.max_frame,
+                info->backfilled, info->backfill_attempted};
+}
+
+// If the WAL that was left is gone, a reader's last close has written it into the file.
+bool OutsideWrites::found_at_start(SqliteHandle& database, Lsn at) {
+    ControlReplicaFile& kept = control_->replica_file;
+    const int64_t modified_ns = kept.modified_ns.exchange(0);
+    const std::optional<Seen> now = see(database);
+    if (modified_ns == 0 || kept.lsn != at.value || !now) return false;
+    return now->file.modified_ns != modified_ns && (kept.salts == 0 || kept.salts == now->salts);
+}
+
+void OutsideWrites::follow(const SharedLock& file) {
+    seen_.reset();
+    overwrites_.follow(file);
+}
+
+bool OutsideWrites::found(SqliteHandle& database) {
+    control_->replica_file.modified_ns.store(0);
+    const std::optional<Seen> before = std::exchange(seen_, see(database));
+    if (!before || !seen_ || before->file.inode != seen_->file.inode) return false;
+    if (before->file.modified_ns == seen_->file.modified_ns) return false;
+    // Another program's checkpoint may have begun before, and may end just now.
+    if (others_checkpoint(database)) return false;
+    const std::optional<Seen> after = see(database);
+    return after && after->checkpoint() == before->checkpoint();
+}
+
+void OutsideWrites::end_turn(SqliteHandle& database, bool may_have_written, std::optional<Lsn> at) {
+    const std::optional<Seen> now = see(database);
+    if (!now || !seen_ || may_have_written || now->checkpoint() != seen_->checkpoint()) seen_ = now;
+    if (!now || !at) return;
+    ControlReplicaFile& kept = control_->replica_file;
+    kept.lsn.store(at->value);
+    kept.salts.store(now->frames == 0 ? 0 : now->salts);
+    kept.modified_ns.store(seen_->file.modified_ns);
+}
+
+}  // namespace tanist
