@@ -27,6 +27,7 @@ constexpr int64_t kEngineCheckEveryNs = 100'000'000;
 constexpr int64_t kEngineStartsWithinNs = 1'000'000'000;
 constexpr Nanos kAttachPatience = std::chrono::seconds(2);
 constexpr Nanos kClosePatience = std::chrono::seconds(1);
+constexpr Nanos kDiskPatience = std::chrono::seconds(30);
 constexpr Nanos kWakeAgain = std::chrono::milliseconds(20);
 
 // Runs a statement. SQLite then locks the database, which turns it to WAL mode, and opens the WAL,
@@ -103,12 +104,19 @@ bool has_fresh_beat(const Control& control) {
     return beat_ns != 0 && boot_now().ns - beat_ns < kBeatFreshNs;
 }
 
-void await_last_close(Control& control, uint32_t mine, Nanos patience) {
-    const Instant give_up = boot_now() + patience;
-    while (true) {
+// Time in which the engine waits for its disk does not count, because SQLite would wait, too.
+// False: the engine has ended without an answer.
+bool await_last_close(const Layout& layout, Control& control, uint32_t mine, Nanos patience) {
+    const Instant latest = boot_now() + kDiskPatience;
+    for (Instant give_up = boot_now() + patience;;) {
         const uint32_t done = control->last_closes_done.load(std::memory_order_seq_cst);
+        if (control->writes_back.load() != 0 && engine_sign(*control) != EngineSign::gone)
+            give_up = std::min(latest, boot_now() + patience);
         const Nanos left = give_up - boot_now();
-        if (static_cast<int32_t>(done - mine) >= 0 || left.count() <= 0) return;
+        if (static_cast<int32_t>(done - mine) >= 0 || left.count() <= 0) return true;
+        if (static_cast<Role>(control->role.load()) == Role::replica) return true;
+        if (!engine_is_in_line(layout.ship_lock()) && !engine_lives(layout.ship_lock()))
+            return false;
         control.wake_engine(true);
         futex_wait(&control->last_closes_done, done, std::min(left, kWakeAgain));
     }
@@ -344,7 +352,7 @@ void DatabaseFile::wait_for_file_check(bool is_in_wal_mode) {
         shared->engine_state.load() == static_cast<uint32_t>(EngineState::running) &&
         engine_sign(*shared) != EngineSign::gone && has_fresh_beat(shared);
     if (is_due && is_running)
-        await_last_close(shared, shared->last_closes.fetch_add(1) + 1, kAttachPatience);
+        await_last_close(layout, shared, shared->last_closes.fetch_add(1) + 1, kAttachPatience);
 }
 
 PackQuestion DatabaseFile::ask_packer(bool release) const {
@@ -366,13 +374,21 @@ void DatabaseFile::has_closed(const char* vfs_beneath) {
     if (in_group()) return wait_for_packer(true);
     // A child of fork() that closes an inherited connection shares the lock that marks its parent
     // as present.
-    if (!active || !control || role() != Role::primary || own_process() != opened_by) return;
-    if (!control.nobody_present()) return;
+    if (!active || !control || own_process() != opened_by) return;
+    // A change of role passes through `fenced`, and keeps the database open meanwhile.
+    const bool is_fenced = role() == Role::fenced && engine_sign(*control) != EngineSign::at_work;
+    if ((role() != Role::primary && !is_fenced) || !control.nobody_present()) return;
     const uint32_t mine = control->last_closes.fetch_add(1, std::memory_order_seq_cst) + 1;
+    const ActingAsOwner owner(layout.db);
+    const bool needs_service = elects || is_fenced;
     engine_started_ns = {};  // there is no later chance to start one
-    if (ensure_engine()) return await_last_close(control, mine, kClosePatience);
-    // With a gap, a voter would have to save the whole database after a failover.
-    if (!elects) remove_wal(*this, vfs_beneath);
+    if ((needs_service || ensure_engine()) &&
+        await_last_close(layout, control, mine, kClosePatience))
+        return;
+    const Result<FileStat> left = stat_path(opened_as + "-wal");
+    if (!left || left->bytes == 0 || (needs_service && run_last_close(layout, kDiskPatience)))
+        return;
+    remove_wal(*this, vfs_beneath);
 }
 
 // The control block names the file that the engine finds at the path. The file system is asked only

@@ -35,6 +35,10 @@ class StartingDaemon {
 // `own_archive`: see DatabaseFile.
 Status start_engine(const Layout& layout, ShipHost ship, const std::string& own_archive);
 
+// Lets tanistd capture and remove the WAL (primary/last_close.h), and waits for at most `patience`.
+// False: it could not be started.
+bool run_last_close(const Layout& layout, Nanos patience);
+
 // True in a child of fork() whose parent's engine thread had a database open then.
 bool has_inherited_engine();
 

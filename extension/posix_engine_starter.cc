@@ -20,6 +20,7 @@
 #include "extension/engine_starter.h"
 #include "extension/host.h"
 #include "replicator/config/commit_settings.h"
+#include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 #include "replicator/shm/control_block.h"
@@ -261,6 +262,17 @@ Status start_engine(const Layout& layout, ShipHost ship, const std::string& own_
     auto started = start_daemon(layout, own_archive);
     if (started.ok() || ship == ShipHost::daemon) return started;
     return start_thread(layout).ok() ? ok_status() : started;
+}
+
+bool run_last_close(const Layout& layout, Nanos patience) {
+    const Result<File> log = File::open(layout.engine_log(), File::Mode::append);
+    const auto output = spawn_tanistd({"--last-close", "--db", layout.db}, log ? log->fd() : -1);
+    if (!output) return false;
+    const OwnedFd closed_at_exit(*output);
+    std::vector<Readable> ended{{*output}};
+    for (const Instant give_up = boot_now() + patience; !ended[0].is && boot_now() < give_up;)
+        wait_readable(ended, give_up - boot_now());
+    return true;
 }
 
 bool has_inherited_engine() {

@@ -87,10 +87,11 @@ void remove_wal(DatabaseFile& file, const char* vfs_beneath) {
     // The WAL must not be written into a file that has taken the database's place.
     if (!found || found->inode != file.inode || path_exists(file.layout.changed())) return;
     const bool is_compared = static_cast<Role>(file.control->role.load()) != Role::unknown;
-    if (!file.writable || (!is_compared && path_exists(file.layout.waited()))) return;
+    if (!file.writable || (!is_compared && (file.elects || path_exists(file.layout.waited()))))
+        return;
     OwnConnection own(file.opened_as, vfs_beneath);
-    // The empty transaction takes a lock that keeps other connections out until the close.
-    own.mode("PRAGMA synchronous=FULL; PRAGMA locking_mode=EXCLUSIVE; BEGIN IMMEDIATE; COMMIT");
+    // The first read takes a lock that keeps other connections out until the close.
+    own.mode("PRAGMA locking_mode=EXCLUSIVE; PRAGMA schema_version; PRAGMA synchronous=FULL");
     const std::string answer = own.mode("PRAGMA wal_checkpoint");
     if ((own.rc & 0xff) == SQLITE_BUSY) return;  // the other connection closes last
     Status done = answer == "0" ? remove_path(file.layout.waited()) : Error{Errc::io, answer};

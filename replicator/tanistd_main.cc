@@ -119,6 +119,7 @@ struct Arguments {
     std::vector<std::string> replicas;
     std::array<std::string, kSettingOptions.size()> settings;
     std::string restore_only;  // "any" or "path": see restore_missing()
+    bool last_close = false;
     bool engine = false;
     bool detached = false;
     bool replace = false;
@@ -148,6 +149,7 @@ void define_options(CLI::App& app, Arguments& arguments) {
                  "as the extension starts it: in the background, until nobody needs it");
     app.add_flag("--detached", arguments.detached, "the caller has put it in the background")
         ->group("");
+    app.add_flag("--last-close", arguments.last_close, "for the extension")->group("");
     app.add_option("--restore-only", arguments.restore_only, "for the extension")->group("");
     for (size_t i = 0; i < kSettingOptions.size(); ++i) {
         app.add_option(option_name(kSettingOptions[i].setting), arguments.settings[i],
@@ -377,15 +379,6 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
     return start_when_disk_allows(linked_sqlite(), options, false, stop_fd);
 }
 
-int end_without_engine(const Layout& layout, const Settings& settings) {
-    if (!has_voters(layout) || layout.is_group()) return kExitDone;
-    if (const Status closed = finish_last_close(linked_sqlite(), layout, settings); !closed) {
-        note(NoteLevel::warning, "the WAL stays; start tanistd before you copy or restore the file",
-             {{"database", layout.db}, {"reason", closed.error().message}});
-    }
-    return kExitDone;
-}
-
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
                int stop_fd, std::optional<WaiterLock> place) {
     // A replica takes the patterns of its primary.
@@ -402,10 +395,8 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
     Result<std::unique_ptr<Node>> node = arguments.engine ? start_in_turn(layout, options, stop_fd)
                                                           : start_service(layout, options, stop_fd);
     if (!node) return fail(node.error());
-    // A program that closes from now on finds nobody in line, and starts another process.
+    if (*node == nullptr) return kExitDone;
     place.reset();
-    if (*node == nullptr)
-        return arguments.engine ? end_without_engine(layout, settings) : kExitDone;
     Result<std::unique_ptr<HttpServer>> http = serve_http(layout, settings);
     if (!http) return fail(http.error());
     const std::string endpoints = plain_text((*node)->endpoints());
@@ -514,6 +505,12 @@ Result<int> serve(Arguments& arguments) {
     if (const Status good = check_authority(settings->failover); !good)
         return fail(good.error(), kExitUsage);
     set_note_level(settings->log_level);
+    if (arguments.last_close) {
+        Status closed = finish_last_close(linked_sqlite(), layout, *settings);
+        if (closed) return kExitDone;
+        return std::move(closed).error().in(
+            "the WAL stays; start tanistd before you copy or restore the file");
+    }
     if (!arguments.restore_only.empty()) {
         return restore_for_extension(layout, *settings, arguments.restore_only == "path");
     }

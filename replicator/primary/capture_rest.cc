@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "replicator/os/notes.h"
+#include "replicator/primary/capture/engine_writes.h"
 #include "replicator/primary/capture_loop.h"
 #include "replicator/sqlite/foreign_writers.h"
 
@@ -156,6 +157,7 @@ void CaptureLoop::publish_attached() {
 
 // Unknown: for example, another thread here reads the database, or a program has just opened it.
 CaptureLoop::Use CaptureLoop::release(bool program_closes) {
+    const EngineWritesBack told(control_);
     const FileChange change = capturer_->check_file(program_closes);
     if (change == FileChange::restored) return drop_wal();
     auto stop = capturer_->close_cleanly(program_closes);

@@ -150,6 +150,7 @@ Status Engine::State::open() {
     control->engine_pid.store(static_cast<uint32_t>(process_id()));
     control->engine_beat_ns.store(boot_now().ns);
     control->engine_writes.store(0);
+    control->writes_back.store(0);
     control->hears_wake_pipe.store(0);
     auto log_wanted = TANIST_TRY(log_options(layout, options.settings));
     log_wanted.sync_later = true;

@@ -1,6 +1,7 @@
-// The last close of a voter's database whose tanistd was killed. The extension cannot start an
-// engine there, because a voter needs its address. But the WAL must go, as with plain SQLite, and
-// its commits must reach the log first: after a failover they are compared with the new primary's.
+// The last close of a database whose tanistd was killed, on a node where the extension starts no
+// engine: a voter needs its address, and a fenced node waits for an operator. But the WAL must go,
+// as with plain SQLite. Its commits must reach the log first, because they are compared with those
+// of the next primary.
 #pragma once
 
 #include "replicator/config/settings.h"
@@ -9,7 +10,7 @@
 
 namespace tanist {
 
-// If a program waits in its last close and no daemon runs, captures the WAL and writes it back.
+// If no daemon runs, captures the WAL and writes it back.
 // Ships nothing, and changes neither role nor lease. refused: the WAL stays for the next tanistd.
 Status finish_last_close(const SqliteApi& api, const Layout& layout, const Settings& settings);
 

@@ -271,6 +271,7 @@ Result<bool> Capturer::State::write_back(uint32_t target) {
     const uint32_t before = read_checkpoint_info(index).backfilled;
     if (before >= target) return true;
     if (check_file(true) == FileChange::restored) return false;
+    const EngineWritesBack told(control);
     const Instant begun = boot_now();
     Result<SqliteHandle::Checkpointed> done = checkpoints.checkpoint_passive();
     if (!done && done.error().code != Errc::busy) return std::move(done).error();

@@ -1,5 +1,5 @@
 // Says in the control block, for the length of a scope, that the engine holds SQLite's WRITE lock
-// for a moment (ControlBlock::engine_writes).
+// for a moment (ControlBlock::engine_writes), or that it writes the WAL back.
 #pragma once
 
 #include "replicator/os/event.h"
@@ -21,6 +21,18 @@ class EngineWrites {
 
   private:
     Control& control_;
+};
+
+// While it lives, a program's last close waits for the disk instead of giving up.
+class EngineWritesBack {
+  public:
+    explicit EngineWritesBack(Control& control) : count_(control->writes_back) { ++count_; }
+    ~EngineWritesBack() { --count_; }
+    EngineWritesBack(const EngineWritesBack&) = delete;
+    EngineWritesBack& operator=(const EngineWritesBack&) = delete;
+
+  private:
+    std::atomic<uint32_t>& count_;
 };
 
 }  // namespace tanist
