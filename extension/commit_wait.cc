@@ -18,7 +18,7 @@ namespace tanist {
 namespace {
 
 // How often a waiter checks that the engine runs: no other process would restart it.
-constexpr Nanos kLookAfterEngine = 100ms;
+constexpr Nanos kEnginePoll = 100ms;
 constexpr Nanos kAbortPatience = 2s;
 
 constexpr Nanos kCompareWithin = 1s;  // for a connection without a busy timeout
@@ -68,7 +68,7 @@ bool engine_has_compared(DatabaseFile& file) {
             return false;
         }
         const uint32_t tick = file.control->captured_tick.load(std::memory_order_seq_cst);
-        file.control.wait_captured(tick, std::min(left, kLookAfterEngine));
+        file.control.wait_captured(tick, std::min(left, kEnginePoll));
     }
     file.last_error = before;
     return true;
@@ -396,7 +396,7 @@ bool CommitWait::settle_slot(DatabaseFile& file, Instant deadline) {
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) return false;
         file.call_engine();
-        futex_wait(&slot.word, word, std::min(left, kLookAfterEngine));
+        futex_wait(&slot.word, word, std::min(left, kEnginePoll));
         file.engine_after_commit(true);
     }
 }
@@ -431,7 +431,7 @@ CommitWait::End CommitWait::await_grant(DatabaseFile& file, Instant deadline) {
             degrade(file);
             return End::unconfirmed;
         }
-        control.wait_acks(tick, std::min(left, kLookAfterEngine), rule.level == AckLevel::durable);
+        control.wait_acks(tick, std::min(left, kEnginePoll), rule.level == AckLevel::durable);
         file.engine_after_commit(true);
     }
 }
@@ -452,7 +452,7 @@ bool CommitWait::await_abort(DatabaseFile& file) {
         if (control->durable_lsn.load(std::memory_order_acquire) >= aborted) return true;
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) return false;
-        control.wait_acks(tick, std::min(left, kLookAfterEngine), true);
+        control.wait_acks(tick, std::min(left, kEnginePoll), true);
         file.engine_after_commit(true);
     }
 }
@@ -550,7 +550,7 @@ bool CommitWait::await_rule(DatabaseFile& file) {
         }
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) break;
-        control.wait_acks(tick, std::min(left, kLookAfterEngine),
+        control.wait_acks(tick, std::min(left, kEnginePoll),
                           policy_.rule.level == AckLevel::durable);
         file.engine_after_commit(true);
     }

@@ -178,7 +178,7 @@ Status refuse_directory_left_behind(const Layout& layout) {
 
 }  // namespace
 
-void note_given_name(const char* name) { std::snprintf(last_given_name, PATH_MAX, "%s", name); }
+void record_given_name(const char* name) { std::snprintf(last_given_name, PATH_MAX, "%s", name); }
 
 void log_line(DatabaseFile& file, const std::string& sentence) {
     sqlite3_log(SQLITE_NOTICE, "tanist: %s", sentence.c_str());

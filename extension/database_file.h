@@ -140,7 +140,7 @@ struct DatabaseFile {
 using UriSource = std::function<std::optional<std::string>(const std::string& name)>;
 
 // Call with a name as the program gave it, before find_database() on the same thread.
-void note_given_name(const char* name);
+void record_given_name(const char* name);
 
 // The database at `path`, if it has a node file or replicas are given. Null: pass through. Errors:
 // a setting is wrong, or this process cannot read or trust the files.

@@ -26,7 +26,7 @@ constexpr int kCommittedUnconfirmed = SQLITE_IOERR | (85 << 8);  // committed he
 constexpr int kRuleImpossible = SQLITE_READONLY | (86 << 8);
 
 // The sink for notes: sqlite3_log, because the application's stderr is not ours.
-void note_to_sqlite(NoteLevel level, const std::string& line);
+void log_to_sqlite(NoteLevel level, const std::string& line);
 
 // The sink for the notes of an engine in this process. A program with one thread may have a log
 // callback that no other thread may call, so the notes wait for deliver_notes(). Any thread.

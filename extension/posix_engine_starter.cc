@@ -301,7 +301,7 @@ Result<bool> run_restore(const Layout& layout, const Settings& settings,
         if (c != '\n') {
             line += c;
         } else {
-            note_to_sqlite(NoteLevel::warning, std::exchange(line, ""));
+            log_to_sqlite(NoteLevel::warning, std::exchange(line, ""));
         }
     }
     ::close(*output);

@@ -145,7 +145,7 @@ int file_truncate(sqlite3_file* file, sqlite3_int64 bytes) noexcept {
 }
 
 // Called before and after the checkpoint of a last close.
-void let_packer_look(DatabaseFile& db, bool after) noexcept {
+void await_packer(DatabaseFile& db, bool after) noexcept {
     if (!db.in_group() || db.lock_level != SQLITE_LOCK_EXCLUSIVE || !db.gate.region()) return;
     guarded(SQLITE_OK, [&] {
         db.wait_for_packer(after);
@@ -173,7 +173,7 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     last_locked() = db.self;
     const int rc = real_of(file)->pMethods->xLock(real_of(file), level);
     if (rc == SQLITE_OK) db.lock_level = level;
-    let_packer_look(db, false);
+    await_packer(db, false);
     return rc;
 }
 int file_unlock(sqlite3_file* file, int level) noexcept {
@@ -248,7 +248,7 @@ int file_shm_lock(sqlite3_file* file, int first, int count, int flags) noexcept 
 }
 int file_shm_unmap(sqlite3_file* file, int remove) noexcept {
     DatabaseFile& db = database(file);
-    let_packer_look(db, true);
+    await_packer(db, true);
     if (db.in_group()) db.journal = Journal::barred;
     db.gate.set_region(nullptr);
     return real_of(file)->pMethods->xShmUnmap(real_of(file), remove);
@@ -504,7 +504,7 @@ struct PassToRoot<kMethod> {
 
 int vfs_full_pathname(sqlite3_vfs*, const char* name, int bytes, char* out) noexcept {
     return guarded(SQLITE_CANTOPEN, [&] {
-        note_given_name(name);
+        record_given_name(name);
         return root_vfs()->xFullPathname(root_vfs(), name, bytes, out);
     });
 }

@@ -45,10 +45,10 @@ constexpr int64_t kEngineWritesPatienceNs = 100'000'000;
 // While the WAL is too long: the longest pause after a commit, and how long commits pause in a row.
 constexpr int64_t kLongWalPauseNs = 5'000'000;
 constexpr int64_t kLongWalPatienceNs = 1'000'000'000;
-constexpr int64_t kLongWalLookNs = 200'000;
+constexpr int64_t kLongWalPollNs = 200'000;
 constexpr int64_t kLeasePatienceNs = 100'000'000;
-constexpr int64_t kLeaseLookNs = 1'000'000;
-constexpr int64_t kLogSyncLookNs = 20'000'000;
+constexpr int64_t kLeasePollNs = 1'000'000;
+constexpr int64_t kLogSyncPollNs = 20'000'000;
 constexpr int64_t kRefusalHoldsNs = 5'000'000;
 constexpr int64_t kRefusalHoldsLongestNs = 1'000'000'000;  // if the engine does not answer
 // With fewer frames to write back, a checkpoint without a restart is not worth its two fsyncs.
@@ -105,9 +105,9 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
         return rc;
     }
     (exclusive ? exclusive_ : shared_) &= ~slots;
-    if (exclusive && first == kLockWrite) return give_write(file, real);
+    if (exclusive && first == kLockWrite) return unlock_write(file, real);
     if (exclusive && first == kFirstRestartSlot && count == kRestartSlots) {
-        return give_restart(file, real);
+        return unlock_restart(file, real);
     }
     const int given = real_lock(real, first, count, flags);
     if (reads) turn_.has_read(file.control->turn);
@@ -118,10 +118,10 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
 // Holds the turn until the present writer has ended, so that its next transaction comes after ours.
 void WalGate::wait_for_writer(DatabaseFile& file, sqlite3_file* real) {
     constexpr Nanos kPatience = std::chrono::milliseconds(20);
-    constexpr Nanos kLookEvery = std::chrono::microseconds(30);
+    constexpr Nanos kPollEvery = std::chrono::microseconds(30);
     if (exclusive_ != 0) return;
     for (const Instant give_up = boot_now() + kPatience; boot_now() < give_up;
-         pause_for(kLookEvery)) {
+         pause_for(kPollEvery)) {
         turn_.insist(file.control->turn);
         if (!turn_.is_ours() ||
             real_lock(real, kLockWrite, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE) != SQLITE_OK)
@@ -148,7 +148,7 @@ void WalGate::let_engine_catch_up(const DatabaseFile& file) {
     while (is_long()) {
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) return;
-        pause_for(std::min(left, Nanos(kLongWalLookNs)));
+        pause_for(std::min(left, Nanos(kLongWalPollNs)));
     }
 }
 
@@ -227,7 +227,7 @@ int WalGate::ask_lease(DatabaseFile& file) const {
     while (lease == LeaseGate::wait) {
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) return SQLITE_BUSY;
-        pause_for(std::min(left, Nanos(kLeaseLookNs)));
+        pause_for(std::min(left, Nanos(kLeasePollNs)));
         if (!file.role_allows_write()) return kReadOnlyHere;
         lease = file.lease();
     }
@@ -251,7 +251,7 @@ int WalGate::wait_for_engine(DatabaseFile& file, sqlite3_file* real) {
 }
 
 // SQLite holds WRITE until the real unlock, so nobody else can change iChange before that.
-int WalGate::give_write(DatabaseFile& file, sqlite3_file* real) {
+int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
     const WalMoment now = moment();
     const bool committed = now.change != at_lock_.change;
     const bool begun = now.salt1 != at_lock_.salt1 || now.salt2 != at_lock_.salt2;
@@ -400,7 +400,7 @@ bool WalGate::log_is_durable(DatabaseFile& file) {
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) return false;
         if (!control.wake_engine(true)) file.ensure_engine();
-        control.wait_acks(tick, std::min(left, Nanos(kLogSyncLookNs)), true);
+        control.wait_acks(tick, std::min(left, Nanos(kLogSyncPollNs)), true);
     }
 }
 
@@ -501,7 +501,7 @@ void WalGate::wal_begins(DatabaseFile& file, const void* header) const {
 }
 
 // Requires: WRITE, so the wal-index still describes the WAL that was restarted.
-int WalGate::give_restart(DatabaseFile& file, sqlite3_file* real) {
+int WalGate::unlock_restart(DatabaseFile& file, sqlite3_file* real) {
     const WalMoment now = moment();
     if (now.salt1 != at_lock_.salt1 || now.salt2 != at_lock_.salt2) {
         record_begun(file, now.salt1, now.salt2);

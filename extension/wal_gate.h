@@ -45,11 +45,11 @@ class WalGate {
     void wait_for_writer(DatabaseFile& file, sqlite3_file* real);
     int wait_for_engine(DatabaseFile& file, sqlite3_file* real);
     int ask_lease(DatabaseFile& file) const;
-    int give_write(DatabaseFile& file, sqlite3_file* real);
+    int unlock_write(DatabaseFile& file, sqlite3_file* real);
     WalMoment moment() const;
     int take_checkpoint(DatabaseFile& file, sqlite3_file* real);
     int take_restart(DatabaseFile& file, sqlite3_file* real);
-    int give_restart(DatabaseFile& file, sqlite3_file* real);
+    int unlock_restart(DatabaseFile& file, sqlite3_file* real);
     void record_begun(DatabaseFile& file, uint32_t salt1, uint32_t salt2) const;
     int lock_for_restart(DatabaseFile& file, sqlite3_file* real);
     int lock_beside_pin(sqlite3_file* real);

@@ -86,7 +86,7 @@ std::atomic<uint32_t> notes_queued{0};
 
 }  // namespace
 
-void note_to_sqlite(NoteLevel level, const std::string& line) {
+void log_to_sqlite(NoteLevel level, const std::string& line) {
     const int code = level == NoteLevel::info ? SQLITE_NOTICE : SQLITE_WARNING;
     sqlite3_log(code, "tanist: %s", line.c_str());
 }
@@ -101,7 +101,7 @@ void deliver_notes() {
         std::atomic<QueuedNote*>& slot = queued_notes[(oldest + i) % kQueuedNotesMax];
         if (slot.load() == nullptr) continue;
         if (const std::unique_ptr<QueuedNote> next{slot.exchange(nullptr)})
-            note_to_sqlite(next->first, next->second);
+            log_to_sqlite(next->first, next->second);
     }
 }
 
@@ -110,7 +110,7 @@ int start_in_process(const sqlite3_api_routines* api) {
     static std::once_flag first;
     std::call_once(first, [&] {
         sqlite3_api = api;
-        set_note_sink(note_to_sqlite);
+        set_note_sink(log_to_sqlite);
     });
     if (sqlite3_api != api) return SQLITE_MISUSE;
     const int rc = register_vfs();

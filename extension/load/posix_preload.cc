@@ -34,7 +34,7 @@ int take_api(sqlite3*, char**, const sqlite3_api_routines* api) noexcept {
 // Later requests may come from a holder of that mutex, so only the first one may register.
 // start_in_process() first runs the initialisation to its end; the outer sqlite3_initialize then
 // finds it done.
-sqlite3_mutex* allocate_mutex_and_look(int id) noexcept {
+sqlite3_mutex* allocate_mutex_and_start(int id) noexcept {
     if (id == SQLITE_MUTEX_STATIC_MASTER && !looked.exchange(true)) {
         try {
             start_in_process(host_api);
@@ -118,7 +118,7 @@ void preload() {
     if (methods.xMutexAlloc == nullptr) return;
     allocate_mutex = methods.xMutexAlloc;
     end_mutexes = methods.xMutexEnd;
-    methods.xMutexAlloc = allocate_mutex_and_look;
+    methods.xMutexAlloc = allocate_mutex_and_start;
     methods.xMutexEnd = end_mutexes_and_forget;
     host.config(SQLITE_CONFIG_MUTEX, &methods);
 }

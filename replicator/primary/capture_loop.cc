@@ -18,13 +18,13 @@ constexpr Nanos kPollLongest = 4ms;
 constexpr Nanos kBusyCommitEvery = 600us;
 // How many looks in a row must find nothing before the thread sleeps. While programs notify, the
 // ship thread captures, and one look is enough.
-constexpr int kQuietLooks = 3;
+constexpr int kQuietPolls = 3;
 constexpr Nanos kSleepLongest = 1s;       // the engine's heartbeat
 constexpr Nanos kPollBeforeRest = 100ms;  // while nobody uses the database
 constexpr Nanos kSleepInTrouble = 50ms;
 // A file watch fires when frames are written. The commit is visible only after its writer's fsync,
 // which no watch reports. So look again after this share of the time since the first sight.
-constexpr Nanos kBegunLook = 200us;
+constexpr Nanos kBegunPoll = 200us;
 constexpr int kBegunShare = 32;
 // Other programs' checkpoints may wait for the engine without writing, so no watch reports them.
 // Without a watch (no inotify instance is left), commits are not reported either. So the thread
@@ -111,7 +111,7 @@ void CaptureLoop::stop() {
     stopping_.store(true);
     wake();
     thread_.join();
-    const std::lock_guard lock(looking_);
+    const std::lock_guard lock(poll_mutex_);
     attached_.notify_all();
     // A program may have opened and closed the database just now.
     if (!capturer_ && is_wanted()) {
@@ -119,7 +119,7 @@ void CaptureLoop::stop() {
         if (!attached) detach();
     }
     if (!capturer_) return;
-    while (look()) {
+    while (poll()) {
     }
     const bool in_use = is_in_use();
     if (capturer_->check_file(in_use) == FileChange::restored && !in_use) drop_wal();
@@ -180,10 +180,10 @@ void CaptureLoop::capture_once() {
     uint64_t barriers = barriers_asked_.load();
     bool captured;
     {
-        const std::lock_guard lock(looking_);
+        const std::lock_guard lock(poll_mutex_);
         leave_stale_wal();
         if (!capturer_) return;
-        captured = look_and_tell();
+        captured = poll_and_notify();
         bool passed = problem_.empty() && view_.barriers_done.load() != barriers;
         if (passed) view_.barriers_done.store(barriers);
         if (passed) log_grew_();
@@ -194,7 +194,7 @@ void CaptureLoop::capture_once() {
     if (barriers_asked_.load() == barriers && !at_rest_.load()) rest(captured);
 }
 
-// Requires: looking_.
+// Requires: poll_mutex_.
 void CaptureLoop::mark_epoch() {
     auto appended = capturer_->append_epoch_record();
     if (!appended || !*appended) return;
@@ -204,17 +204,17 @@ void CaptureLoop::mark_epoch() {
 }
 
 // Announces new records first, so that replicas sync their logs while this node syncs its own.
-bool CaptureLoop::look_and_tell() {
-    const bool captured = note_and_look();
+bool CaptureLoop::poll_and_notify() {
+    const bool captured = poll_with_sync_count();
     if (captured) log_grew_();
     sync_as_asked();
     return captured;
 }
 
 // If a sync was asked for before the look, its commit is in the log after the look.
-bool CaptureLoop::note_and_look() {
+bool CaptureLoop::poll_with_sync_count() {
     syncs_asked_ = control_->local_sync_asked.load(std::memory_order_seq_cst);
-    return look();
+    return poll();
 }
 
 // After a power cut the database is found in the log by its WAL's salt (local_log.h). So at least
@@ -228,17 +228,17 @@ void CaptureLoop::sync_as_asked(bool here) {
     synced_wal_ = wal;
 }
 
-void CaptureLoop::look_here() {
+void CaptureLoop::poll_here() {
     notified_ns_.store(boot_now().ns, std::memory_order_relaxed);
-    const std::unique_lock lock(looking_, std::try_to_lock);
+    const std::unique_lock lock(poll_mutex_, std::try_to_lock);
     if (!lock.owns_lock())
         wake();
     else if (capturer_)
-        note_and_look();
+        poll_with_sync_count();
 }
 
 void CaptureLoop::sync_from_here() {
-    const std::unique_lock lock(looking_, std::try_to_lock);
+    const std::unique_lock lock(poll_mutex_, std::try_to_lock);
     if (!lock.owns_lock())
         wake();
     else if (capturer_)
@@ -247,23 +247,23 @@ void CaptureLoop::sync_from_here() {
 
 void CaptureLoop::keep_open(bool keeps) {
     keeps_open_.store(keeps);
-    const std::lock_guard lock(looking_);
+    const std::lock_guard lock(poll_mutex_);
     // If this fails, settle_under_write_lock() says why.
     if (keeps && !capturer_ && !attach({.busy_timeout_ms = 5000})) detach();
 }
 
 std::optional<Lsn> CaptureLoop::capture_now() {
-    const std::lock_guard lock(looking_);
+    const std::lock_guard lock(poll_mutex_);
     // A restart of the WAL during the first look needs a second one.
     for (int looks = 0; looks < 2 && capturer_ && !view_.lost_sync.load(); ++looks) {
-        look_and_tell();
+        poll_and_notify();
         if (capturer_->took_all()) return capturer_->committed();
     }
     return {};
 }
 
 Status CaptureLoop::settle_under_write_lock() {
-    const std::lock_guard lock(looking_);
+    const std::lock_guard lock(poll_mutex_);
     if (Status attached = capturer_ ? ok_status() : attach({.busy_timeout_ms = 5000}); !attached) {
         detach();
         return attached;
@@ -329,13 +329,13 @@ void CaptureLoop::adapt_poll_interval(uint64_t commits) {
     const Instant now = boot_now();
     const Nanos since =
         now - Instant{view_.last_commit_ns.exchange(now.ns, std::memory_order_relaxed)};
-    commits_are_rare_ = commits == 1 && since > kQuietLooks * kBusyCommitEvery;
+    commits_are_rare_ = commits == 1 && since > kQuietPolls * kBusyCommitEvery;
     const bool is_busy = since < static_cast<int64_t>(commits) * kBusyCommitEvery;
     poll_interval_ = is_busy ? std::min(kPollLongest, poll_interval_ * 5 / 4)
                              : std::max(kPollShortest, poll_interval_ / 2);
 }
 
-bool CaptureLoop::look() {
+bool CaptureLoop::poll() {
     if (capturer_->compares_file() && is_in_use()) capturer_->record_use();
     Lsn before = capturer_->captured();
     Lsn committed = capturer_->committed();
@@ -385,18 +385,18 @@ void CaptureLoop::set_failing() {
 }
 
 void CaptureLoop::rest(bool captured) {
-    quiet_looks_ = captured ? 0 : quiet_looks_ + 1;
+    quiet_polls_ = captured ? 0 : quiet_polls_ + 1;
     bool needs_polling, is_rare, is_stock;
     Nanos interval;
     {
-        const std::lock_guard lock(looking_);
+        const std::lock_guard lock(poll_mutex_);
         needs_polling = capturer_->needs_polling();
         interval = needs_polling ? kPollShortest : poll_interval_;
         is_rare = commits_are_rare_;
         is_stock = !options_.layout.is_group() && control_.nobody_present();
     }
-    const int enough = is_rare ? 0 : is_notified_for() ? 1 : kQuietLooks;
-    if (quiet_looks_ >= enough && !needs_polling) {
+    const int enough = is_rare ? 0 : is_notified_for() ? 1 : kQuietPolls;
+    if (quiet_polls_ >= enough && !needs_polling) {
         sleep_until_woken();
         return;
     }
@@ -419,7 +419,7 @@ void CaptureLoop::sleep_until_woken() {
         return;
     }
     {
-        const std::lock_guard lock(looking_);
+        const std::lock_guard lock(poll_mutex_);
         if (come_to_rest(false) == Use::none || at_rest_.load()) return;
     }
     const uint32_t wake_word = control_->wake_word.load();
@@ -427,8 +427,8 @@ void CaptureLoop::sleep_until_woken() {
     watch_.arm(options_.layout.db + "-wal");
     watch_.arm_for_any_access(options_.layout.db);
     Nanos longest = kSleepLongest;
-    if (look_again(longest)) {
-        quiet_looks_ = 0;
+    if (poll_again(longest)) {
+        quiet_polls_ = 0;
     } else if (!stopping_.load()) {
         if (alone_since_.ns != 0) longest = std::min(longest, kPollBeforeRest);
         futex_wait(&control_->wake_word, wake_word, longest);
@@ -438,24 +438,24 @@ void CaptureLoop::sleep_until_woken() {
 }
 
 // `longest`: how long the thread may sleep afterwards.
-bool CaptureLoop::look_again(Nanos& longest) {
-    const std::lock_guard lock(looking_);
+bool CaptureLoop::poll_again(Nanos& longest) {
+    const std::lock_guard lock(poll_mutex_);
     leave_stale_wal();
     if (!capturer_) return true;
-    const bool captured = look_and_tell();
-    longest = std::min(problem_.empty() ? kSleepLongest : kSleepInTrouble, until_next_look());
+    const bool captured = poll_and_notify();
+    longest = std::min(problem_.empty() ? kSleepLongest : kSleepInTrouble, until_next_poll());
     return captured;
 }
 
-// How long to wait for the next look if nobody wakes the thread. Requires: looking_.
-Nanos CaptureLoop::until_next_look() {
+// How long to wait for the next look if nobody wakes the thread. Requires: poll_mutex_.
+Nanos CaptureLoop::until_next_poll() {
     const Instant now = boot_now();
     if (!capturer_->commit_has_begun()) {
         begun_ = Instant{0};
     } else if (begun_.ns == 0) {
         begun_ = now;
     }
-    if (begun_.ns != 0) return std::max(kBegunLook, (now - begun_) / kBegunShare);
+    if (begun_.ns != 0) return std::max(kBegunPoll, (now - begun_) / kBegunShare);
     const Nanos quiet = now - Instant{view_.last_commit_ns.load(std::memory_order_relaxed)};
     if (watch_.works()) return std::clamp(quiet / kQuietShare, kQuietShortest, kSleepLongest);
     return std::clamp(quiet / kUnwatchedShare, kUnwatchedShortest, kUnwatchedLongest);
@@ -492,7 +492,7 @@ Lsn CaptureLoop::needed() const {
 void CaptureLoop::notify_archive() {
     if (options_.archive == nullptr) return;
     const uint64_t durable = control_->durable_lsn.load();
-    if (std::exchange(archivable_, durable) != durable) options_.archive->look_again();
+    if (std::exchange(archivable_, durable) != durable) options_.archive->poll_again();
 }
 
 // With leases the voters compare the logs, so nobody needs this sync.

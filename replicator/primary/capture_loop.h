@@ -81,11 +81,11 @@ class CaptureLoop {
     void request_epoch_record();
     bool barrier_passed(uint64_t number) const { return view_.barriers_done.load() >= number; }
     void wake();  // makes the thread look now
-    // For commits that wait for replicas. look_here() captures on the calling thread.
+    // For commits that wait for replicas. poll_here() captures on the calling thread.
     // sync_from_here() then syncs what was asked for, or leaves that to the sync thread if the disk
     // is slow. If the capture thread is at work, both wake it instead. `log_grew` is not called for
     // commits found here.
-    void look_here();
+    void poll_here();
     void sync_from_here();
     // Keeps the database open during a change of role, whose write lock would make each close fail
     // slowly. Waits for a close that is under way.
@@ -102,7 +102,7 @@ class CaptureLoop {
     enum class Use { none, others, unknown };
     void run();
     void capture_once();
-    // capture_rest.cc. All but stay_at_rest() and admit_reader() require looking_.
+    // capture_rest.cc. All but stay_at_rest() and admit_reader() require poll_mutex_.
     Status attach(const SqliteHandle::Options& open);
     void detach();
     Use come_to_rest(bool somebody_waits);
@@ -127,11 +127,11 @@ class CaptureLoop {
     bool has_settled(const FileStat& found);
     void leave_moved_file();
     void publish_problem(const std::string& sentence);
-    bool look();
+    bool poll();
     void adapt_poll_interval(uint64_t commits);
-    bool look_and_tell();
+    bool poll_and_notify();
     void mark_epoch();
-    bool note_and_look();
+    bool poll_with_sync_count();
     void sync_as_asked(bool here = false);
     bool sync_is_over();
     bool begin_sync(bool here = false);
@@ -142,8 +142,8 @@ class CaptureLoop {
     void rest(bool captured);
     bool is_notified_for() const;
     void sleep_until_woken();
-    bool look_again(Nanos& longest);
-    Nanos until_next_look();
+    bool poll_again(Nanos& longest);
+    Nanos until_next_poll();
     void maintain();
     void sync_waited_commits(Instant now);
     void sync_now_and_then(Instant now);
@@ -159,20 +159,20 @@ class CaptureLoop {
     FileWatch watch_;
     // Held during each look and what follows from it. Guards the handles, the log's writing end and
     // everything from here to `syncer_`, except the state of the capture thread's own sleep.
-    std::mutex looking_;
+    std::mutex poll_mutex_;
     std::unique_ptr<SqliteHandle> handle_;
     std::unique_ptr<SqliteHandle> checkpoints_;
     std::unique_ptr<Capturer> capturer_;  // null: at rest
     SharedLock file_lock_;                // on the file at the path
     SharedLock moved_lock_;               // on the file that was there before
     File wal_;                            // the captured WAL; open, so that its inode is not reused
-    FileStat stood_;                      // the database file as the engine left it
-    FileSample stood_sample_;
-    int64_t stood_at_ns_ = 0;  // by the file system's clock; zero: the file has changed since
+    FileStat left_stat_;                  // the database file as the engine left it
+    FileSample left_sample_;
+    int64_t left_at_ns_ = 0;  // by the file system's clock; zero: the file has changed since
     std::shared_ptr<OverwriteWatch> overwrites_ = std::make_shared<OverwriteWatch>();
-    bool stood_in_use_ = false;  // a program has reopened that file, still unchanged
-    FileStat changed_to_;        // a changed file, as last seen...
-    Instant changed_at_;         // ...and when it last changed
+    bool left_in_use_ = false;  // a program has reopened that file, still unchanged
+    FileStat changed_to_;       // a changed file, as last seen...
+    Instant changed_at_;        // ...and when it last changed
     Instant rest_not_before_;
     Instant alone_since_;  // zero: another program has or just had the database open
     FileUse file_use_;
@@ -187,7 +187,7 @@ class CaptureLoop {
     uint32_t wake_word_seen_ = 0;          // the wake word before the last look
     bool commits_are_rare_ = false;
     Nanos poll_interval_{0};
-    int quiet_looks_ = 0;
+    int quiet_polls_ = 0;
     Instant begun_{0};  // when a commit was first seen that is written but not visible
     Instant maintained_{0};
     WalFloor wal_floor_;

@@ -10,7 +10,7 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kLooksAtRest = 1s;  // the engine's heartbeat
+constexpr Nanos kPollsAtRest = 1s;  // the engine's heartbeat
 constexpr Nanos kRestAgainAfter = 1s;
 // A program that opens the database for each statement comes back within this time. SQLite's last
 // close locks the file for a moment, which gives an error to a program without a busy timeout.
@@ -75,7 +75,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     // The connections may have either file. The lock keeps their close from writing the WAL back.
     // If the file was written meanwhile, the WAL must be judged again.
     const Result<FileStat> opened = stat_path(db);
-    const bool was_written = stood_at_ns_ != 0 && judged && opened &&
+    const bool was_written = left_at_ns_ != 0 && judged && opened &&
                              !same_file_state(*judged, *opened) && !keeps_open_.load();
     if (!follow_path() || (existed && inode != file_lock_.inode()) || was_written) {
         static_cast<void>(file_lock_.take());
@@ -85,12 +85,12 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
                            .epoch = options_.epoch,
                            .clean_stop_path = options_.layout.clean_stop(),
                            .database_is_at_log_end = options_.database_is_at_log_end,
-                           .file_stood = std::exchange(stood_in_use_, false),
+                           .file_was_unchanged = std::exchange(left_in_use_, false),
                            .barrier = options_.barrier,
                            .overwrites = overwrites_};
     auto capturer = TANIST_TRY(Capturer::start(*handle_, *checkpoints_, log_, control_, capture));
     file_lock_.release();
-    stood_at_ns_ = 0;
+    left_at_ns_ = 0;
     alone_since_ = {};
     watch_.arm_for_any_access(db);
     moved_lock_ = {};
@@ -163,12 +163,12 @@ CaptureLoop::Use CaptureLoop::release(bool program_closes) {
     auto stop = capturer_->close_cleanly(program_closes);
     if (!stop || !*stop || file_use_.readers.load() != 0) return Use::unknown;
     if (auto synced = log_.sync(); synced) durable_through(log_.end().position.lsn);
-    stood_ = {.bytes = (*stop)->db_bytes,
-              .inode = (*stop)->db_inode,
-              .modified_ns = (*stop)->db_modified_ns};
-    if (change == FileChange::unknown) stood_ = {};  // the next attach logs the gap
-    stood_sample_ = overwrites_->sample();
-    stood_at_ns_ = file_clock_ns();
+    left_stat_ = {.bytes = (*stop)->db_bytes,
+                  .inode = (*stop)->db_inode,
+                  .modified_ns = (*stop)->db_modified_ns};
+    if (change == FileChange::unknown) left_stat_ = {};  // the next attach logs the gap
+    left_sample_ = overwrites_->sample();
+    left_at_ns_ = file_clock_ns();
     detach();
     wal_.close();
     watch_.record(options_.layout.db);
@@ -200,7 +200,7 @@ CaptureLoop::Use CaptureLoop::drop_wal() {
     if (!file_lock_.take() || file_use_.readers.load() != 0) return Use::unknown;
     control_->at_rest.store(1, std::memory_order_seq_cst);
     detach();
-    stood_ = {};
+    left_stat_ = {};
     auto removed = remove_wal();
     wal_.close();
     return removed && *removed ? Use::none : Use::others;
@@ -212,22 +212,22 @@ void CaptureLoop::find_stale_wal_at_rest() {
     const std::string& db = options_.layout.db;
     const bool was_truncated = overwrites_->take_truncation();
     const Result<FileStat> file = stat_path(db);
-    if (stood_at_ns_ == 0 || !file || (!was_truncated && same_file_state(*file, stood_))) return;
+    if (left_at_ns_ == 0 || !file || (!was_truncated && same_file_state(*file, left_stat_))) return;
     const bool is_moved = moved_lock_.is_open();
     const Result<FileStat> wal = stat_path(db + "-wal");
     if (!wal && (is_moved || was_truncated)) end_restore_notice();
     const std::string history = watch_.history();
     const bool is_kept = wal && wal->bytes > 0 && was_closed_first(history);
     const bool is_older = is_kept && (is_moved ? wal->changed_ns <= file->changed_ns
-                                               : !wal_is_newer(db, stood_at_ns_, false));
+                                               : !wal_is_newer(db, left_at_ns_, false));
     // A checkpoint writes in place, too. If the WAL was restarted after it, a commit came later.
     const auto is_rewritten = [&] {
-        return (history == "CW" || history == "CWC") && !wal_is_newer(db, stood_at_ns_, true) &&
-               !options_.in_application && overwrites_->differs_from(stood_sample_) &&
+        return (history == "CW" || history == "CWC") && !wal_is_newer(db, left_at_ns_, true) &&
+               !options_.in_application && overwrites_->differs_from(left_sample_) &&
                is_never_checkpointed(db);
     };
     if (is_older && !is_moved && !was_truncated && !is_rewritten()) return;  // no proof yet
-    stood_at_ns_ = 0;
+    left_at_ns_ = 0;
     if (is_older || (is_kept && (is_moved || was_truncated)))
         control_.set_notice(kRestoredInUse, Topic::restore);
     if (!is_older || has_connections()) return;
@@ -273,10 +273,10 @@ void CaptureLoop::stay_at_rest() {
     const uint32_t wake_word = control_->wake_word.load();
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::asleep));
     watch_.arm(db + "-wal");  // a reading connection creates it
-    Nanos longest = kLooksAtRest;
+    Nanos longest = kPollsAtRest;
     {
-        const std::lock_guard lock(looking_);
-        if (stood_at_ns_ == 0) watch_.arm_for_any_access(db);  // else it records
+        const std::lock_guard lock(poll_mutex_);
+        if (left_at_ns_ == 0) watch_.arm_for_any_access(db);  // else it records
         // settle_under_write_lock() may have attached meanwhile.
         if (at_rest_.load()) attach_if_wanted();
         if (changed_at_.ns != 0) longest = kFileSettles;
@@ -310,7 +310,7 @@ bool CaptureLoop::is_wanted() {
     auto found = stat_path(db);
     if (!found) return false;
     if (in_use) {
-        stood_in_use_ = same_file_state(*found, stood_);
+        left_in_use_ = same_file_state(*found, left_stat_);
         return true;
     }
     control_->last_closes_done.store(closes);
@@ -323,7 +323,7 @@ bool CaptureLoop::is_wanted() {
         changed_at_ = boot_now();
         return false;
     }
-    if (!same_file_state(*found, stood_)) return has_settled(*found);
+    if (!same_file_state(*found, left_stat_)) return has_settled(*found);
     changed_at_ = {};
     return is_asked_for() || path_exists(db + "-wal");
 }
@@ -335,7 +335,7 @@ bool CaptureLoop::is_asked_for() const {
 
 // A reader at rest would open a file that nobody has checked, and hide who closed it last.
 Result<uint32_t> CaptureLoop::admit_reader() {
-    std::unique_lock lock(looking_);
+    std::unique_lock lock(poll_mutex_);
     const auto may_read = [&] { return capturer_ || view_.barriers_done.load() == UINT64_MAX; };
     ++readers_waiting_;
     if (!may_read()) wake();
@@ -416,7 +416,8 @@ void CaptureLoop::leave_moved_file() {
     auto found = stat_path(options_.layout.db);
     if (!found && found.error().code != Errc::not_found) return;
     const bool is_other = !found || found->inode != file_lock_.inode();
-    if (!is_other && capturer_->stands() && (wal_is_ours() || file_lock_.others())) return;
+    if (!is_other && capturer_->is_file_unchanged() && (wal_is_ours() || file_lock_.others()))
+        return;
     const bool would_write_back = !is_other && wal_is_ours() && !has_connections();
     if (would_write_back && capturer_->check_file(true) == FileChange::restored) {
         drop_wal();
@@ -428,7 +429,7 @@ void CaptureLoop::leave_moved_file() {
     file_use_.replaced.fetch_add(1);
     control_->at_rest.store(1, std::memory_order_seq_cst);
     detach();
-    if (is_other) stood_ = {};
+    if (is_other) left_stat_ = {};
 }
 
 }  // namespace tanist

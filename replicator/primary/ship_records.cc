@@ -22,7 +22,7 @@ bool is_wanted(const std::atomic<int64_t>& since) {
 // usually only the replicas' readers need to know. So the next commit carries that news.
 void ShipLoop::ship_what_is_waited_for() {
     const uint32_t commits = control_->gather.commits.load();
-    capture_.look_here();
+    capture_.poll_here();
     const Instant now = boot_now();
     gathering_.shipped(commits, log_.end().position.lsn);
     control_->gather.shipped_ns.store(now.ns, std::memory_order_relaxed);

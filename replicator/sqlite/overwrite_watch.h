@@ -32,7 +32,7 @@ class OverwriteWatch {
     // tell.
     bool take_truncation();
     // Tells the watch that a commit has changed this page.
-    void note_page(uint32_t pgno, uint32_t page_bytes);
+    void record_page(uint32_t pgno, uint32_t page_bytes);
     FileSample sample() const;
     // True if the counters differ, or at least two pages. One page may be a stray write.
     // Requires: SQLite has not written the file since the sample.

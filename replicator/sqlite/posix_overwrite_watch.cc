@@ -45,7 +45,7 @@ bool OverwriteWatch::take_truncation() {
     return is_lost;
 }
 
-void OverwriteWatch::note_page(uint32_t pgno, uint32_t page_bytes) {
+void OverwriteWatch::record_page(uint32_t pgno, uint32_t page_bytes) {
     page_bytes_ = page_bytes;
     if (pgno > kPages) written_[pgno % kPages] = pgno;
 }

@@ -34,7 +34,7 @@ class ArchiveCommandLoop {
     // Ends a running command. The next engine hands its segment over again.
     void stop();
     // Call when more of the log is durable. Any thread.
-    void look_again() { wake_.signal(); }
+    void poll_again() { wake_.signal(); }
     // Any thread. See ArchiveCommand.
     Lsn needs() const { return Lsn(needs_.load(std::memory_order_relaxed)); }
     bool at_rest() const { return at_rest_.load(); }

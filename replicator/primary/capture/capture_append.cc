@@ -221,7 +221,7 @@ Status Capturer::State::write_pages(uint32_t page_bytes,
     ByteWriter out(numbers);
     for (const FrameOfPage& page : pages) {
         out.u32(page.pgno);
-        options.overwrites->note_page(page.pgno, page_bytes);
+        options.overwrites->record_page(page.pgno, page_bytes);
     }
     numbers.resize(page_image_offset(static_cast<uint32_t>(pages.size()), page_bytes, 0));
     TANIST_TRY(sink(numbers));
@@ -279,7 +279,7 @@ Status Capturer::State::append_gap(const WalIndexHeader& now, const std::string&
     if (!pin.held()) {
         Status taken = pin.take();
         if (!taken && taken.error().code != Errc::busy) return taken;
-        wal_is_let_go = false;
+        wal_is_released = false;
     }
     const RecordHeader record = TANIST_TRY(describe_database(now));
     TANIST_TRY(log.begin(0));
@@ -318,7 +318,7 @@ std::string Capturer::State::describe_places(const WalIndexHeader& now) const {
 }
 
 void Capturer::State::forget_clean_stop() {
-    stood.reset();
+    unchanged_stop.reset();
     if (!clean_stop_exists) return;
     // The note names its log end, so the next record voids it even if it cannot be removed.
     if (remove_path(options.clean_stop_path).ok()) clean_stop_exists = false;

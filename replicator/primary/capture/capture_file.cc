@@ -50,7 +50,7 @@ void Capturer::State::recall_written_pages(LogReader& reader, Lsn last) {
         const Result<std::vector<Pgno>> written = reader.page_list(*record);
         if (!written) continue;
         for (const Pgno page : *written)
-            options.overwrites->note_page(page.value, record->page_bytes);
+            options.overwrites->record_page(page.value, record->page_bytes);
     }
 }
 

@@ -11,17 +11,17 @@ namespace tanist {
 
 namespace {
 
-constexpr Nanos kForeignLookEvery = 1s;
+constexpr Nanos kForeignPollEvery = 1s;
 
 }  // namespace
 
 // While the WAL file is unchanged, this costs one look at its modification time.
-Status Capturer::State::look_for_foreign_commits(Instant now) {
-    if (now < foreign_look_not_before || !caught_up) return say_foreign();
-    foreign_look_not_before = now + kForeignLookEvery;
+Status Capturer::State::poll_foreign_commits(Instant now) {
+    if (now < foreign_poll_not_before || !caught_up) return say_foreign();
+    foreign_poll_not_before = now + kForeignPollEvery;
     // A commit that is just being written is not in the wal-index either. So the wal-index must
     // have been unchanged for a while.
-    if (std::exchange(foreign_looked_at, raw_header()) != raw_header()) {
+    if (std::exchange(foreign_polled_at, raw_header()) != raw_header()) {
         foreign.clear();
         return ok_status();
     }
@@ -71,14 +71,14 @@ Result<bool> Capturer::State::wal_file_is_known() {
     return header.ok() && header->salt == WalSalt{known.wal.salt1, known.wal.salt2};
 }
 
-// Requires: WRITE. False: the WAL has more; look_for_foreign_commits() then finds out who wrote it.
+// Requires: WRITE. False: the WAL has more; poll_foreign_commits() then finds out who wrote it.
 Result<bool> Capturer::State::wal_ends_here(const WalIndexHeader& now) {
     WalBeyond beyond = TANIST_TRY(read_wal_beyond(handle, frames, now));
     return beyond.nothing();
 }
 
 Status Capturer::State::refuse_unknown_frames() {
-    foreign_looked_at = raw_header();
+    foreign_polled_at = raw_header();
     return judge_wal();
 }
 

@@ -15,7 +15,7 @@ constexpr Nanos kLockPatienceAtStop = 100ms;
 constexpr uint64_t kLetGoFactor = 4;
 // Longer than any kernel's tick. The engine does not wait for a clock that was set back.
 constexpr Nanos kFileClockTick = 20ms;
-constexpr Nanos kClockLook = 500us;
+constexpr Nanos kClockPoll = 500us;
 
 }  // namespace
 
@@ -29,7 +29,7 @@ Status Capturer::State::maintain_wal() {
     see_file();
     TANIST_TRY(resolve_abandoned(now));
     record_pace(now);
-    if (Status alone = look_for_foreign_commits(now); !alone.ok()) {
+    if (Status alone = poll_foreign_commits(now); !alone.ok()) {
         checkpoint_lock.release();
         return alone;
     }
@@ -40,11 +40,11 @@ Status Capturer::State::maintain_wal() {
     if (pin.held() && !prepared) TANIST_TRY(make_way_for_checkpoint(now));
     const bool unmarked = !is_marked(known.wal.change);
     if (pin.held() && !long_wal && !unmarked && !log_is_full) return ok_status();
-    if (!pin.held() && !wal_is_let_go && !makes_way(now)) TANIST_TRY(take_pin_again());
+    if (!pin.held() && !wal_is_released && !makes_way(now)) TANIST_TRY(take_pin_again());
     // While a commit is held back, its place in the WAL must not change.
     if (prepared) return ok_status();
     if (log_is_full) {
-        let_wal_go_when_log_is_full();
+        release_wal_when_log_is_full();
         return ok_status();
     }
     if (!pin.held() || !caught_up) return ok_status();
@@ -58,21 +58,22 @@ Status Capturer::State::take_pin_again() {
     if (!taken && taken.error().code == Errc::busy) return ok_status();
     TANIST_TRY(std::move(taken));
     if (file_seen && file_seen->wal.frames == 0) file_seen.reset();  // see follow_first_commit()
-    // Commits made without the pin are safe from now on. look() finds out whether all are there.
+    // Commits made without the pin are safe from now on. capture_once() finds out whether all are
+    // there.
     caught_up = false;
-    return look();
+    return capture_once();
 }
 
 // If the log is full, the WAL must not fill the application's disk.
-void Capturer::State::let_wal_go_when_log_is_full() {
+void Capturer::State::release_wal_when_log_is_full() {
     const std::optional<WalIndexHeader> now = read_wal_index_header(index);
-    if (!now || wal_is_let_go || now->max_frame == 0) return;
+    if (!now || wal_is_released || now->max_frame == 0) return;
     if (wal_frame_offset(now->max_frame + 1, now->page_bytes) <=
         kLetGoFactor * options.wal_bytes_max) {
         return;
     }
     pin.release();
-    wal_is_let_go = true;
+    wal_is_released = true;
     gap_due = "the log had no space for so long that the WAL outgrew its bound";
     note(NoteLevel::error, "capture is suspended",
          {{"database", handle.path()}, {"reason", gap_due}});
@@ -108,7 +109,7 @@ Result<CleanStop> Capturer::State::record_stop() {
     if (!stop) return stop;
     // A write within the same tick of the file system's clock would not show in the file's time.
     const Instant give_up = boot_now() + kFileClockTick;
-    while (boot_now() < give_up && file_clock_ns() <= stop->db_modified_ns) pause_for(kClockLook);
+    while (boot_now() < give_up && file_clock_ns() <= stop->db_modified_ns) pause_for(kClockPoll);
     TANIST_TRY(replace_file(options.clean_stop_path, encode_clean_stop(*stop)));
     clean_stop_exists = true;
     return stop;
@@ -119,8 +120,8 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     // SQLite itself deletes the WAL at a last close, beside any idle program. The search for such
     // programs would delay each close by 10 us for every descriptor on the machine.
     TANIST_TRY(program_closes ? refuse_unknown_frames() : refuse_cut_beside_others());
-    if (stood && clean_stop_exists && nothing_new()) return stood;
-    TANIST_TRY(look_until_caught_up());
+    if (unchanged_stop && clean_stop_exists && nothing_new()) return unchanged_stop;
+    TANIST_TRY(capture_until_caught_up());
     if (prepared) return nothing;
     wal_file_is_too_long = false;  // cut at the end of this function
     Result<bool> emptied = known.wal.frame == 0 ? Result<bool>(true) : restart(kLockPatienceAtStop);
@@ -129,7 +130,7 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     // Readers or writers are at work. The next start compares the WAL with the log instead.
     if (!*emptied && known.wal.frame != 0) return nothing;
     if (!pin.held()) return nothing;
-    TANIST_TRY(look_until_caught_up());
+    TANIST_TRY(capture_until_caught_up());
     if (known.wal.frame != 0) return nothing;
     // Without a WAL, nothing says where the database stands in a log that a power cut shortens.
     TANIST_TRY(log.sync());
@@ -138,7 +139,7 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     EngineWrites told(control);
     PoliteWriteLock write(handle);
     if (!TANIST_TRY(write.take(pin.slot()))) return nothing;
-    TANIST_TRY(look_until_caught_up());
+    TANIST_TRY(capture_until_caught_up());
     CleanStop present = TANIST_TRY(describe_stop(known.wal));
     if (known.wal.frame != 0 || present != stop) return nothing;
     // If the WAL is empty, readers take the database's size from the wal-index, or from the file if
@@ -149,11 +150,11 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     header->db_pages = 0;
     write_wal_index_header(index, *header);
     seen = raw_header();
-    stood = stop;
+    unchanged_stop = stop;
     // Cut the WAL only after writing the note. Then one of them always tells the next engine where
     // the database stands. A commit that the wal-index does not know stays.
     if (TANIST_TRY(wal_ends_here(*header))) TANIST_TRY(handle.truncate_wal());
-    return stood;
+    return unchanged_stop;
 }
 
 }  // namespace tanist

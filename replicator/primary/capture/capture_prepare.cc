@@ -263,10 +263,10 @@ Status Capturer::State::resolve_abandoned(Instant now) {
 }
 
 Status Capturer::State::resolve_under_write_lock() {
-    // If the commit became visible, look() records that.
+    // If the commit became visible, capture_once() records that.
     const std::optional<WalIndexHeader> header = read_wal_index_header(index);
     if (!header) return ok_status();
-    TANIST_TRY(look());
+    TANIST_TRY(capture_once());
     ControlPrepare& slot = control->prepare;
     uint32_t word = slot.word.load(std::memory_order_acquire);
     const PreparePhase phase = phase_of(word);
@@ -274,7 +274,7 @@ Status Capturer::State::resolve_under_write_lock() {
     if (!caught_up) return ok_status();
     TANIST_TRY(take_header_back(*header));
     if (slot.word.compare_exchange_strong(word, with_phase(word, PreparePhase::refused))) {
-        TANIST_TRY(look());
+        TANIST_TRY(capture_once());
     }
     return ok_status();
 }

@@ -41,8 +41,8 @@ constexpr Nanos kQuickWriteBack = 20ms;
 constexpr Nanos kSlowWriteBack = 200ms;
 // After a checkpoint the next transaction begins the new WAL. The pin stays released for this long.
 constexpr Nanos kNextWriterPatience = 50ms;
-constexpr Nanos kFileLookEvery = 1s;
-constexpr Nanos kOthersLookEvery = 10s;
+constexpr Nanos kFilePollEvery = 1s;
+constexpr Nanos kOthersPollEvery = 10s;
 constexpr auto kExtensionIsActiveFor = 2s;
 constexpr auto kPresenceEvery = 100ms;
 constexpr auto kLeaveToExtensionFor = 5ms;
@@ -141,8 +141,8 @@ bool Capturer::State::extension_restarts(Instant now) {
     if (writer_is_fast(now)) return false;
     if (extension_restarted_at.ns != 0 && now - extension_restarted_at < kExtensionIsActiveFor)
         return true;
-    if (now - presence_looked_at > kPresenceEvery) {
-        presence_looked_at = now;
+    if (now - presence_polled_at > kPresenceEvery) {
+        presence_polled_at = now;
         extension_is_present = !handle.path().ends_with(Layout::kPack) && !control.nobody_present();
     }
     return extension_is_present && known.wal.frame < kLongFrames;
@@ -242,7 +242,7 @@ Result<bool> Capturer::State::restart_under_write_lock(bool cut, Nanos patience)
     SlotLock write(handle);
     Result<bool> locked = write.take_before(boot_now() + patience, kLockWrite, 1);
     if (!locked || !*locked) return locked;
-    TANIST_TRY(look_until_caught_up());
+    TANIST_TRY(capture_until_caught_up());
     Result<bool> done = write_back(known.wal.frame);
     if (!done || !*done) return done;
     ReaderSlots readers(handle, pin.slot());
@@ -256,7 +256,7 @@ Result<bool> Capturer::State::restart_under_write_lock(bool cut, Nanos patience)
 Result<bool> Capturer::State::write_back_all() {
     int passes = kPassesMax;
     for (;;) {
-        TANIST_TRY(look());
+        TANIST_TRY(capture_once());
         const uint32_t end = known.wal.frame;
         if (!caught_up || read_checkpoint_info(index).backfilled >= end) return caught_up;
         if (passes-- == 0) return false;
@@ -293,7 +293,7 @@ Result<bool> Capturer::State::restart_between_transactions(bool cut, Nanos patie
     locked = reader_0.take_before(boot_now() + kLockPatience, lock_read(0), 1);
     if (!locked) return locked;
     if (!*locked && spare) return false;
-    TANIST_TRY(look_until_caught_up());
+    TANIST_TRY(capture_until_caught_up());
     // Writers that never pause keep the disk busy, and may add most of the bound until the next
     // try.
     const Nanos bearable =
@@ -340,9 +340,9 @@ Result<bool> Capturer::State::begin_wal(bool cut) {
 
 Result<bool> Capturer::State::may_cut() {
     const Instant now = boot_now();
-    if (now - others_looked_for_at > kOthersLookEvery) {
+    if (now - others_polled_at > kOthersPollEvery) {
         TANIST_TRY(refuse_cut_beside_others());
-        others_looked_for_at = now;
+        others_polled_at = now;
     }
     return log_is_durable();
 }
@@ -358,8 +358,8 @@ bool Capturer::State::log_is_durable() {
 
 // SQLite never shortens the WAL file by itself, so the space of one large transaction stays taken.
 void Capturer::State::record_wal_file(Instant now) {
-    if (now < file_look_not_before) return;
-    file_look_not_before = now + kFileLookEvery;
+    if (now < file_poll_not_before) return;
+    file_poll_not_before = now + kFilePollEvery;
     Result<FileStat> file = stat_path(handle.path() + "-wal");
     wal_file_is_too_long = file.ok() && file->bytes > options.wal_bytes_max;
 }
@@ -371,7 +371,7 @@ Status Capturer::State::make_way_for_checkpoint(Instant now) {
     const int checkpointer = locks.holder(kLockCheckpoint);
     others_checkpoint = checkpointer != 0;
     if (!others_checkpoint || locks.holder(kLockWrite) != checkpointer) return ok_status();
-    TANIST_TRY(look());
+    TANIST_TRY(capture_once());
     if (!caught_up || prepared) return ok_status();
     // Commits that waited for replicas must be found after a power cut, too.
     if (path_exists(Layout(handle.path()).waited()) && !log_is_durable()) return ok_status();

@@ -21,7 +21,7 @@ namespace tanist {
 
 // A writer updates the two copies of the wal-index header within nanoseconds. If they differ for
 // this many looks in a row, the writer died in between, and SQLite must recover the WAL.
-constexpr int kUnsettledLooksMax = 1000;
+constexpr int kUnsettledPollsMax = 1000;
 // From this length on a restart of the WAL is considered. SQLite's own limit is 1000 frames. The
 // difference is more than a fast writer adds between two looks.
 constexpr uint32_t kHoldFrames = 400;
@@ -72,13 +72,13 @@ struct Capturer::State {
     Status append_epoch_if_newer();
     Status append_epoch();
     Result<CaptureProgress> poll();
-    Status look();                  // captures and publishes, adding to `unreported`
-    Status look_until_caught_up();  // until everything in the wal-index is captured
+    Status capture_once();             // captures and publishes, adding to `unreported`
+    Status capture_until_caught_up();  // until everything in the wal-index is captured
     Status announce();
     bool nothing_new() const;
     RawHeader raw_header() const;
     Result<CleanStop> describe_stop(const WalPoint& wal);
-    bool stands();
+    bool is_file_unchanged();
     bool wal_is_first();  // never restarted since its file was created
 
     // -- capture_file.cc
@@ -143,13 +143,13 @@ struct Capturer::State {
     Status take_pin_again();
     Status mark_change_when_quiet(Instant now);
     Status mark_now(WalIndexHeader header);
-    void let_wal_go_when_log_is_full();
+    void release_wal_when_log_is_full();
     uint64_t wal_bytes() const;
     Result<CleanStop> record_stop();
     Result<std::optional<CleanStop>> close_cleanly(bool program_closes);
 
     // -- capture_foreign.cc
-    Status look_for_foreign_commits(Instant now);
+    Status poll_foreign_commits(Instant now);
     Status judge_wal();
     Status say_foreign() const;
     Result<bool> wal_file_is_known();
@@ -203,8 +203,8 @@ struct Capturer::State {
     FileChange file_change = FileChange::none;
     WalExtent restored_at;
     // The note of the clean stop, as long as nothing was written since.
-    std::optional<CleanStop> stood;
-    int unsettled_looks = 0;
+    std::optional<CleanStop> unchanged_stop;
+    int unsettled_polls = 0;
 
     // The log's last record, if it is a held-back commit whose end is not logged yet. Invariant:
     // only its ABORT may follow it in the log, or a record that proves that the commit is visible.
@@ -229,13 +229,13 @@ struct Capturer::State {
     // Meanwhile the engine writes nothing back and restarts no WAL.
     std::string foreign;
     int64_t wal_judged_ns = 0;  // the WAL file's modification time when it was last examined
-    RawHeader foreign_looked_at{};
-    Instant foreign_look_not_before;
+    RawHeader foreign_polled_at{};
+    Instant foreign_poll_not_before;
 
     // Restarts.
-    bool wal_is_let_go = false;  // the log was full for too long
+    bool wal_is_released = false;  // the log was full for too long
     Instant extension_restarted_at;
-    Instant presence_looked_at;
+    Instant presence_polled_at;
     bool extension_is_present = false;
     bool others_write_back = false;  // another program was seen writing back
     uint32_t paced_salt2 = 0;        // salt of the WAL to which the next two belong
@@ -244,8 +244,8 @@ struct Capturer::State {
     Instant waiters_seen_at;  // when a commit last waited for a confirmation
     Instant checkpoint_held_since;
     bool wal_file_is_too_long = false;
-    Instant file_look_not_before;
-    Instant others_looked_for_at;
+    Instant file_poll_not_before;
+    Instant others_polled_at;
     bool others_checkpoint = false;  // another process holds CHECKPOINT now
     Instant made_way_until;          // until then the pin may stay released
     uint32_t gave_up_at_frame = 0;

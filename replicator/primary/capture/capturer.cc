@@ -11,7 +11,7 @@ namespace {
 
 // A living writer needs only microseconds from a commit's grant to its end.
 constexpr Nanos kGrantedWriterPatience = 1s;
-constexpr Nanos kGrantedWriterLook = 1ms;
+constexpr Nanos kGrantedWriterPoll = 1ms;
 constexpr size_t kDbHeaderBytes = 100;
 constexpr int kPinTries = 1000;
 constexpr size_t kCleanStopBytesMax = 4096;
@@ -63,12 +63,12 @@ Status Capturer::settle_under_write_lock() { return state_->resolve_under_write_
 Result<std::optional<CleanStop>> Capturer::close_cleanly(bool program_closes) {
     return state_->close_cleanly(program_closes);
 }
-bool Capturer::is_clean() const { return state_->stood && state_->nothing_new(); }
-bool Capturer::compares_file() const { return state_->stood.has_value(); }
+bool Capturer::is_clean() const { return state_->unchanged_stop && state_->nothing_new(); }
+bool Capturer::compares_file() const { return state_->unchanged_stop.has_value(); }
 void Capturer::record_use() {
-    if (state_->stands()) state_->stood.reset();
+    if (state_->is_file_unchanged()) state_->unchanged_stop.reset();
 }
-bool Capturer::stands() { return state_->stands(); }
+bool Capturer::is_file_unchanged() { return state_->is_file_unchanged(); }
 FileChange Capturer::check_file(bool in_use) { return state_->check_file(in_use); }
 Lsn Capturer::captured() const { return state_->log.end().position.lsn; }
 
@@ -78,7 +78,7 @@ Lsn Capturer::committed() const {
 
 bool Capturer::needs_polling() const {
     const State& state = *state_;
-    return (!state.pin.held() && !state.wal_is_let_go) || state.checkpoint_lock.held() ||
+    return (!state.pin.held() && !state.wal_is_released) || state.checkpoint_lock.held() ||
            state.others_checkpoint;
 }
 
@@ -101,7 +101,7 @@ bool Capturer::took_all() const {
 
 Status Capturer::State::resume() {
     std::optional<WalIndexHeader> now;
-    for (int looks = 0; !now && looks < kUnsettledLooksMax; ++looks) {
+    for (int looks = 0; !now && looks < kUnsettledPollsMax; ++looks) {
         now = read_wal_index_header(index);
         if (!now) TANIST_TRY(checkpoints.touch());
     }
@@ -123,7 +123,7 @@ Status Capturer::State::resume() {
         TANIST_TRY(resume_from_clean_stop(*now));
     }
     TANIST_TRY(append_epoch_if_newer());
-    Status looked = look_until_caught_up();
+    Status looked = capture_until_caught_up();
     // Start even if the disk is full or a writer is busy: the pin keeps what the log does not have.
     if (!looked.ok() && looked.error().code != Errc::no_space &&
         looked.error().code != Errc::busy) {
@@ -231,10 +231,10 @@ Result<CleanStop> Capturer::State::describe_stop(const WalPoint& wal) {
     return stop;
 }
 
-bool Capturer::State::stands() {
-    if (!stood) return true;
-    Result<CleanStop> present = describe_stop(stood->wal);
-    return !present || *present == *stood;
+bool Capturer::State::is_file_unchanged() {
+    if (!unchanged_stop) return true;
+    Result<CleanStop> present = describe_stop(unchanged_stop->wal);
+    return !present || *present == *unchanged_stop;
 }
 
 bool Capturer::State::wal_is_first() {
@@ -265,10 +265,10 @@ Status Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
     if (leads_on && !marked_since) return ok_status();
     CleanStop present = TANIST_TRY(describe_stop(stop->wal));
     const bool same = present == *stop;
-    if (!same && !(options.file_stood && now.max_frame > 0 && wal_is_first())) {
+    if (!same && !(options.file_was_unchanged && now.max_frame > 0 && wal_is_first())) {
         return ok_status();  // a gap; the next look logs it
     }
-    if (now.max_frame == 0 && !options.file_stood) stood = *stop;
+    if (now.max_frame == 0 && !options.file_was_unchanged) unchanged_stop = *stop;
     // All commits after the stop are in the present WAL, from its first frame on. No WAL was
     // restarted since: this one is the first, or nothing was written back.
     known.wal = {now.salt.salt1, now.salt.salt2, 0, 0, 0, 0};
@@ -291,7 +291,7 @@ Status Capturer::State::append_epoch_if_newer() {
     for (;;) {
         if (TANIST_TRY(end_prepared())) return append_epoch();
         if (boot_now() >= give_up) break;
-        pause_for(kGrantedWriterLook);
+        pause_for(kGrantedWriterPoll);
     }
     return Error{Errc::busy, handle.path() +
                                  ": a process stands still in the middle of a commit; let it go "
@@ -329,22 +329,22 @@ bool Capturer::State::nothing_new() const {
 Result<CaptureProgress> Capturer::State::poll() {
     const bool nothing = nothing_new();
     if (nothing && unreported.commits == 0 && !unreported.found_gap) return CaptureProgress{};
-    if (!nothing) TANIST_TRY(look());
+    if (!nothing) TANIST_TRY(capture_once());
     return std::exchange(unreported, {});
 }
 
-Status Capturer::State::look() {
+Status Capturer::State::capture_once() {
     caught_up = false;
     const RawHeader raw = raw_header();
     const std::optional<WalIndexHeader> now = read_wal_index_header(index);
     if (!now) {
-        if (++unsettled_looks < kUnsettledLooksMax) return ok_status();
-        unsettled_looks = 0;
+        if (++unsettled_polls < kUnsettledPollsMax) return ok_status();
+        unsettled_polls = 0;
         return checkpoints.touch();
     }
-    unsettled_looks = 0;
+    unsettled_polls = 0;
     // The first commit into an empty WAL must belong to the database that was left.
-    if (now->max_frame > 0 && gap_due.empty() && !stands()) {
+    if (now->max_frame > 0 && gap_due.empty() && !is_file_unchanged()) {
         gap_due = "the database file was replaced";
     }
     Status captured = ok_status();
@@ -369,10 +369,10 @@ Status Capturer::State::look() {
     return announced_all;
 }
 
-Status Capturer::State::look_until_caught_up() {
-    for (int looks = 0; looks < kUnsettledLooksMax; ++looks) {
+Status Capturer::State::capture_until_caught_up() {
+    for (int looks = 0; looks < kUnsettledPollsMax; ++looks) {
         if (nothing_new()) return ok_status();
-        TANIST_TRY(look());
+        TANIST_TRY(capture_once());
     }
     return Error{Errc::busy, handle.path() + ": the wal-index does not settle"};
 }

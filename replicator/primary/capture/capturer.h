@@ -33,7 +33,7 @@ struct CaptureOptions {
     bool database_is_at_log_end = false;
     // When another program opened the database, its file was still the one that close_cleanly()
     // noted. All changes since then were written back from the WAL.
-    bool file_stood = false;
+    bool file_was_unchanged = false;
     // For an elected primary: append the EPOCH record even to an empty log, or after a
     // BarrierShipper's, which names no place in the WAL. Committing this record commits everything
     // before it.
@@ -96,7 +96,7 @@ class Capturer {
     bool compares_file() const;
     // False: the database file is not the one that close_cleanly() left, or that start() found
     // unchanged, although no commit was written since.
-    bool stands();
+    bool is_file_unchanged();
     // Compares the database file with what the last checkpoint left. `in_use`: a program has the
     // database open, or is closing it. If a program has built on a restored file, a gap follows.
     FileChange check_file(bool in_use);
