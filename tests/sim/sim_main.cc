@@ -66,7 +66,7 @@ struct Options {
 
 struct Totals {
     uint64_t seeds = 0, events = 0, tokens = 0, acks = 0, overlaps = 0, faults = 0, blocked = 0,
-             discarded = 0;
+             discarded = 0, traces = 0;
     double virtual_seconds = 0;
     void add(const Outcome& outcome) {
         ++seeds;
@@ -77,6 +77,7 @@ struct Totals {
         faults += outcome.faults;
         blocked += outcome.blocked_rightly;
         discarded += outcome.discarded;
+        traces += outcome.trace_hash;
         virtual_seconds += static_cast<double>(outcome.virtual_ns) / 1e9;
     }
 };
@@ -139,7 +140,8 @@ void show_totals(const Totals& totals, double wall) {
     std::printf(
         "%llu seeds, %.0f cluster-seconds in %.1f s (%.0f per second), %llu events, %llu faults, "
         "%llu tokens, %llu commits acknowledged, %llu given up by lossy elections, %llu lease "
-        "overlaps where they are excused, %llu runs rightly without a primary at the end\n",
+        "overlaps where they are excused, %llu runs rightly without a primary at the end, traces "
+        "%016llx\n",
         static_cast<unsigned long long>(totals.seeds), totals.virtual_seconds, wall,
         totals.virtual_seconds / wall, static_cast<unsigned long long>(totals.events),
         static_cast<unsigned long long>(totals.faults),
@@ -147,7 +149,8 @@ void show_totals(const Totals& totals, double wall) {
         static_cast<unsigned long long>(totals.acks),
         static_cast<unsigned long long>(totals.discarded),
         static_cast<unsigned long long>(totals.overlaps),
-        static_cast<unsigned long long>(totals.blocked));
+        static_cast<unsigned long long>(totals.blocked),
+        static_cast<unsigned long long>(totals.traces));
 }
 
 int run_mutation(const Options& options) {
