@@ -47,6 +47,7 @@ constexpr int64_t kLongWalPauseNs = 5'000'000;
 constexpr int64_t kLongWalPatienceNs = 1'000'000'000;
 constexpr int64_t kLongWalPollNs = 200'000;
 constexpr int64_t kLeasePatienceNs = 100'000'000;
+constexpr int64_t kLeaseFirstPollNs = 100'000;  // a new primary's lease is almost there
 constexpr int64_t kLeasePollNs = 1'000'000;
 constexpr int64_t kLogSyncPollNs = 20'000'000;
 constexpr int64_t kRefusalHoldsNs = 5'000'000;
@@ -224,10 +225,11 @@ int WalGate::ask_lease(DatabaseFile& file) const {
     LeaseGate lease = file.lease();
     if (lease == LeaseGate::open) return SQLITE_OK;
     const Instant deadline = boot_now() + Nanos(kLeasePatienceNs);
-    while (lease == LeaseGate::wait) {
+    for (Nanos pause(kLeaseFirstPollNs); lease == LeaseGate::wait; pause *= 2) {
+        pause = std::min(pause, Nanos(kLeasePollNs));
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) return SQLITE_BUSY;
-        pause_for(std::min(left, Nanos(kLeasePollNs)));
+        pause_for(std::min(left, pause));
         if (!file.role_allows_write()) return kReadOnlyHere;
         lease = file.lease();
     }

@@ -67,6 +67,7 @@ class Applier {
     // For an idle replica and for an orderly stop. Moves everything into the database file, unless
     // a reader uses the WAL, and makes it durable.
     Status settle();
+    Status make_durable();  // syncs what is applied, and leaves the WAL as it is
 
   private:
     struct Batch;
@@ -83,7 +84,6 @@ class Applier {
     std::string why_not_next(const RecordHeader& record, const LogPoint& after) const;
     Status commit(Batch& batch);
     Status take_install_back();
-    Status make_durable();
 
     IntentFile& intent_;
     std::unique_ptr<SqliteHandle> handle_;

@@ -67,6 +67,12 @@ Status FailoverHost::open() {
     if (start_.was_primary) hopeful_until_ = now + timing.promise + timing.lease;
     if (start_.was_away) asks_until_ = now + kAskListsFor + kAskRounds * timing.round;
     node_ = std::make_unique<failover::Node>(start, *signer_, now, first_);
+    // A manual primary's host starts for a switchover. Any message connects to a voter and starts
+    // its host, so this harmless one does that while writers still run.
+    if (manual() && start_.was_primary) {
+        for (const NodeKey& voter : node_->config().voters())
+            first_.push_back(failover::action::Send{voter, failover::PromiseAsk{}});
+    }
     if (node_->config().authority() != nullptr) {
         authority_.emplace(start_.settings.failover.authority, node_->config(),
                            [this](const failover::AuthorityAnswer& answer) { post(answer); });
@@ -307,7 +313,10 @@ void FailoverHost::publish(Instant now) {
     if (!leads && seen.authority && seen.authority->serves_another) led_ = now;
     const auto shape = std::make_tuple(seen.role, seen.promised, seen.gate.state, seen.leader,
                                        seen.candidate, seen.policy, promises);
-    if (shape == shape_ && now - published_ < kPublishEvery) return;
+    // Writers wait during these short phases, and the text would delay the next message.
+    const bool passes = seen.leader >= failover::LeaderPhase::draining ||
+                        seen.candidate == failover::CandidatePhase::promising;
+    if ((shape == shape_ || passes) && now - published_ < kPublishEvery) return;
     shape_ = shape;
     published_ = now;
     if (gate_.state != failover::GateState::open) show_gate(now);

@@ -265,7 +265,10 @@ void ApplyLoop::run() {
     begin_turn();
     apply_what_is_due();
     unpacker_.reset();
-    const Status settled = applier_ ? applier_->settle() : ok_status();
+    // Writers wait for a promotion, and its engine goes on in this WAL.
+    const Status settled = !applier_                 ? ok_status()
+                           : shared_.promoted.load() ? applier_->make_durable()
+                                                     : applier_->settle();
     if (settled) return end_turn();
     note(NoteLevel::warning, "the replica's stop is not durable",
          {{"reason", settled.error().message}});

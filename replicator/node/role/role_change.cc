@@ -20,6 +20,7 @@ constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;
 constexpr uint64_t kRoomForRole = 256u << 10;  // node file, intent, audit, the mark on page 1
 constexpr Nanos kRoleChangePoll = 1ms;
+constexpr Nanos kCapturePoll = 100us;  // writers wait meanwhile
 
 Error replica_has_no_fence(const Layout& layout) {
     return {Errc::refused,
@@ -257,7 +258,7 @@ Status RoleChange::all_is_captured(WriteHold& hold) {
                                          (problem.empty() ? "" : ": " + problem)};
         }
         site_.control.wake_engine(true);
-        pause_for(kRoleChangePoll);
+        pause_for(kCapturePoll);
     }
 }
 

@@ -8,6 +8,8 @@
 namespace tanist {
 namespace {
 
+// Most transactions are short, so the pauses begin short, and double.
+constexpr Nanos kRetryFirst = 100us;
 constexpr Nanos kRetryEvery = 1ms;
 
 }  // namespace
@@ -19,7 +21,7 @@ Result<WriteHold> WriteHold::take(const SqliteApi& api, const std::string& db, N
         *handle = std::move(opened);
     }
     const Instant deadline = boot_now() + patience;
-    for (;;) {
+    for (Nanos pause = kRetryFirst;; pause = std::min(2 * pause, kRetryEvery)) {
         Status locked = hold.slots_->lock(kLockWrite, 1, true);
         if (locked) {
             auto header = TANIST_TRY(hold.slots_->header());
@@ -33,7 +35,7 @@ Result<WriteHold> WriteHold::take(const SqliteApi& api, const std::string& db, N
         if (boot_now() >= deadline) {
             return Error{Errc::busy, db + ": a process keeps the write lock; end its transaction"};
         }
-        pause_for(kRetryEvery);
+        pause_for(pause);
     }
 }
 
