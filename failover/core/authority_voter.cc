@@ -21,16 +21,16 @@ void keep_newer(Policy& kept, const Policy& other) {
 
 }  // namespace
 
-AuthorityVoter::AuthorityVoter(const NodeContext& node_context, const Voter& voter,
-                               const Candidate& candidate, const Leader& leader, uint64_t seed)
-    : node_context_(node_context),
+AuthorityVoter::AuthorityVoter(NodeContext& context, const Voter& voter, const Candidate& candidate,
+                               const Leader& leader, uint64_t seed)
+    : NodePart(context),
       voter_(voter),
       candidate_(candidate),
       leader_(leader),
-      key_(node_context.config.authority()->node),
+      key_(config_.authority()->node),
       writer_(Dice(seed).next()) {
-    newest_.group = node_context.config.group;
-    newest_.policy = configured_policy(node_context.config);
+    newest_.group = config_.group;
+    newest_.policy = configured_policy(config_);
 }
 
 // ---- the rules of a witness
@@ -38,20 +38,20 @@ AuthorityVoter::AuthorityVoter(const NodeContext& node_context, const Voter& vot
 bool AuthorityVoter::is_lost() const { return !record_ || is_older(*record_, newest_); }
 
 // Not a safety rule: a write would break the series of a live node.
-bool AuthorityVoter::serves_another(Instant now) const {
+bool AuthorityVoter::serves_another() const {
     return record_ && record_->in_use && record_->writer != writer_ &&
-           now < foreign_at_ + timing().lease;
+           now_ < foreign_at_ + timing_.lease;
 }
 
 // This node's own voter checks G1 and the certificates. Rule 3 stands for G4 and G5.
-std::optional<RefuseReason> AuthorityVoter::judge(const VoteAsk& ask, Instant now) const {
+std::optional<RefuseReason> AuthorityVoter::judge(const VoteAsk& ask) const {
     if (is_lost()) return RefuseReason::lost_hard_state;
     const GrantTerms& terms = ask.terms;
     const AuthorityRecord& record = *record_;
     const bool holds = record.holder == terms.candidate;
     const bool again = holds && terms.epoch == record.promised;
     const bool overtaken = terms.kind == VoteKind::handover && ask.release->epoch < record.promised;
-    if (serves_another(now)) return RefuseReason::lease;
+    if (serves_another()) return RefuseReason::lease;
     if (!again && (terms.epoch <= record.promised || overtaken)) return RefuseReason::stale;
     if (terms.config < record.config) return RefuseReason::config;
     const bool unasked = is_unasked(terms.kind);
@@ -61,30 +61,30 @@ std::optional<RefuseReason> AuthorityVoter::judge(const VoteAsk& ask, Instant no
     const Position base = terms.base.position;
     if (base < record.base) return RefuseReason::log;
     const uint64_t lag = record.end.value - std::min(record.end, base.lsn).value;
-    if (terms.kind == VoteKind::lossy && lag > node_context_.config.lag_max_on_failover) {
+    if (terms.kind == VoteKind::lossy && lag > config_.lag_max_on_failover) {
         return RefuseReason::lag;
     }
     return std::nullopt;
 }
 
-void AuthorityVoter::on_message(const Message& message, Instant now) {
+void AuthorityVoter::on_message(const Message& message) {
     if (const auto* renew = std::get_if<Renew>(&message)) renew_ = *renew;
     if (const auto* store = std::get_if<PolicyStore>(&message)) store_ = *store;
     if (const auto* ask = std::get_if<PromiseAsk>(&message)) promise_ask_ = *ask;
     if (const auto* announce = std::get_if<Announce>(&message)) {
-        elected_under_ = newest_policy(announce->token, node_context_.config);
+        elected_under_ = newest_policy(announce->token, config_);
     }
     if (const auto* ask = std::get_if<VoteAsk>(&message)) {
         ask_ = *ask;
-        if (is_fresh(now)) answer_from_memory(*ask, now);
+        if (is_fresh()) answer_from_memory(*ask);
     }
 }
 
 // Refusals and pre-votes bind nobody, so they need no request.
-void AuthorityVoter::answer_from_memory(const VoteAsk& ask, Instant now) {
-    if (const std::optional<RefuseReason> reason = judge(ask, now)) {
+void AuthorityVoter::answer_from_memory(const VoteAsk& ask) {
+    if (const std::optional<RefuseReason> reason = judge(ask)) {
         refuse(ask.terms.epoch, ask.terms.nonce, ask.pre, *reason);
-    } else if (ask.pre && has_vote(now)) {
+    } else if (ask.pre && has_vote(now_)) {
         replies_.push_back(
             PreGrant{ask.terms.epoch, ask.terms.nonce, false, record_->policy, record_->promised});
     }
@@ -99,35 +99,35 @@ void AuthorityVoter::refuse(Epoch epoch, uint64_t nonce, bool pre, RefuseReason 
 
 // A follower begins its series before its promise ends, so that the two waits overlap. A candidate
 // that cannot win leaves the record to the others.
-bool AuthorityVoter::needs_vote(Instant now) {
+bool AuthorityVoter::needs_vote() {
     if (leads()) {
         needed_until_ = kLongAgo;
         std::vector<NodeKey> recent =
-            leader_.renewing(now + (timing().lease - 2 * timing().heartbeat));
+            leader_.renewing(now_ + (timing_.lease - 2 * timing_.heartbeat));
         std::erase(recent, key_);
-        recent.push_back(node_context_.self());
-        return !is_majority(node_context_.config, recent);
+        recent.push_back(self());
+        return !is_majority(config_, recent);
     }
     const std::optional<Promise>& promise = voter_.promise();
-    const bool follows = promise && promise->leader != node_context_.self() && now < promise->until;
-    const Instant missed = voter_.heard_leader() + timing().lease / 2;
-    if (follows && now < missed) {
+    const bool follows = promise && promise->leader != self() && now_ < promise->until;
+    const Instant missed = voter_.heard_leader() + timing_.lease / 2;
+    if (follows && now_ < missed) {
         needed_until_ = kLongAgo;
         due_ = missed;
     }
     const bool decides =
-        ask_ && !judge(*ask_, now) && candidate_.would_win_with({key_, false, record_->policy, {}});
-    if (decides || (follows && now >= missed && voter_.electable())) {
-        needed_until_ = now + timing().lease;
+        ask_ && !judge(*ask_) && candidate_.would_win_with({key_, false, record_->policy, {}});
+    if (decides || (follows && now_ >= missed && voter_.electable())) {
+        needed_until_ = now_ + timing_.lease;
     }
-    return now < needed_until_;
+    return now_ < needed_until_;
 }
 
 // Rule 5. A leader has priority over candidates.
-bool AuthorityVoter::may_write(Instant now) const {
+bool AuthorityVoter::may_write() const {
     if (!current_ || (leads() && newest_.promised > leader_.epoch())) return false;
-    if (has_lease(now)) return true;
-    return is_fresh(now) && !is_lost() && (leads() || !serves_another(now));
+    if (has_lease(now_)) return true;
+    return is_fresh() && !is_lost() && (leads() || !serves_another());
 }
 
 bool AuthorityVoter::is_outdated() const {
@@ -137,68 +137,68 @@ bool AuthorityVoter::is_outdated() const {
 
 // Whether this node waits for the next write. A renewal can wait for the one after it, if the lease
 // lasts that long.
-bool AuthorityVoter::has_news(Instant now) const {
+bool AuthorityVoter::has_news() const {
     if (!series_ || renew_ || store_) return true;
-    if (ask_ && !ask_->pre && has_vote(now) && !judge(*ask_, now)) return true;
+    if (ask_ && !ask_->pre && has_vote(now_) && !judge(*ask_)) return true;
     const std::vector<Message>& waiting = series_->unconfirmed;
     if (waiting.empty()) return false;
     return !std::holds_alternative<RenewAck>(waiting.back()) ||
-           !has_lease(now + 2 * timing().lease / 3);
+           !has_lease(now_ + 2 * timing_.lease / 3);
 }
 
 Nanos AuthorityVoter::read_interval(bool watches) const {
-    if (!current_ && failures_ <= 1) return timing().round / 2;
-    if (watches) return current_ ? timing().lease / 3 : timing().heartbeat;
+    if (!current_ && failures_ <= 1) return timing_.round / 2;
+    if (watches) return current_ ? timing_.lease / 3 : timing_.heartbeat;
     if (!current_ || is_lost()) return kTroubleReadEvery;
-    return idle_interval(node_context_.config);
+    return idle_interval(config_);
 }
 
-void AuthorityVoter::on_tick(Instant now, Actions& out) {
+void AuthorityVoter::on_tick() {
     const CandidatePhase phase = candidate_.phase();
     if (phase != CandidatePhase::asking && phase != CandidatePhase::voting) ask_.reset();
     if (renew_ && (!leads() || renew_->epoch != leader_.epoch())) renew_.reset();
     if (store_ && (!leads() || store_->epoch != leader_.epoch())) store_.reset();
     due_ = Instant{INT64_MAX};
-    const bool needed = needs_vote(now);
+    const bool needed = needs_vote();
     if (needed && renew_ && newest_.promised > renew_->epoch) {
         refuse(std::exchange(renew_, {})->epoch, 0, false, RefuseReason::stale);
     }
-    if (request_ || (node_context_.is_witness() && !promise_ask_)) return;
+    if (request_ || (is_witness() && !promise_ask_)) return;
     const bool confirms = leads() && series_ && !series_->unconfirmed.empty();
-    const bool corrects = has_lease(now) && is_outdated();
-    const bool writes = (needed || store_ || confirms || corrects) && may_write(now);
-    const bool leaderless = now >= voter_.heard_leader() + timing().lease / 2;
+    const bool corrects = has_lease(now_) && is_outdated();
+    const bool writes = (needed || store_ || confirms || corrects) && may_write();
+    const bool leaderless = now_ >= voter_.heard_leader() + timing_.lease / 2;
     Nanos interval = read_interval(needed || leaderless || ask_ || promise_ask_);
-    if (writes) interval = has_news(now) ? Nanos(0) : 3 * timing().heartbeat / 2;
-    if (writes && failed_writes_ > 1) interval = needed ? timing().heartbeat : kTroubleReadEvery;
-    if (now < sent_ + interval) {
+    if (writes) interval = has_news() ? Nanos(0) : 3 * timing_.heartbeat / 2;
+    if (writes && failed_writes_ > 1) interval = needed ? timing_.heartbeat : kTroubleReadEvery;
+    if (now_ < sent_ + interval) {
         due_ = std::min(due_, sent_ + interval);
         return;
     }
-    request_ = writes ? next_write(needed, now) : Request{{}, {}, std::exchange(promise_ask_, {})};
-    sent_ = now;
-    out.push_back(action::AskAuthority{request_->write});
+    request_ = writes ? next_write(needed) : Request{{}, {}, std::exchange(promise_ask_, {})};
+    sent_ = now_;
+    act(action::AskAuthority{request_->write});
 }
 
-AuthorityVoter::Request AuthorityVoter::next_write(bool needed, Instant now) {
+AuthorityVoter::Request AuthorityVoter::next_write(bool needed) {
     Request request{is_lost() ? newest_ : *record_, {}, {}};
     AuthorityRecord& next = *request.write;
     next.in_use = needed;
     next.writer = writer_;
     next.serial = ++serial_;
-    const bool votes = !leads() && ask_ && !ask_->pre && has_vote(now) && !judge(*ask_, now);
+    const bool votes = !leads() && ask_ && !ask_->pre && has_vote(now_) && !judge(*ask_);
     if (!votes && !leads()) return request;
     next.promised = votes ? ask_->terms.epoch : leader_.epoch();
-    next.holder = node_context_.self();
-    next.config = node_context_.config.id;
+    next.holder = self();
+    next.config = config_.id;
     if (votes) {
         Grant grant{key_, false, next.policy, {}};
-        grant.signature = node_context_.signer.sign(signed_bytes(ask_->terms, grant));
+        grant.signature = context_.signer.sign(signed_bytes(ask_->terms, grant));
         request.replies.push_back(VoteGrant{next.promised, ask_->terms.nonce, grant});
         return request;
     }
     next.base = std::max(next.base, leader_.committed());
-    next.end = node_context_.log.end.position.lsn;
+    next.end = log_.end.position.lsn;
     keep_newer(next.policy, elected_under_);
     keep_newer(next.policy, voter_.hard_state().policy);
     if (const auto renew = std::exchange(renew_, {}); renew && needed) {
@@ -213,15 +213,15 @@ AuthorityVoter::Request AuthorityVoter::next_write(bool needed, Instant now) {
 
 // ---- answers
 
-void AuthorityVoter::on_answer(const AuthorityAnswer& answer, Instant now) {
+void AuthorityVoter::on_answer(const AuthorityAnswer& answer) {
     Request request = *std::exchange(request_, {});
     current_ = answer.done;
     failures_ = answer.done ? 0 : failures_ + 1;
     if (request.write) failed_writes_ = answer.done ? 0 : failed_writes_ + 1;
     if (!answer.done) return;
-    seen_at_ = now;
-    if (request.write) return on_written(std::move(request), now);
-    on_read(answer.read, now);
+    seen_at_ = now_;
+    if (request.write) return on_written(std::move(request));
+    on_read(answer.read);
     if (request.promise_ask) {
         replies_.push_back(
             PromiseTold{request.promise_ask->nonce, newest_.promised, newest_.policy, is_lost()});
@@ -229,16 +229,16 @@ void AuthorityVoter::on_answer(const AuthorityAnswer& answer, Instant now) {
 }
 
 // A write without an answer does not end the series, whether it happened or not.
-void AuthorityVoter::on_read(const std::optional<AuthorityRecord>& read, Instant now) {
+void AuthorityVoter::on_read(const std::optional<AuthorityRecord>& read) {
     const bool own = read && read->writer == writer_;
-    if (read && !own && read != record_) foreign_at_ = now;
+    if (read && !own && read != record_) foreign_at_ = now_;
     if (series_ && (!own || read->serial < series_->last_serial)) series_.reset();
     record_ = read;
     if (!is_lost()) newest_ = *read;
     // A leader writes its epoch at once. If that is missing, its address may lead to another
     // record.
     const std::optional<Promise>& promise = voter_.promise();
-    if (promise && !leads() && now < voter_.heard_leader() + timing().lease / 2 &&
+    if (promise && !leads() && now_ < voter_.heard_leader() + timing_.lease / 2 &&
         voter_.leader_end().epoch == promise->epoch) {
         newest_.promised = std::max(newest_.promised, promise->epoch);
     }
@@ -248,20 +248,19 @@ void AuthorityVoter::on_read(const std::optional<AuthorityRecord>& read, Instant
 Nanos AuthorityVoter::series_wait() const {
     const bool may_be_copy =
         voter_.heard_leader() == Instant{0} && !leads() && !(ask_ && ask_->order);
-    return timing().promise +
-           (may_be_copy ? idle_interval(node_context_.config) * 5 / 4 : Nanos(0));
+    return timing_.promise + (may_be_copy ? idle_interval(config_) * 5 / 4 : Nanos(0));
 }
 
 // Rules 3 and 4.
-void AuthorityVoter::on_written(Request request, Instant now) {
-    if (series_ && (now < series_->last_sent + timing().lease || mutant(Mutation::series_gap))) {
+void AuthorityVoter::on_written(Request request) {
+    if (series_ && (now_ < series_->last_sent + timing_.lease || mutant(Mutation::series_gap))) {
         replies_ = std::exchange(series_->unconfirmed, {});
         if (!is_lost()) newest_ = *record_;
     } else {
         series_ = Series{};
-        series_->counts_from = mutant(Mutation::series_no_wait) ? now : now + series_wait();
+        series_->counts_from = mutant(Mutation::series_no_wait) ? now_ : now_ + series_wait();
     }
-    if (has_lease(now) && sent_ >= foreign_at_ + timing().promise) series_->counts_from = sent_;
+    if (has_lease(now_) && sent_ >= foreign_at_ + timing_.promise) series_->counts_from = sent_;
     series_->last_sent = sent_;
     series_->last_serial = request.write->serial;
     if (has_vote(sent_)) series_->unconfirmed = std::move(request.replies);
@@ -269,14 +268,13 @@ void AuthorityVoter::on_written(Request request, Instant now) {
     record_ = request.write;
 }
 
-AuthorityView AuthorityVoter::view(Instant now) const {
-    AuthorityView view{record_, seen_at_ != kLongAgo && is_lost(), serves_another(now), false};
+AuthorityView AuthorityVoter::view() const {
+    AuthorityView view{record_, seen_at_ != kLongAgo && is_lost(), serves_another(), false};
     if (failures_ > 1 || failed_writes_ > 1 || is_lost() || view.serves_another) return view;
-    if (node_context_.me() == nullptr || node_context_.me()->nofailover) return view;
+    if (me() == nullptr || me()->nofailover) return view;
     Policy policy = record_->policy;
     keep_newer(policy, voter_.hard_state().policy);
-    view.would_elect =
-        record_->base <= node_context_.log.end.position && policy.k >= node_context_.config.sync_k;
+    view.would_elect = record_->base <= log_.end.position && policy.k >= config_.sync_k;
     return view;
 }
 

@@ -28,19 +28,19 @@ struct AuthorityView {
     bool would_elect = false;  // it answers, and knows of no commit that this log lacks
 };
 
-class AuthorityVoter {
+class AuthorityVoter : NodePart {
   public:
     // The references must outlive this object. Requires: the config has an authority.
-    AuthorityVoter(const NodeContext& node_context, const Voter& voter, const Candidate& candidate,
+    AuthorityVoter(NodeContext& context, const Voter& voter, const Candidate& candidate,
                    const Leader& leader, uint64_t seed);
 
     const NodeKey& key() const { return key_; }
-    void on_message(const Message& message, Instant now);  // from this node to the authority
-    void on_answer(const AuthorityAnswer& answer, Instant now);
-    void on_tick(Instant now, Actions& out);
+    void on_message(const Message& message);  // from this node to the authority
+    void on_answer(const AuthorityAnswer& answer);
+    void on_tick();
     std::vector<Message> take_replies() { return std::exchange(replies_, {}); }
     Instant deadline() const { return due_; }
-    AuthorityView view(Instant now) const;
+    AuthorityView view() const;
 
   private:
     static constexpr Instant kLongAgo{INT64_MIN / 2};
@@ -56,27 +56,25 @@ class AuthorityVoter {
         std::vector<Message> unconfirmed;  // the replies that the last write grants
     };
 
-    const Timing& timing() const { return node_context_.config.timing; }
     bool leads() const { return leader_.active() && leader_.phase() != LeaderPhase::releasing; }
-    bool has_lease(Instant now) const { return leads() && now < leader_.lease_until(); }
-    bool has_vote(Instant now) const { return series_ && now >= series_->counts_from; }
-    bool is_fresh(Instant now) const { return now < seen_at_ + timing().lease; }
+    bool has_lease(Instant at) const { return leads() && at < leader_.lease_until(); }
+    bool has_vote(Instant at) const { return series_ && at >= series_->counts_from; }
+    bool is_fresh() const { return now_ < seen_at_ + timing_.lease; }
     bool is_lost() const;
-    bool serves_another(Instant now) const;
-    std::optional<RefuseReason> judge(const VoteAsk& ask, Instant now) const;
-    void answer_from_memory(const VoteAsk& ask, Instant now);
+    bool serves_another() const;
+    std::optional<RefuseReason> judge(const VoteAsk& ask) const;
+    void answer_from_memory(const VoteAsk& ask);
     void refuse(Epoch epoch, uint64_t nonce, bool pre, RefuseReason reason);
-    bool needs_vote(Instant now);
-    bool may_write(Instant now) const;
+    bool needs_vote();
+    bool may_write() const;
     bool is_outdated() const;
-    bool has_news(Instant now) const;
+    bool has_news() const;
     Nanos read_interval(bool watches) const;
-    Request next_write(bool needed, Instant now);
-    void on_read(const std::optional<AuthorityRecord>& read, Instant now);
+    Request next_write(bool needed);
+    void on_read(const std::optional<AuthorityRecord>& read);
     Nanos series_wait() const;
-    void on_written(Request request, Instant now);
+    void on_written(Request request);
 
-    const NodeContext& node_context_;
     const Voter& voter_;
     const Candidate& candidate_;
     const Leader& leader_;

@@ -17,8 +17,6 @@
 #include <map>
 #include <optional>
 
-#include "failover/core/action.h"
-#include "failover/core/node_context.h"
 #include "failover/core/voter.h"
 
 namespace tanist::failover {
@@ -26,48 +24,45 @@ namespace tanist::failover {
 enum class CandidatePhase { idle, delaying, asking, promising, voting, resting };
 const char* to_string(CandidatePhase phase);
 
-class Candidate {
+class Candidate : NodePart {
   public:
-    // `node_context` and `voter` must outlive the candidate.
-    Candidate(NodeContext& node_context, Voter& voter, uint64_t seed);
+    // `voter` must outlive the candidate.
+    Candidate(NodeContext& context, Voter& voter, uint64_t seed)
+        : NodePart(context), voter_(voter), dice_(seed) {}
 
-    void on_tick(Instant now, Actions& out);
-    void on_pre_grant(const NodeKey& from, const PreGrant& grant, Instant now, Actions& out);
-    void on_grant(const NodeKey& from, const VoteGrant& grant, Instant now, Actions& out);
-    void on_refuse(const NodeKey& from, const Refuse& refuse, Instant now);
+    void on_tick();
+    void on_pre_grant(const NodeKey& from, const PreGrant& grant);
+    void on_grant(const NodeKey& from, const VoteGrant& grant);
+    void on_refuse(const NodeKey& from, const Refuse& refuse);
     // Another member's log end, learned from any message.
-    void on_end_seen(const NodeKey& of, Position end, Instant now);
-    void take_over(Instant now,
-                   Actions& out);  // the newest leader has released its epoch to this node
-    void campaign_with(const OperatorCert& order, Instant now, Actions& out);
+    void on_end_seen(const NodeKey& of, Position end) { ends_[of] = {end, now_}; }
+    void take_over();  // the newest leader has released its epoch to this node
+    void campaign_with(const OperatorCert& order);
     void stop();  // another node leads, or this one does
 
     // Returns the won token, once. The candidate is idle then.
-    std::optional<Token> take_token();
+    std::optional<Token> take_token() { return std::exchange(won_, std::nullopt); }
     CandidatePhase phase() const { return phase_; }
     // Whether this grant would complete the present vote or pre-vote.
     bool would_win_with(const Grant& grant) const;
     // Refusals in the last round, by voter; for status.
     const std::map<NodeKey, RefuseReason>& refusals() const { return refusals_; }
-    Instant deadline(Instant now) const;
+    Instant deadline() const;
 
   private:
     Epoch newest_epoch() const;
     std::optional<Epoch> wanted_epoch() const;
     VoteKind wanted_kind() const { return ask_.order ? ask_.order->kind : automatic_kind(); }
     GrantTerms terms_for(Epoch epoch);
-    void begin_round(Instant now, Actions& out);
-    void begin_vote(Instant now, Actions& out);
-    void ask_all(Actions& out);
-    void rest(Instant now);
-    bool would_have_quorum() const;
+    void begin_round();
+    void begin_vote();
+    void rest();
     bool can_still_win() const;
-    bool may_campaign(Instant now) const;
-    Nanos rank_delay(Instant now) const;
+    bool may_campaign() const;
+    Nanos rank_delay() const;
     VoteKind automatic_kind() const;
     std::optional<ReleaseCert> current_release() const;
 
-    NodeContext& node_context_;
     Voter& voter_;
     Dice dice_;
     CandidatePhase phase_ = CandidatePhase::idle;

@@ -4,6 +4,7 @@
 #include <cassert>
 
 #include "failover/core/values/mutation.h"
+#include "replicator/base/choice.h"
 
 namespace tanist::failover {
 namespace {
@@ -18,35 +19,15 @@ constexpr int64_t kForEver = INT64_MAX / 2;
 }  // namespace
 
 const char* to_string(LeaderPhase phase) {
-    switch (phase) {
-        case LeaderPhase::none:
-            return "none";
-        case LeaderPhase::starting:
-            return "starting";
-        case LeaderPhase::open:
-            return "open";
-        case LeaderPhase::draining:
-            return "draining";
-        case LeaderPhase::releasing:
-            return "releasing";
-    }
-    return "?";
-}
-
-Leader::Leader(NodeContext& node_context, Voter& voter, uint64_t seed)
-    : node_context_(node_context), voter_(voter), dice_(seed) {}
-
-void Leader::send_to_all(const Message& message, Actions& out) {
-    for (const NodeKey& voter : node_context_.config.voters()) {
-        if (voter != node_context_.self()) out.push_back(action::Send{voter, message});
-    }
+    constexpr std::array kPhases = {"none", "starting", "open", "draining", "releasing"};
+    return name_in(kPhases, phase);
 }
 
 // ---- beginning and end of a term
 
 // Every epoch begins with the configured policy. If an earlier epoch stored a weaker one, that
 // binds elections (N - k by the newest policy) and nothing else, until this epoch stores it again.
-void Leader::begin(const Token& token, Instant now, Actions& out) {
+void Leader::begin(const Token& token) {
     assert(!active());
     phase_ = LeaderPhase::starting;
     token_ = token;
@@ -56,15 +37,15 @@ void Leader::begin(const Token& token, Instant now, Actions& out) {
     barrier_ = Lsn(0);
     committed_ = {};
     lease_until_ = Instant{0};
-    without_lease_since_ = now;
+    without_lease_since_ = now_;
     gate_ = Gate{GateState::closed, token.epoch(), Instant{0}};
-    stored_ = newest_policy(token, node_context_.config);
-    policy_ = configured_policy(node_context_.config);
+    stored_ = newest_policy(token, config_);
+    policy_ = configured_policy(config_);
     policy_.id = {token.epoch(), policy_step_ = 0};
     // If the config asks for less than the stored policy, the weaker one must be stored first here,
     // too. A forced config may lack the members for that. A commit on all its members intersects
     // every election quorum.
-    policy_.k = std::max(policy_.k, std::min(stored_.k, k_max(node_context_.config)));
+    policy_.k = std::max(policy_.k, std::min(stored_.k, k_max(config_)));
     policy_.level = std::max(policy_.level, stored_.level);
     policy_.paused = stored_.paused;
     if (mutant(Mutation::inherit_policy) && stored_.k < policy_.k) policy_.k = stored_.k;
@@ -72,229 +53,226 @@ void Leader::begin(const Token& token, Instant now, Actions& out) {
     storing_at_.clear();
     // If only the authority voted, the replica has been missed for more than a promise already.
     const bool alone = token.grants.size() == 2 && is_authority(token.grants.back().voter);
-    blocked_since_ = alone ? now + -node_context_.config.timing.degrade_after : now;
+    blocked_since_ = alone ? now_ + -timing_.degrade_after : now_;
     target_ = {};
-    next_renew_ = now;
-    send_to_all(Announce{token}, out);
-    out.push_back(action::BeginEpoch{token});
+    next_renew_ = now_;
+    send_to_others(Announce{token});
+    act(action::BeginEpoch{token});
 }
 
 // Requires: this is this node's first term since the start. The epoch's next record serves as
 // barrier.
-void Leader::resume(Epoch epoch, Instant now, Actions& out) {
+void Leader::resume(Epoch epoch) {
     phase_ = LeaderPhase::open;
     epoch_ = epoch;
-    policy_ = stored_ = configured_policy(node_context_.config);
+    policy_ = stored_ = configured_policy(config_);
     policy_.id.epoch = epoch;
-    const Position end = node_context_.log.end.position;
+    const Position end = log_.end.position;
     barrier_ = end.epoch == epoch ? end.lsn : end.lsn.next();
-    on_tick(now, out);
+    on_tick();
 }
 
-void Leader::on_barrier_appended(LogPoint at, Instant now, Actions& out) {
-    if (!active() || at.position.epoch != epoch()) return;
-    if (barrier_ == Lsn(0)) barrier_ = at.position.lsn;
-    if (change_ == Change::proving && proof_ == Lsn(0)) proof_ = at.position.lsn;
-    next_renew_ = now;
-    on_tick(now, out);
+void Leader::on_barrier_appended(Position at) {
+    if (!active() || at.epoch != epoch()) return;
+    voter_.on_own_barrier(at);
+    if (barrier_ == Lsn(0)) barrier_ = at.lsn;
+    if (change_ == Change::proving && proof_ == Lsn(0)) proof_ = at.lsn;
+    next_renew_ = now_;
+    on_tick();
 }
 
-void Leader::step_down(const std::string& reason, Actions& out) {
+void Leader::step_down(const std::string& reason) {
     if (!active()) return;
     const Epoch over = epoch();
     phase_ = LeaderPhase::none;
     lease_until_ = Instant{0};
-    out.push_back(action::SetGate{Gate{GateState::closed, over, Instant{0}}});
-    out.push_back(action::StepDown{over, reason});
+    act(action::SetGate{Gate{GateState::closed, over, Instant{0}}});
+    act(action::StepDown{over, reason});
     token_.reset();
+}
+
+void Leader::yield_to(Epoch promised) {
+    if (active() && promised > epoch())
+        step_down("epoch " + std::to_string(promised.value) + " was promised");
 }
 
 // A member that may not lead must not depose a working leader. If its promise is real, the
 // candidate reports that promise, too. If the candidate is gone and the member is needed, the
 // leader stalls; only then is the member believed.
-bool Leader::believes(const NodeKey& voter, Instant now) const {
-    const Config& config = node_context_.config;
-    const Member* member = config.find(voter);
+bool Leader::believes(const NodeKey& voter) const {
+    const Member* member = config_.find(voter);
     if (member != nullptr && !member->witness && !member->nofailover) return true;
-    return !config.manual() &&
-           now - std::min(without_lease_since_, blocked_since_) > config.timing.lease;
+    return !config_.manual() &&
+           now_ - std::min(without_lease_since_, blocked_since_) > timing_.lease;
 }
 
-void Leader::on_need_token(const NodeKey& from, Actions& out) {
-    if (active() && token_) out.push_back(action::Send{from, Announce{*token_}});
+void Leader::on_need_token(const NodeKey& from) {
+    if (active() && token_) send(from, Announce{*token_});
 }
 
 // ---- lease
 
-void Leader::renew(Instant now, Actions& out) {
-    const Timing& timing = node_context_.config.timing;
-    next_renew_ = now + timing.heartbeat;
-    if (node_context_.config.manual()) return;
+void Leader::renew() {
+    next_renew_ = now_ + timing_.heartbeat;
+    if (config_.manual()) return;
     // L6: a node that cannot write its log must not stay primary.
-    if (now >= node_context_.progress + timing.lease) {
-        release({}, "the log's disk makes no progress", out);
-        return;
-    }
+    if (now_ >= context_.progress + timing_.lease)
+        return release({}, "the log's disk makes no progress");
     ++seq_;
-    sent_[seq_] = now;
+    sent_[seq_] = now_;
     if (sent_.size() > kRenewalsRemembered) sent_.erase(sent_.begin());
-    send_to_all(Renew{epoch(), seq_, node_context_.log.end.position, committed_, policy_}, out);
+    send_to_others(Renew{epoch(), seq_, log_.end.position, committed_, policy_});
 }
 
-void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack, Instant now, Actions& out) {
+void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack) {
     if (!active()) return;
     if (ack.promised > epoch()) {
-        if (!believes(from, now)) return;
+        if (!believes(from)) return;
         voter_.saw(ack.promised);
-        step_down("epoch " + std::to_string(ack.promised.value) + " was promised", out);
-        return;
+        return yield_to(ack.promised);
     }
     const auto sent = sent_.find(ack.seq);
     if (ack.epoch != epoch() || sent == sent_.end()) return;
     Peer& peer = peers_[from];
     // L5: the lease counts from the sending time. The voter's promise began later.
-    const Instant counts_from = mutant(Mutation::response_time) ? now : sent->second;
+    const Instant counts_from = mutant(Mutation::response_time) ? now_ : sent->second;
     peer.renewed = std::max(peer.renewed, counts_from);
-    peer.heard = now;
-    recompute_lease(now);
-    set_gate(now, out);
+    peer.heard = now_;
+    recompute_lease();
+    set_gate();
 }
 
 // The majority-th newest renewal, plus the lease. This node counts as renewed now.
-void Leader::recompute_lease(Instant now) {
+void Leader::recompute_lease() {
     if (phase_ == LeaderPhase::releasing || !active()) return;
-    const Config& config = node_context_.config;
-    lease_until_ = Instant{config.manual() ? kForEver : 0};
-    if (!config.manual()) {
-        std::vector<Instant> renewed = {now};
+    lease_until_ = Instant{config_.manual() ? kForEver : 0};
+    if (!config_.manual()) {
+        std::vector<Instant> renewed = {now_};
         for (const auto& [node, peer] : peers_) {
             if (peer.renewed.ns != INT64_MIN) renewed.push_back(peer.renewed);
         }
-        const size_t majority = config.members.size() / 2 + 1;
+        const size_t majority = config_.members.size() / 2 + 1;
         if (renewed.size() < majority) return;
         std::sort(renewed.begin(), renewed.end(), std::greater<>());
-        lease_until_ = renewed[majority - 1] + config.timing.lease;
+        lease_until_ = renewed[majority - 1] + timing_.lease;
     }
-    voter_.promise_to_self(epoch(), lease_until_, now);
+    voter_.promise_to_self(epoch(), lease_until_);
 }
 
 // ---- acknowledgements and the commit rule
 
-void Leader::on_acknowledged(const NodeKey& from, Epoch of, const LogState& log, Instant now,
-                             Actions& out) {
-    if (!active() || of != epoch()) return;
-    Peer& peer = peers_[from];
+void Leader::on_acknowledged(const Acknowledgement& ack) {
+    if (!active() || ack.epoch != epoch()) return;
+    Peer& peer = peers_[ack.from];
     peer.has_acked = true;
-    peer.heard = now;
-    peer.log.end.position.lsn = std::max(peer.log.end.position.lsn, log.end.position.lsn);
-    peer.log.durable = std::max(peer.log.durable, log.durable);
-    peer.log.applied = std::max(peer.log.applied, log.applied);
-    recompute_committed(now, out);
+    peer.heard = now_;
+    peer.received = std::max(peer.received, ack.received);
+    peer.durable = std::max(peer.durable, ack.durable);
+    peer.applied = std::max(peer.applied, ack.applied);
+    recompute_committed();
 }
 
-void Leader::on_log_moved(Instant now, Actions& out) {
+void Leader::on_log_moved() {
     if (!active()) return;
-    recompute_committed(now, out);
-    maintain_log(now, out);
+    recompute_committed();
+    maintain_log();
+}
+
+bool Leader::counts(const NodeKey& node, const Peer& peer) const {
+    return peer.has_acked && node != self() && config_.votes(node) && config_.find(node)->syncs();
 }
 
 // The k-th highest acknowledged LSN of the sync members, without this node. `applied` takes
 // two steps: k durable acks commit a record, then replicas apply it up to the watermark.
-Lsn Leader::acknowledged_by(const Policy& policy) const {
-    const Lsn own = node_context_.log.durable;  // C2: this node's copy counts only if it is synced
-    if (policy.k == 0) return own;
+Lsn Leader::acknowledged() const {
+    const Lsn own = log_.durable;  // C2: this node's copy counts only if it is synced
+    if (policy_.k == 0) return own;
     std::vector<Lsn> acked;
-    for (const Member& member : node_context_.config.members) {
-        if (!member.syncs() || member.node == node_context_.self()) continue;
-        const auto peer = peers_.find(member.node);
-        if (peer == peers_.end() || !peer->second.has_acked) continue;
-        const LogState& log = peer->second.log;
-        acked.push_back(policy.level == AckLevel::received ? log.end.position.lsn : log.durable);
+    for (const auto& [node, peer] : peers_) {
+        if (counts(node, peer))
+            acked.push_back(policy_.level == AckLevel::received ? peer.received : peer.durable);
     }
-    if (acked.size() < policy.k) return Lsn(0);
+    if (acked.size() < policy_.k) return Lsn(0);
     std::sort(acked.begin(), acked.end(), std::greater<>());
-    return std::min(own, acked[policy.k - 1]);
+    return std::min(own, acked[policy_.k - 1]);
 }
 
-void Leader::recompute_committed(Instant now, Actions& out) {
+void Leader::recompute_committed() {
     if (phase_ == LeaderPhase::releasing) return;
-    const Lsn lsn = acknowledged_by(policy_);
+    const Lsn lsn = acknowledged();
     // C1: records of older epochs commit only together with a record of this epoch.
     const bool own = barrier_ != Lsn(0) && lsn >= barrier_;
     const bool may = own || mutant(Mutation::no_barrier);
     if (may && lsn > committed_.lsn) {
         committed_ = {epoch(), lsn};
-        blocked_since_ = now;
-        out.push_back(action::Committed{committed_});
+        blocked_since_ = now_;
+        act(action::Committed{committed_});
     }
-    if (committed_.lsn >= node_context_.log.durable) blocked_since_ = now;
-    maybe_open(now, out);
-    maintain_change(now, out);
-    maintain_switchover(now, out);
+    if (committed_.lsn >= log_.durable) blocked_since_ = now_;
+    maybe_open();
+    maintain_change();
+    maintain_switchover();
 }
 
 // A committed barrier commits all inherited records. An applied barrier makes the database complete
 // before the gate opens.
-void Leader::maybe_open(Instant now, Actions& out) {
+void Leader::maybe_open() {
     if (phase_ != LeaderPhase::starting) return;
-    const bool ready =
-        barrier_ != Lsn(0) && committed_.lsn >= barrier_ && node_context_.log.applied >= barrier_;
+    const bool ready = barrier_ != Lsn(0) && committed_.lsn >= barrier_ && log_.applied >= barrier_;
     if (!ready && !mutant(Mutation::no_barrier)) return;
     phase_ = LeaderPhase::open;
-    out.push_back(action::Report{"primary of epoch " + std::to_string(epoch().value)});
-    set_gate(now, out);
+    act(action::Report{"primary of epoch " + std::to_string(epoch().value)});
+    set_gate();
 }
 
 // ---- the gate
 
-void Leader::set_gate(Instant now, Actions& out) {
+void Leader::set_gate() {
     Gate gate{GateState::closed, epoch(), Instant{0}};
-    const Instant until{lease_until_.ns - node_context_.config.timing.guard.count()};
-    if (now < until) without_lease_since_ = now;
+    const Instant until{lease_until_.ns - timing_.guard.count()};
+    if (now_ < until) without_lease_since_ = now_;
     if (phase_ == LeaderPhase::draining) {
         gate.state = GateState::waiting;
     } else if (phase_ == LeaderPhase::open) {
-        gate.state = now < until                                 ? GateState::open
-                     : now - without_lease_since_ < kDemoteGrace ? GateState::waiting
-                                                                 : GateState::closed;
+        gate.state = now_ < until                                 ? GateState::open
+                     : now_ - without_lease_since_ < kDemoteGrace ? GateState::waiting
+                                                                  : GateState::closed;
         if (gate.state == GateState::open) gate.until = until;
     }
     if (gate == gate_) return;
     gate_ = gate;
-    out.push_back(action::SetGate{gate});
+    act(action::SetGate{gate});
 }
 
-std::vector<NodeKey> Leader::reachable(Instant now) const {
+std::vector<NodeKey> Leader::reachable() const {
     std::vector<NodeKey> nodes;
     for (const auto& [node, peer] : peers_) {
-        const Member* member = node_context_.config.find(node);
-        const bool fresh = now < peer.heard + 3 * node_context_.config.timing.heartbeat;
-        if (member != nullptr && member->syncs() && peer.has_acked && fresh) nodes.push_back(node);
+        if (counts(node, peer) && now_ < peer.heard + 3 * timing_.heartbeat) nodes.push_back(node);
     }
     return nodes;
 }
 
-std::vector<NodeKey> Leader::renewing(Instant now) const {
+std::vector<NodeKey> Leader::renewing(Instant at) const {
     std::vector<NodeKey> nodes;
     for (const auto& [node, peer] : peers_) {
-        if (now < peer.renewed + node_context_.config.timing.lease) nodes.push_back(node);
+        if (at < peer.renewed + timing_.lease) nodes.push_back(node);
     }
     return nodes;
 }
 
-void Leader::on_tick(Instant now, Actions& out) {
+void Leader::on_tick() {
     if (!active() || phase_ == LeaderPhase::releasing) return;
     // The first renewal follows the barrier and begins the lease.
-    if (barrier_ != Lsn(0) && now >= next_renew_) renew(now, out);
-    recompute_lease(now);
-    recompute_committed(now, out);
-    set_gate(now, out);
-    maintain_log(now, out);
+    if (barrier_ != Lsn(0) && now_ >= next_renew_) renew();
+    recompute_lease();
+    recompute_committed();
+    set_gate();
+    maintain_log();
 }
 
-Instant Leader::deadline(Instant now) const {
+Instant Leader::deadline() const {
     if (!active() || phase_ == LeaderPhase::releasing) return Instant{INT64_MAX};
-    Instant due = barrier_ == Lsn(0) ? now + node_context_.config.timing.heartbeat : next_renew_;
+    Instant due = barrier_ == Lsn(0) ? now_ + timing_.heartbeat : next_renew_;
     if (gate_.state == GateState::open) due = std::min(due, gate_.until);
     if (phase_ == LeaderPhase::draining) due = std::min(due, drain_until_);
     return due;

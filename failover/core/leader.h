@@ -20,8 +20,6 @@
 #include <map>
 #include <optional>
 
-#include "failover/core/action.h"
-#include "failover/core/node_context.h"
 #include "failover/core/voter.h"
 
 namespace tanist::failover {
@@ -29,35 +27,42 @@ namespace tanist::failover {
 enum class LeaderPhase { none, starting, open, draining, releasing };
 const char* to_string(LeaderPhase phase);
 
-class Leader {
-  public:
-    // `node_context` and `voter` must outlive the leader.
-    Leader(NodeContext& node_context, Voter& voter, uint64_t seed);
+// A replica's ack, as the leader received it. Only for the current epoch, and only while both
+// histories are known to be equal.
+struct Acknowledgement {
+    NodeKey from;
+    Epoch epoch;
+    Lsn received, durable, applied;
+};
 
-    void begin(const Token& token, Instant now, Actions& out);
-    void resume(Epoch epoch, Instant now, Actions& out);  // see NodeStart::leads
-    void on_barrier_appended(LogPoint at, Instant now, Actions& out);
-    void on_renew_ack(const NodeKey& from, const RenewAck& ack, Instant now, Actions& out);
-    // `log`: end, durable and applied, as `from` acknowledged them in epoch `of`.
-    void on_acknowledged(const NodeKey& from, Epoch of, const LogState& log, Instant now,
-                         Actions& out);
-    void on_policy_stored(const NodeKey& from, const PolicyStored& stored, Instant now,
-                          Actions& out);
-    void on_need_token(const NodeKey& from, Actions& out);
-    void on_log_moved(Instant now, Actions& out);
+class Leader : NodePart {
+  public:
+    // `voter` must outlive the leader.
+    Leader(NodeContext& context, Voter& voter, uint64_t seed)
+        : NodePart(context), voter_(voter), dice_(seed) {}
+
+    void begin(const Token& token);
+    void resume(Epoch epoch);  // see NodeStart::leads
+    void on_barrier_appended(Position at);
+    void on_renew_ack(const NodeKey& from, const RenewAck& ack);
+    void on_acknowledged(const Acknowledgement& ack);
+    void on_policy_stored(const NodeKey& from, const PolicyStored& stored);
+    void on_need_token(const NodeKey& from);
+    void on_log_moved();
     void on_persisted();
-    void on_tick(Instant now, Actions& out);
-    void step_down(const std::string& reason, Actions& out);
+    void on_tick();
+    void step_down(const std::string& reason);
+    void yield_to(Epoch promised);  // steps down if `promised` is higher
     // Requests of operators and the application. After an error (refused, invalid, unreachable,
     // busy) nothing has begun.
-    Status switch_over_to(const NodeKey& target, Instant now, Actions& out);
-    void on_drained(Instant now, Actions& out);
-    void on_app_gone(Actions& out);
-    Status set_paused(bool paused, Instant now, Actions& out);
+    Status switch_over_to(const NodeKey& target);
+    void on_drained();
+    void on_app_gone();
+    Status set_paused(bool paused);
 
     // Whether this leader steps down if `voter` claims, without proof, to have promised a higher
     // epoch.
-    bool believes(const NodeKey& voter, Instant now) const;
+    bool believes(const NodeKey& voter) const;
 
     bool active() const { return phase_ != LeaderPhase::none; }
     LeaderPhase phase() const { return phase_; }
@@ -68,39 +73,37 @@ class Leader {
     const Gate& gate() const { return gate_; }
     // Sync members that acknowledged records in this epoch and were heard in the last three
     // heartbeats.
-    std::vector<NodeKey> reachable(Instant now) const;
-    std::vector<NodeKey> renewing(Instant now) const;  // the voters that support the lease
-    Instant deadline(Instant now) const;
+    std::vector<NodeKey> reachable() const;
+    std::vector<NodeKey> renewing(Instant at) const;  // the voters that support the lease
+    Instant deadline() const;
     void check_invariants() const;
 
   private:
     struct Peer {
         // Sending time of the newest answered renewal; least value: none
         Instant renewed{INT64_MIN};
-        LogState log;  // as acknowledged in this epoch
+        Lsn received, durable, applied;  // as acknowledged in this epoch
         bool has_acked = false;
         Instant heard{0};
     };
     enum class Change { none, storing_weaker, proving, storing };
 
-    void send_to_all(const Message& message, Actions& out);
-    void renew(Instant now, Actions& out);
-    void recompute_lease(Instant now);
-    void recompute_committed(Instant now, Actions& out);
-    Lsn acknowledged_by(const Policy& policy) const;
-    void maybe_open(Instant now, Actions& out);
-    void set_gate(Instant now, Actions& out);
-    void begin_storing(Policy next, Change change, Instant now, Actions& out);
-    void send_policy(Instant now, Actions& out);
-    uint8_t k_reachable(Instant now) const;
-    bool may_strengthen(Instant now) const;
-    void maintain_change(Instant now, Actions& out);
-    void maintain_strength(Instant now, Actions& out);
-    void maintain_switchover(Instant now, Actions& out);
-    void maintain_log(Instant now, Actions& out);
-    void release(const NodeKey& successor, const std::string& reason, Actions& out);
+    void renew();
+    void recompute_lease();
+    void recompute_committed();
+    bool counts(const NodeKey& node, const Peer& peer) const;  // its acks count for commits
+    Lsn acknowledged() const;
+    void maybe_open();
+    void set_gate();
+    void begin_storing(Policy next, Change change);
+    void send_policy();
+    bool may_strengthen() const;
+    void maintain_change();
+    void maintain_strength();
+    void maintain_switchover();
+    void maintain_log();
+    void release(const NodeKey& successor, const std::string& reason);
 
-    NodeContext& node_context_;
     Voter& voter_;
     Dice dice_;
     LeaderPhase phase_ = LeaderPhase::none;

@@ -15,119 +15,106 @@
 
 namespace tanist::failover {
 
-void Leader::begin_storing(Policy next, Change change, Instant now, Actions& out) {
+void Leader::begin_storing(Policy next, Change change) {
     next.id = {epoch(), ++policy_step_};
     next_ = next;
     change_ = change;
     storing_at_.clear();
-    resend_ = now;
+    resend_ = now_;
     if (mutant(Mutation::solo_degrade) && change == Change::storing_weaker) policy_ = next_;
-    send_policy(now, out);
+    send_policy();
 }
 
-void Leader::send_policy(Instant now, Actions& out) {
-    if (now < resend_) return;
-    resend_ = now + node_context_.config.timing.heartbeat;
-    for (const NodeKey& voter : node_context_.config.voters()) {
-        if (std::find(storing_at_.begin(), storing_at_.end(), voter) != storing_at_.end()) continue;
-        out.push_back(action::Send{voter, PolicyStore{epoch(), next_}});
+void Leader::send_policy() {
+    if (now_ < resend_) return;
+    resend_ = now_ + timing_.heartbeat;
+    for (const NodeKey& voter : config_.voters()) {
+        if (std::ranges::count(storing_at_, voter) == 0) send(voter, PolicyStore{epoch(), next_});
     }
 }
 
-void Leader::on_policy_stored(const NodeKey& from, const PolicyStored& stored, Instant now,
-                              Actions& out) {
+void Leader::on_policy_stored(const NodeKey& from, const PolicyStored& stored) {
     const bool expected = change_ == Change::storing_weaker || change_ == Change::storing;
     if (!active() || stored.epoch != epoch() || !expected || stored.id != next_.id) return;
-    if (std::find(storing_at_.begin(), storing_at_.end(), from) != storing_at_.end()) return;
+    if (std::ranges::count(storing_at_, from) != 0) return;
     storing_at_.push_back(from);
-    if (!is_majority(node_context_.config, storing_at_)) return;
+    if (!is_majority(config_, storing_at_)) return;
     policy_ = stored_ = next_;
     change_ = Change::none;
-    out.push_back(action::Report{"policy: " + std::to_string(policy_.k) + " acknowledgements" +
-                                 (policy_.paused ? ", failover paused" : "")});
-    recompute_committed(now, out);
+    act(action::Report{"policy: " + std::to_string(policy_.k) + " acknowledgements" +
+                       (policy_.paused ? ", failover paused" : "")});
+    recompute_committed();
 }
 
-// How many acknowledgements a commit could get now.
-uint8_t Leader::k_reachable(Instant now) const {
-    return static_cast<uint8_t>(
-        std::min<size_t>(reachable(now).size(), k_max(node_context_.config)));
+bool Leader::may_strengthen() const {
+    const auto caught_up = [&](const NodeKey& node) {
+        return peers_.at(node).durable >= committed_.lsn;
+    };
+    return std::ranges::count_if(reachable(), caught_up) >= config_.sync_k;
 }
 
-bool Leader::may_strengthen(Instant now) const {
-    const uint8_t k = node_context_.config.sync_k;
-    size_t caught_up = 0;
-    for (const NodeKey& node : reachable(now)) {
-        caught_up += peers_.at(node).log.durable >= committed_.lsn;
-    }
-    return caught_up >= k;
-}
-
-void Leader::maintain_change(Instant now, Actions& out) {
-    const Config& config = node_context_.config;
-    const bool changing_to_weaker = change_ == Change::storing_weaker;
+void Leader::maintain_change() {
     // True if records that this node has synced wait for replicas for too long.
-    const bool blocked = committed_.lsn < node_context_.log.durable &&
-                         now >= blocked_since_ + config.timing.degrade_after;
-    if (blocked && barrier_ != Lsn(0) && !changing_to_weaker && policy_.k > 0 &&
-        config.on_unavailable == OnUnavailable::degrade) {
+    const bool blocked =
+        committed_.lsn < log_.durable && now_ >= blocked_since_ + timing_.degrade_after;
+    if (blocked && barrier_ != Lsn(0) && change_ != Change::storing_weaker && policy_.k > 0 &&
+        config_.on_unavailable == OnUnavailable::degrade) {
         // Nothing stronger is stored: use the stored policy again
         if (change_ == Change::proving) {
             policy_ = stored_;
             change_ = Change::none;
-            return recompute_committed(now, out);
+            return recompute_committed();
         }
         Policy weaker = policy_;
-        weaker.k = std::min<uint8_t>(k_reachable(now), static_cast<uint8_t>(policy_.k - 1));
-        return begin_storing(weaker, Change::storing_weaker, now, out);
+        weaker.k = static_cast<uint8_t>(std::min<size_t>(reachable().size(), policy_.k - 1u));
+        return begin_storing(weaker, Change::storing_weaker);
     }
     switch (change_) {
         case Change::none:
-            if (phase_ == LeaderPhase::open) maintain_strength(now, out);
+            if (phase_ == LeaderPhase::open) maintain_strength();
             return;
         case Change::proving:
             if (proof_ == Lsn(0) || committed_.lsn < proof_) return;
-            return begin_storing(policy_, Change::storing, now, out);
+            return begin_storing(policy_, Change::storing);
         case Change::storing_weaker:
         case Change::storing:
-            return send_policy(now, out);
+            return send_policy();
     }
 }
 
-void Leader::maintain_strength(Instant now, Actions& out) {
-    const Config& config = node_context_.config;
-    if (policy_.k < config.sync_k && may_strengthen(now)) {
+void Leader::maintain_strength() {
+    if (policy_.k < config_.sync_k && may_strengthen()) {
         if (mutant(Mutation::strengthen_early)) {
             Policy stronger = policy_;
-            stronger.k = config.sync_k;
-            return begin_storing(stronger, Change::storing, now, out);
+            stronger.k = config_.sync_k;
+            return begin_storing(stronger, Change::storing);
         }
-        policy_.k = config.sync_k;  // first used for acks, stored later
+        policy_.k = config_.sync_k;  // first used for acks, stored later
         change_ = Change::proving;
         proof_ = Lsn(0);
-        blocked_since_ = now;
-        out.push_back(action::AppendBarrier{});
+        blocked_since_ = now_;
+        act(action::AppendBarrier{});
         return;
     }
-    if (policy_.k > config.sync_k || policy_.level > config.level) {
+    if (policy_.k > config_.sync_k || policy_.level > config_.level) {
         Policy weaker = policy_;
-        weaker.k = std::min(weaker.k, config.sync_k);
-        weaker.level = std::min(weaker.level, config.level);
-        return begin_storing(weaker, Change::storing_weaker, now, out);
+        weaker.k = std::min(weaker.k, config_.sync_k);
+        weaker.level = std::min(weaker.level, config_.level);
+        return begin_storing(weaker, Change::storing_weaker);
     }
     // An earlier epoch may have stored a weaker policy, also at a voter that is not in the token.
     // This epoch's barrier was committed under the configured one, which proves it.
-    const bool differs = config.on_unavailable == OnUnavailable::degrade ||
+    const bool differs = config_.on_unavailable == OnUnavailable::degrade ||
                          stored_.k != policy_.k || stored_.level != policy_.level;
-    if (differs && stored_.id.epoch < epoch()) begin_storing(policy_, Change::storing, now, out);
+    if (differs && stored_.id.epoch < epoch()) begin_storing(policy_, Change::storing);
 }
 
-Status Leader::set_paused(bool paused, Instant now, Actions& out) {
+Status Leader::set_paused(bool paused) {
     if (phase_ != LeaderPhase::open) return Error{Errc::refused, "this node is not the primary"};
     if (change_ != Change::none) return Error{Errc::busy, "another policy change is under way"};
     Policy next = policy_;
     next.paused = paused;
-    begin_storing(next, Change::storing_weaker, now, out);
+    begin_storing(next, Change::storing_weaker);
     return ok_status();
 }
 

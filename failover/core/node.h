@@ -16,12 +16,7 @@
 #include <string>
 #include <variant>
 
-#include "failover/core/action.h"
 #include "failover/core/authority_voter.h"
-#include "failover/core/candidate.h"
-#include "failover/core/leader.h"
-#include "failover/core/node_context.h"
-#include "failover/core/voter.h"
 
 namespace tanist::failover {
 
@@ -44,13 +39,7 @@ struct LogMoved {
 };
 // The log's disk finished a sync or a canary write.
 struct Progress {};
-// A replica's ack, as the leader received it. Only for the current epoch, and only while both
-// histories are known to be equal.
-struct Acknowledged {
-    NodeKey from;
-    Epoch epoch;
-    Lsn received, durable, applied;
-};
+using Acknowledged = Acknowledgement;
 struct BarrierAppended {
     LogPoint at;
 };
@@ -123,7 +112,12 @@ struct NodeStart {
     Epoch leads = {};
 };
 
-class Node {
+// A base, because it must exist before the NodePart that refers to it.
+struct NodeState {
+    NodeContext shared;
+};
+
+class Node : NodeState, NodePart {
   public:
     // `signer` must outlive the node. The caller performs the first actions like those of a step.
     Node(const NodeStart& start, const Signer& signer, Instant now, Actions& out);
@@ -136,44 +130,17 @@ class Node {
     bool may_ack(Epoch epoch) const { return !stopped_ && voter_.may_ack(epoch); }
     bool may_ack_unsynced() const { return voter_.may_ack_unsynced(); }
     NodeView view() const;
-    const Config& config() const { return node_context_.config; }
+    const Config& config() const { return config_; }
     const Voter& voter() const { return voter_; }
     const Leader& leader() const { return leader_; }
 
   private:
-    void on(const event::Tick& event);
-    void on(const event::Received& event);
-    void on(const event::Persisted& event);
-    void on(const event::PersistFailed& event);
-    void on(const event::LogMoved& event);
-    void on(const event::Progress& event);
-    void on(const event::Acknowledged& event);
-    void on(const event::BarrierAppended& event);
-    void on(const event::MayStand& event) { node_context_.stands = event.may; }
-    void on(const event::Greeted& event) { voter_.on_greeted(event.epoch, event.leader, out_); }
-    void on(const event::Drained& event);
-    void on(const event::AppGone& event);
-    void on(const event::CleanStop& event);
-    void on(const event::SwitchOver& event);
-    void on(const event::Promote& event);
-    void on(const event::Pause& event);
-    void on(const event::Recover& event);
-    void on(const event::AuthorityAnswered& event) { authority_->on_answer(event, now_); }
+    void handle(const Event& event);
+    void halt(const std::string& reason);
+    Status promote(const OperatorCert& order);
     void receive(const NodeKey& from, const Message& message);
-    void take(const NodeKey& from, const Renew& m);
-    void take(const NodeKey& from, const RenewAck& m);
-    void take(const NodeKey& from, const VoteAsk& m);
-    void take(const NodeKey& from, const PreGrant& m);
-    void take(const NodeKey& from, const VoteGrant& m);
-    void take(const NodeKey& from, const Refuse& m);
-    void take(const NodeKey& from, const Announce& m);
-    void take(const NodeKey& from, const PolicyStore& m);
-    void take(const NodeKey& from, const PolicyStored& m);
-    void take(const NodeKey& from, const Release& m);
-    void take(const NodeKey& from, const PromiseAsk& m);
-    void take(const NodeKey& from, const PromiseTold& m);
-    void take(const NodeKey& from, const EndAsk& m);
-    void take(const NodeKey& from, const EndTold& m);
+    void on_refuse(const NodeKey& from, const Refuse& m);
+    void on_release(const NodeKey& from, const ReleaseCert& cert);
     void settle();
     bool deliver_to_self();
     bool deliver_to_authority();
@@ -183,13 +150,10 @@ class Node {
     void report(const Status& status, const char* what);
     void check_invariants() const;
 
-    NodeContext node_context_;
-    Actions out_;
     Voter voter_;
     Candidate candidate_;
     Leader leader_;
     std::optional<AuthorityVoter> authority_;
-    Instant now_{0};
     bool stopped_ = false;
     // Messages of this node to itself. With a serial, a message waits for that hard state.
     std::vector<action::SendAfterPersist> own_;

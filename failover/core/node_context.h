@@ -1,9 +1,8 @@
-// Voter, candidate and leader of one failover node share its identity, the config in force,
-// and the state of its log. Node owns it.
+// Voter, candidate and leader of one failover node share its identity, the config in force, the
+// state of its log, and the time and the actions of the present step. Node owns them.
 #pragma once
 
-#include "failover/core/values/config.h"
-#include "failover/core/values/token.h"
+#include "failover/core/action.h"
 
 namespace tanist::failover {
 
@@ -38,12 +37,33 @@ struct NodeContext {
     Config config;
     const Signer& signer;  // must outlive the node
     LogState log;
-    Instant progress{0};  // when the log's disk last finished a sync or a canary write
-    bool stands = true;   // see event::MayStand
+    Instant now;
+    Instant progress = now;  // when the log's disk last finished a sync or a canary write
+    bool stands = true;      // see event::MayStand
+    Actions out = {};
+};
 
-    NodeKey self() const { return signer.self(); }
-    const Member* me() const { return config.find(self()); }
+// The base of a class that works in a NodeContext, which must outlive it.
+class NodePart {
+  protected:
+    explicit NodePart(NodeContext& context) : context_(context) {}
+
+    NodeKey self() const { return context_.signer.self(); }
+    const Member* me() const { return config_.find(self()); }
     bool is_witness() const { return me() != nullptr && me()->witness; }
+    void act(Action action) { context_.out.push_back(std::move(action)); }
+    void send(const NodeKey& to, Message message) { act(action::Send{to, std::move(message)}); }
+    void send_to_others(const Message& message) {
+        for (const Member& voter : config_.members) {
+            if (voter.node != self()) send(voter.node, message);
+        }
+    }
+
+    NodeContext& context_;
+    const Config& config_ = context_.config;
+    const Timing& timing_ = config_.timing;
+    const LogState& log_ = context_.log;
+    const Instant& now_ = context_.now;
 };
 
 // Pseudo-random numbers of the pure code: jitter and nonces. splitmix64; the caller gives the seed.

@@ -17,35 +17,30 @@ constexpr Nanos kRemainingMax = std::chrono::hours(1);  // a manual leader's pro
 
 // ---- a request for a vote: rules G1 to G8
 
-Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask, Instant now) const {
+Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask) const {
     const GrantTerms& terms = ask.terms;
-    const Config& config = node_context_.config;
     if (hard_state_.lost) return {RefuseReason::lost_hard_state};
 
     // G1  The sender is the candidate, holds data that syncs, and may be elected.
-    const Member* candidate = config.find(from);
-    if (terms.cluster != config.cluster || terms.group != config.group || terms.candidate != from ||
-        candidate == nullptr || !candidate->syncs()) {
+    const Member* candidate = config_.find(from);
+    if (terms.cluster != config_.cluster || terms.group != config_.group ||
+        terms.candidate != from || candidate == nullptr || !candidate->syncs()) {
         return {RefuseReason::not_electable};
     }
-    const bool takes_over = terms.kind == VoteKind::handover && from == node_context_.self();
-    if (config.manual() && (candidate->nofailover || !(by_operator(terms.kind) || takes_over)))
+    const bool takes_over = terms.kind == VoteKind::handover && from == self();
+    if (config_.manual() && (candidate->nofailover || !(by_operator(terms.kind) || takes_over)))
         return {RefuseReason::not_electable};
-    if (by_operator(terms.kind)) {
-        if (!ask.order || ask.order->kind != terms.kind || ask.order->target != from ||
-            !verify(*ask.order, config, node_context_.signer).ok()) {
-            return {RefuseReason::not_electable};
-        }
-    } else if (candidate->nofailover) {
+    const auto is_ordered = [&] {
+        return ask.order && ask.order->kind == terms.kind && ask.order->target == from &&
+               verify(*ask.order, config_, context_.signer).ok();
+    };
+    if (by_operator(terms.kind) ? !is_ordered() : candidate->nofailover)
         return {RefuseReason::not_electable};
-    }
 
     // G2  The epoch is new, or this is the request that already got the vote.
     const Vote vote{terms.epoch, from, terms.nonce};
     const bool again = terms.epoch == hard_state_.promised && vote == hard_state_.voted;
-    if (terms.epoch < hard_state_.promised || (terms.epoch == hard_state_.promised && !again)) {
-        return {RefuseReason::stale};
-    }
+    if (terms.epoch <= hard_state_.promised && !again) return {RefuseReason::stale};
 
     // A hand-over relies on the former leader's release. This voter must have promised nothing
     // newer; it may have missed the released epoch. The candidate must have all of that leader's
@@ -53,17 +48,17 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask, Instant now
     if (terms.kind == VoteKind::handover && !again) {
         const bool good = ask.release && ask.release->epoch >= hard_state_.promised &&
                           is_covered(*ask.release, terms) &&
-                          verify(*ask.release, config, node_context_.signer).ok();
+                          verify(*ask.release, config_, context_.signer).ok();
         if (!good) return {RefuseReason::stale};
     }
 
     // G3  The candidate's config is not older than this voter's.
-    if (terms.config < config.id) return {RefuseReason::config};
+    if (terms.config < config_.id) return {RefuseReason::config};
 
     // Only the node that the operator names votes in a forced promotion. The operator's order
     // replaces the remaining rules.
     if (terms.kind == VoteKind::forced) {
-        if (from != node_context_.self()) return {RefuseReason::not_electable};
+        if (from != self()) return {RefuseReason::not_electable};
         return {};
     }
 
@@ -71,11 +66,11 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask, Instant now
     if (is_unasked(terms.kind) && pause_excludes(from)) return {RefuseReason::paused};
 
     // G5  After a start, wait until every possible earlier promise has run out.
-    if (now < withhold_until_) return {RefuseReason::restarted, withhold_until_ - now};
+    if (now_ < withhold_until_) return {RefuseReason::restarted, withhold_until_ - now_};
 
     // G4  No live promise to another leader.
     const Instant free = promise_ends_for(from, ask.release ? &*ask.release : nullptr);
-    if (now < free) return {RefuseReason::lease, free - now};
+    if (now_ < free) return {RefuseReason::lease, free - now_};
 
     // G6  The candidate's log goes at least as far as any log end that this voter has or heard of.
     if (log_forbids(terms.base)) return {RefuseReason::log};
@@ -83,7 +78,7 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask, Instant now
     if (terms.kind == VoteKind::lossy) {
         const uint64_t end = leader_end_.lsn.value, base = terms.base.position.lsn.value;
         const uint64_t loss = end > base ? end - base : 0;
-        if (loss > config.lag_max_on_failover) return {RefuseReason::lag};
+        if (loss > config_.lag_max_on_failover) return {RefuseReason::lag};
     }
     return {};
 }
@@ -92,7 +87,6 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask, Instant now
 // in the request, which this voter may not have.
 Instant Voter::promise_ends_for(const NodeKey& from, const ReleaseCert* shown) const {
     if (!promise_ || promise_->leader == from) return Instant{0};
-    const Config& config = node_context_.config;
     Instant ends = promise_->until;
 
     // True if the leader of that promise released its epoch.
@@ -101,23 +95,23 @@ Instant Voter::promise_ends_for(const NodeKey& from, const ReleaseCert* shown) c
     };
     if (release_ && frees(*release_)) {
         const bool first = release_->successor.is_zero() || release_->successor == from;
-        ends = std::min(ends, released_at_ + (first ? Nanos(0) : config.timing.handover_window));
+        ends = std::min(ends, released_at_ + (first ? Nanos(0) : timing_.handover_window));
     } else if (shown != nullptr && frees(*shown) && shown->successor == from &&
-               verify(*shown, config, node_context_.signer).ok()) {
+               verify(*shown, config_, context_.signer).ok()) {
         ends = Instant{0};
     }
     // writes_only: acknowledgements alone protect writes, so three missed heartbeats are enough.
-    if (config.lease_mode == LeaseMode::writes_only) {
-        ends = std::min(ends, heard_leader_ + 3 * config.timing.heartbeat);
+    if (config_.lease_mode == LeaseMode::writes_only) {
+        ends = std::min(ends, heard_leader_ + 3 * timing_.heartbeat);
     }
     return ends;
 }
 
 bool Voter::log_forbids(const LogPoint& base) const {
     if (mutant(Mutation::no_log_check)) return false;
-    if (node_context_.is_witness()) return base.position < hard_state_.commit_hint;
-    if (mutant(Mutation::lsn_only)) return base.position.lsn < node_context_.log.end.position.lsn;
-    return base.position < node_context_.log.end.position;  // epoch first, then LSN
+    if (is_witness()) return base.position < hard_state_.commit_hint;
+    if (mutant(Mutation::lsn_only)) return base.position.lsn < log_.end.position.lsn;
+    return base.position < log_.end.position;  // epoch first, then LSN
 }
 
 // Candidates increment the highest epoch that they hear of, so one false claim could use up all
@@ -125,118 +119,100 @@ bool Voter::log_forbids(const LogPoint& base) const {
 bool Voter::is_plausible(Epoch epoch) const {
     constexpr uint64_t kGenerationsAhead = 256;
     constexpr uint64_t kElectionsAhead = 1u << 20;
-    const Epoch known = std::max(hard_state_.promised, node_context_.config.id.epoch);
+    const Epoch known = std::max(hard_state_.promised, config_.id.epoch);
     const EpochParts named = parts_of(epoch), own = parts_of(known);
     return epoch <= known || (named.generation <= own.generation + kGenerationsAhead &&
                               named.counter <= own.counter + kElectionsAhead);
 }
 
-void Voter::on_vote_ask(const NodeKey& from, const VoteAsk& ask, Instant now, Actions& out) {
+void Voter::on_vote_ask(const NodeKey& from, const VoteAsk& ask) {
     if (!ask.pre) saw(ask.terms.epoch);
-    if (ask.release) on_release(*ask.release, now);
-    Verdict verdict = judge(from, ask, now);
-    if (ask.pre && !verdict.refused && !is_in_turn(ask, now)) {
-        verdict = {RefuseReason::lease, patience_until_ - now};
+    if (ask.release) on_release(*ask.release);
+    Verdict verdict = judge(from, ask);
+    if (ask.pre && !verdict.refused && !is_in_turn(ask)) {
+        verdict = {RefuseReason::lease, patience_until_ - now_};
     }
     if (verdict.refused) {
-        refuse(from, ask.terms.epoch, ask.terms.nonce, ask.pre, verdict, out);
+        refuse(from, {ask.terms.epoch, ask.terms.nonce, ask.pre}, verdict);
     } else if (ask.pre) {
         // A pre-vote keeps nothing on disk and signs nothing.
-        encourage(ask, now);
-        out.push_back(
-            action::Send{from, PreGrant{ask.terms.epoch, ask.terms.nonce, counts_as_data(),
-                                        hard_state_.policy, hard_state_.promised}});
+        encourage(ask);
+        send(from, PreGrant{ask.terms.epoch, ask.terms.nonce, counts_as_data(), hard_state_.policy,
+                            hard_state_.promised});
     } else {
-        grant(from, ask, now, out);
+        grant(from, ask);
     }
 }
 
-namespace {
-
-CandidateRank candidate_rank_in(const VoteAsk& ask, const Config& config) {
-    const Member* member = config.find(ask.terms.candidate);
+CandidateRank Voter::rank_in(const VoteAsk& ask) const {
+    const Member* member = config_.find(ask.terms.candidate);
     return {ask.terms.base.position, member->priority, member->node};
 }
-
-}  // namespace
 
 // Not a safety rule. A candidate that just got a vote, or just became leader, gets time to be
 // heard. Otherwise candidates could overtake each other for ever. A candidate that only got a
 // pre-vote yields to a better one. So exactly one of two simultaneous candidates goes on.
-bool Voter::is_in_turn(const VoteAsk& ask, Instant now) const {
-    if (now >= patience_until_ || ask.terms.candidate == patience_for_) return true;
-    return encouraged_ && candidate_rank_in(ask, node_context_.config).goes_before(*encouraged_);
+bool Voter::is_in_turn(const VoteAsk& ask) const {
+    if (now_ >= patience_until_ || ask.terms.candidate == patience_for_) return true;
+    return encouraged_ && rank_in(ask).goes_before(*encouraged_);
 }
 
 // Once per candidacy: else a candidate that cannot win would keep the others from trying.
-void Voter::encourage(const VoteAsk& ask, Instant now) {
+void Voter::encourage(const VoteAsk& ask) {
     const bool first =
         std::exchange(encouraged_at_[ask.terms.candidate], ask.terms.nonce) != ask.terms.nonce;
-    if (!first || (now < patience_until_ && !encouraged_)) return;
-    be_patient(ask.terms.candidate, now + kEncouragedRounds * node_context_.config.timing.round);
-    encouraged_ = candidate_rank_in(ask, node_context_.config);
+    if (!first || (now_ < patience_until_ && !encouraged_)) return;
+    be_patient(ask.terms.candidate, kEncouragedRounds * timing_.round);
+    encouraged_ = rank_in(ask);
 }
 
 // G8  Promise and vote are durable before the grant leaves. From here on lower epochs are refused.
-void Voter::grant(const NodeKey& to, const VoteAsk& ask, Instant now, Actions& out) {
+void Voter::grant(const NodeKey& to, const VoteAsk& ask) {
     const Vote vote{ask.terms.epoch, to, ask.terms.nonce};
     if (vote != hard_state_.voted) {
         promise_epoch(ask.terms.epoch);
         hard_state_.voted = vote;
         // A candidate's own vote counts only in its token, which is durable before it is used. If a
         // manual candidate dies before, its vote must not depose a leader that nobody elects again.
-        const bool with_token = node_context_.config.manual() && to == node_context_.self();
-        if (!with_token) promised_serial_ = persist(std::nullopt, out);
+        const bool with_token = config_.manual() && to == self();
+        if (!with_token) promised_serial_ = persist();
     }
     promise_.reset();  // only the leader's first renewal begins a lease, not a grant
-    be_patient(to, now + kGrantPatienceRounds * node_context_.config.timing.round);
+    be_patient(to, kGrantPatienceRounds * timing_.round);
     const Grant grant =
-        make_grant(ask.terms, counts_as_data(), hard_state_.policy, node_context_.signer);
-    reply(promised_serial_, to, VoteGrant{ask.terms.epoch, ask.terms.nonce, grant}, out);
+        make_grant(ask.terms, counts_as_data(), hard_state_.policy, context_.signer);
+    reply(promised_serial_, to, VoteGrant{ask.terms.epoch, ask.terms.nonce, grant});
 }
 
 // G7  A suspect voter, or one that does not sync, counts for the majority only.
 bool Voter::counts_as_data() const {
-    const Member* me = node_context_.me();
-    return me != nullptr && me->syncs() && !hard_state_.suspect && !hard_state_.lost;
+    return me() != nullptr && me()->syncs() && !hard_state_.suspect && !hard_state_.lost;
 }
 
-void Voter::refuse(const NodeKey& to, Epoch epoch, uint64_t nonce, bool pre, const Verdict& verdict,
-                   Actions& out) {
-    Refuse refuse;
-    refuse.epoch = epoch;
-    refuse.nonce = nonce;
-    refuse.pre = pre;
+// `refuse` names the request.
+void Voter::refuse(const NodeKey& to, Refuse refuse, const Verdict& verdict) {
     refuse.reason = *verdict.refused;
     refuse.promised = hard_state_.promised;
-    refuse.end = node_context_.log.end.position;
-    refuse.config = node_context_.config.id;
+    refuse.end = log_.end.position;
+    refuse.config = config_.id;
     refuse.remaining = std::min(verdict.remaining, kRemainingMax);
-    if (refuse.reason == RefuseReason::stale && token_ && token_->epoch() > epoch) {
+    if (refuse.reason == RefuseReason::stale && token_ && token_->epoch() > refuse.epoch)
         refuse.token = token_;
-    }
     // The refusal may name a promise. That promise must be durable first.
-    reply(promised_serial_, to, std::move(refuse), out);
+    reply(promised_serial_, to, std::move(refuse));
 }
 
 // ---- the epoch test, and requests of a leader
 
-bool Voter::same_epoch(const NodeKey& from, Epoch epoch, Actions& out) {
+bool Voter::same_epoch(const NodeKey& from, Epoch epoch) {
     // The request names no config: see Node::was_forced_since().
     if (parts_of(epoch).generation == parts_of(highest_seen_).generation) saw(epoch);
-    if (hard_state_.lost) {
-        refuse(from, epoch, 0, false, {RefuseReason::lost_hard_state}, out);
-        return false;
-    }
-    if (epoch < hard_state_.promised) {
-        refuse(from, epoch, 0, false, {RefuseReason::stale}, out);
-        return false;
-    }
-    if (!token_ || token_->epoch() != epoch) {
-        refuse(from, epoch, 0, false, {RefuseReason::need_token}, out);
-        return false;
-    }
-    return token_->leader() == from;
+    Verdict verdict;
+    if (!token_ || token_->epoch() != epoch) verdict.refused = RefuseReason::need_token;
+    if (epoch < hard_state_.promised) verdict.refused = RefuseReason::stale;
+    if (hard_state_.lost) verdict.refused = RefuseReason::lost_hard_state;
+    if (verdict.refused) refuse(from, {epoch}, verdict);
+    return !verdict.refused && token_->leader() == from;
 }
 
 bool Voter::knows_leader(Epoch epoch, const NodeKey& leader) const {
@@ -244,15 +220,15 @@ bool Voter::knows_leader(Epoch epoch, const NodeKey& leader) const {
            (token_ && token_->epoch() == epoch && token_->leader() == leader);
 }
 
-void Voter::on_greeted(Epoch epoch, const NodeKey& leader, Actions& out) {
-    if (!node_context_.config.manual() || epoch < hard_state_.promised) return;
+void Voter::on_greeted(Epoch epoch, const NodeKey& leader) {
+    if (!config_.manual() || epoch < hard_state_.promised) return;
     greeted_ = {epoch, leader};
     end_turn_of(leader);
     // A release that did not end the role has never left this node: see NodeStart::leads.
-    if (leader == node_context_.self()) hard_state_.released = {};
+    if (leader == self()) hard_state_.released = {};
     if (epoch == hard_state_.promised) return;
     promise_epoch(epoch);
-    promised_serial_ = persist(std::nullopt, out);
+    promised_serial_ = persist();
 }
 
 Voter::Admission Voter::admit(Epoch epoch, const NodeKey& from) const {
@@ -274,74 +250,65 @@ bool Voter::may_ack_unsynced() const {
     return hard_state_.acks_unsynced && durable(unsynced_serial_);
 }
 
-void Voter::on_renew(const NodeKey& from, const Renew& renew, Instant now, Actions& out) {
-    if (!same_epoch(from, renew.epoch, out)) return;
-    const Timing& timing = node_context_.config.timing;
-    promise_ = Promise{from, renew.epoch, now + timing.promise};
-    if (mutant(Mutation::no_margin)) promise_->until = now + timing.lease;
-    out.push_back(action::NotePromise{from, renew.epoch, promise_->until});
-    heard_leader_ = now;
+void Voter::on_renew(const NodeKey& from, const Renew& renew) {
+    if (!same_epoch(from, renew.epoch)) return;
+    promise_ = Promise{from, renew.epoch, now_ + timing_.promise};
+    if (mutant(Mutation::no_margin)) promise_->until = now_ + timing_.lease;
+    act(action::NotePromise{from, renew.epoch, promise_->until});
+    heard_leader_ = now_;
     end_turn_of(from);  // from here on the promise protects the leader
     leader_end_ = renew.end;
-    bool changed = false;
-    if (node_context_.is_witness()) {
-        hard_state_.commit_hint = std::max(hard_state_.commit_hint, renew.committed);
-    }
-    if (renew.policy.level == AckLevel::received && !hard_state_.acks_unsynced) {
-        hard_state_.acks_unsynced = changed = true;
-    }
-    if (changed) {
-        const uint64_t serial = persist(std::nullopt, out);
-        if (unsynced_serial_ == 0 && hard_state_.acks_unsynced) unsynced_serial_ = serial;
-    }
-    reply(promised_serial_, from, RenewAck{renew.epoch, renew.seq, hard_state_.promised}, out);
+    if (is_witness()) hard_state_.commit_hint = std::max(hard_state_.commit_hint, renew.committed);
+    if (renew.policy.level == AckLevel::received && !std::exchange(hard_state_.acks_unsynced, true))
+        unsynced_serial_ = persist();
+    reply(promised_serial_, from, RenewAck{renew.epoch, renew.seq, hard_state_.promised});
 }
 
-void Voter::on_policy_store(const NodeKey& from, const PolicyStore& store, Actions& out) {
-    if (!same_epoch(from, store.epoch, out)) return;
+void Voter::on_policy_store(const NodeKey& from, const PolicyStore& store) {
+    if (!same_epoch(from, store.epoch)) return;
     if (store.policy.id < hard_state_.policy.id) return;  // late: this voter has a newer one
     if (store.policy.id > hard_state_.policy.id) {
         hard_state_.policy = store.policy;
-        policy_serial_ = persist(std::nullopt, out);
+        policy_serial_ = persist();
     }
     reply(std::max(policy_serial_, promised_serial_), from,
-          PolicyStored{store.epoch, store.policy.id}, out);
+          PolicyStored{store.epoch, store.policy.id});
 }
 
-void Voter::on_release(const ReleaseCert& cert, Instant now) {
+void Voter::on_release(const ReleaseCert& cert) {
     if (release_ && release_->epoch >= cert.epoch) return;
     if (!knows_leader(cert.epoch, cert.leader)) return;
-    if (!verify(cert, node_context_.config, node_context_.signer).ok()) return;
+    if (!verify(cert, config_, context_.signer).ok()) return;
     release_ = cert;
-    released_at_ = now;
+    released_at_ = now_;
     patience_until_ = Instant{0};
 }
 
 // ---- tokens
 
-Status Voter::adopt(const Token& token, Actions& out) {
+Status Voter::adopt(const Token& token) {
     if (token_ && token_->epoch() == token.epoch()) {
         if (token_->leader() == token.leader()) return ok_status();
         // Verified first, because a single member must not be able to raise this alarm.
-        TANIST_TRY(verify(token, node_context_.config, node_context_.signer));
+        TANIST_TRY(verify(token, config_, context_.signer));
         // T2: some voter signed twice. This node cannot repair that.
-        out.push_back(action::Report{
-            "ALARM: two tokens for epoch " + std::to_string(token.epoch().value) + ", held by " +
-                to_string(token_->leader()) + " and " + to_string(token.leader()),
-            action::Report::alarm});
+        act(action::Report{"ALARM: two tokens for epoch " + std::to_string(token.epoch().value) +
+                               ", held by " + to_string(token_->leader()) + " and " +
+                               to_string(token.leader()),
+                           action::Report::alarm});
         return Error{Errc::refused, "another token of this epoch is known"};
     }
     if (token.epoch() < hard_state_.promised) {
         return Error{Errc::stale_epoch, "a higher epoch is promised"};
     }
     if (hard_state_.lost) return Error{Errc::refused, "the ballot is lost"};
-    TANIST_TRY(verify(token, node_context_.config, node_context_.signer));
+    TANIST_TRY(verify(token, config_, context_.signer));
     const bool higher = token.epoch() > hard_state_.promised;
     if (higher) promise_epoch(token.epoch());
     token_ = token;
     highest_seen_ = std::max(highest_seen_, token.epoch());
-    const uint64_t serial = persist(token, out);
-    if (higher || node_context_.config.manual()) promised_serial_ = serial;
+    const uint64_t serial = persist(token);
+    if (higher || config_.manual()) promised_serial_ = serial;
     return ok_status();
 }
 
@@ -355,16 +322,16 @@ void Voter::promise_epoch(Epoch epoch) {
     if (promise_ && promise_->epoch < epoch) promise_.reset();
 }
 
-void Voter::promise_to_self(Epoch epoch, Instant until, Instant now) {
+void Voter::promise_to_self(Epoch epoch, Instant until) {
     if (hard_state_.promised != epoch) return;
-    promise_ = Promise{node_context_.self(), epoch, until};
-    heard_leader_ = now;
+    promise_ = Promise{self(), epoch, until};
+    heard_leader_ = now_;
 }
 
-uint64_t Voter::release_own(Epoch epoch, Actions& out) {
+uint64_t Voter::release_own(Epoch epoch) {
     hard_state_.released = std::max(hard_state_.released, epoch);
     promise_.reset();
-    return persist(std::nullopt, out);
+    return persist();
 }
 
 void Voter::check_invariants() const {

@@ -19,7 +19,6 @@
 #include <map>
 #include <optional>
 
-#include "failover/core/action.h"
 #include "failover/core/node_context.h"
 
 namespace tanist::failover {
@@ -47,35 +46,32 @@ struct OperatorWord {
     bool log_counts = false;
 };
 
-class Voter {
+class Voter : NodePart {
   public:
-    // `node_context` must outlive the voter.
-    Voter(NodeContext& node_context, VoterStart start, Instant now, uint64_t seed, Actions& out);
+    Voter(NodeContext& context, VoterStart start, uint64_t seed);
 
-    void on_vote_ask(const NodeKey& from, const VoteAsk& ask, Instant now, Actions& out);
-    void on_renew(const NodeKey& from, const Renew& renew, Instant now, Actions& out);
-    void on_policy_store(const NodeKey& from, const PolicyStore& store, Actions& out);
-    void on_release(const ReleaseCert& cert, Instant now);
-    void on_promise_ask(const NodeKey& from, const PromiseAsk& ask, Actions& out);
-    void on_promise_told(const NodeKey& from, const PromiseTold& told, Instant now, Actions& out);
-    void on_end_told(const NodeKey& from, const EndTold& told, Actions& out);
-    void on_greeted(Epoch epoch, const NodeKey& leader, Actions& out);  // see event::Greeted
-    void on_persisted(uint64_t serial);
+    void on_vote_ask(const NodeKey& from, const VoteAsk& ask);
+    void on_renew(const NodeKey& from, const Renew& renew);
+    void on_policy_store(const NodeKey& from, const PolicyStore& store);
+    void on_release(const ReleaseCert& cert);
+    void on_promise_ask(const NodeKey& from, const PromiseAsk& ask);
+    void on_promise_told(const NodeKey& from, const PromiseTold& told);
+    void on_end_told(const NodeKey& from, const EndTold& told);
+    void on_greeted(Epoch epoch, const NodeKey& leader);  // see event::Greeted
+    void on_persisted(uint64_t serial) { durable_serial_ = std::max(durable_serial_, serial); }
     // Gives a new leader time for its first renewal. No other node gets a pre-vote meanwhile.
-    void expect_leader(const NodeKey& leader, Instant now) {
-        be_patient(leader, now + node_context_.config.timing.promise);
-    }
+    void expect_leader(const NodeKey& leader) { be_patient(leader, timing_.promise); }
     // `candidate` gave up, or leads and has renewed: others may have their turn.
     void end_turn_of(const NodeKey& candidate) {
         if (patience_for_ == candidate) patience_until_ = Instant{0};
     }
-    void on_tick(Instant now, Actions& out);
-    void on_clean_stop(Actions& out);
-    void on_own_barrier(Position barrier, Actions& out);
+    void on_tick();
+    void on_clean_stop();
+    void on_own_barrier(Position barrier);
     // refused: no higher epoch is left to promise.
-    Status take_word(const OperatorWord& word, Instant now, Actions& out);
+    Status take_word(const OperatorWord& word);
     // Takes a token from any source: verifies it, keeps it if it is the newest, promises its epoch.
-    Status adopt(const Token& token, Actions& out);
+    Status adopt(const Token& token);
 
     // A1, for the data plane: whether to take records of `epoch` from `from`. stale: answer with
     // token(). need_token: ask for the token. not_yet: the promise must reach the disk before the
@@ -89,9 +85,9 @@ class Voter {
     bool may_ack_unsynced() const;
 
     // The leader's promise to itself; it lasts as long as the lease.
-    void promise_to_self(Epoch epoch, Instant until, Instant now);
+    void promise_to_self(Epoch epoch, Instant until);
     // Persists the end of this node's own epoch. Returns the serial to wait for.
-    uint64_t release_own(Epoch epoch, Actions& out);
+    uint64_t release_own(Epoch epoch);
 
     Epoch promised() const { return hard_state_.promised; }
     Epoch highest_seen() const { return highest_seen_; }
@@ -107,10 +103,8 @@ class Voter {
     // GrantTerms::loss_epoch for a history that continues what this node knows.
     Epoch loss_epoch() const { return token_ ? token_->loss_epoch_after() : Epoch(0); }
     bool durable(uint64_t serial) const { return durable_serial_ >= serial; }
-    // Whether this node may ask for votes: true from campaign_after() on.
-    bool own_promise_over(Instant now) const { return now >= campaign_after(); }
-    Instant campaign_after() const;
-    Instant promise_until() const;  // end of its promises, releases ignored
+    Instant campaign_after() const;  // from then on this node may ask for votes
+    Instant promise_until() const;   // end of its promises, releases ignored
     // Until then this node votes for nobody, whatever the newest leader releases. A promise from
     // before its start, or to an earlier leader, may still bind it.
     Instant withholds_until() const;
@@ -126,32 +120,30 @@ class Voter {
         std::optional<RefuseReason> refused;
         Nanos remaining{0};
     };
-    Verdict judge(const NodeKey& from, const VoteAsk& ask, Instant now) const;
+    Verdict judge(const NodeKey& from, const VoteAsk& ask) const;
     Instant promise_ends_for(const NodeKey& from, const ReleaseCert* shown) const;
     bool pause_excludes(const NodeKey& candidate) const;
     bool log_forbids(const LogPoint& base) const;
-    void refuse(const NodeKey& to, Epoch epoch, uint64_t nonce, bool pre, const Verdict& verdict,
-                Actions& out);
-    bool same_epoch(const NodeKey& from, Epoch epoch, Actions& out);
-    void grant(const NodeKey& to, const VoteAsk& ask, Instant now, Actions& out);
-    void be_patient(const NodeKey& with, Instant until) {
+    void refuse(const NodeKey& to, Refuse refuse, const Verdict& verdict);
+    bool same_epoch(const NodeKey& from, Epoch epoch);
+    void grant(const NodeKey& to, const VoteAsk& ask);
+    void be_patient(const NodeKey& with, Nanos time) {
         patience_for_ = with;
-        patience_until_ = until;
+        patience_until_ = now_ + time;
         encouraged_.reset();
     }
-    bool is_in_turn(const VoteAsk& ask, Instant now) const;
-    void encourage(const VoteAsk& ask, Instant now);
+    bool is_in_turn(const VoteAsk& ask) const;
+    CandidateRank rank_in(const VoteAsk& ask) const;
+    void encourage(const VoteAsk& ask);
     void promise_epoch(Epoch epoch);
-    uint64_t persist(std::optional<Token> token, Actions& out);
-    void reply(uint64_t serial, const NodeKey& to, Message message, Actions& out);
+    uint64_t persist(std::optional<Token> token = {});
+    void reply(uint64_t serial, const NodeKey& to, Message message);
     bool counts_as_data() const;
-    void ask_anew(Instant now);
     bool has_learned() const;
-    void replace_lost_hard_state(Instant now, const char* by, Actions& out);
-    void ask_for_end(Instant now, Actions& out);
-    void clear_suspect(Actions& out);
+    void replace_lost_hard_state(const char* by);
+    void ask_for_end();
+    void clear_suspect();
 
-    NodeContext& node_context_;
     HardState hard_state_;
     uint64_t durable_serial_ = 0;
     uint64_t promised_serial_ = 0;  // serial of the hard state that holds this promise
@@ -170,10 +162,8 @@ class Voter {
     Instant released_at_{0};
     Instant heard_leader_{0};
     Position leader_end_;
-    Position told_end_;  // suspect: end of the leader's log, told after this start
-    // While the hard state is lost: the voters that told their promise, and those that lost theirs.
-    std::vector<NodeKey> told_;
-    std::vector<NodeKey> lost_too_;
+    Position told_end_;             // suspect: end of the leader's log, told after this start
+    std::map<NodeKey, bool> told_;  // lost hard state: who answered; true: it lost its own, too
     uint64_t ask_nonce_ = 0;
     Instant ask_again_{0};
 };

@@ -24,7 +24,7 @@ std::optional<failover::Promise> PromiseFile::read() const {
     ByteReader in(bytes);
     if (in.u32() != kPromiseMagic || in.u16() != kPromiseVersion || in.u16() != 0)
         return std::nullopt;
-    failover::BootId boot;
+    BootId boot;
     failover::Promise promise;
     in.fields(boot, promise.leader, promise.epoch, promise.until.ns);
     in.checksum();

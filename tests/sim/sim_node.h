@@ -47,7 +47,7 @@ struct SimDisk {
     std::optional<failover::Token> token;
     SimLog log;
     std::optional<failover::Promise> promise;  // a mapped file: survives the process, not the boot
-    failover::BootId boot;
+    BootId boot;
     uint64_t boots = 0;
     bool member_before = false;
     Lsn applied;         // of the database file

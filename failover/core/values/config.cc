@@ -7,38 +7,12 @@
 namespace tanist::failover {
 
 Timing timing_of(TimingProfile profile) {
-    Timing timing;
-    timing.guard = 50ms;
-    timing.handover_window = 500ms;
-    timing.drain = 500ms;
-    timing.degrade_after = 3s;
-    switch (profile) {
-        case TimingProfile::standard:
-            timing.heartbeat = 250ms;
-            timing.lease = 2000ms;
-            timing.promise = 2600ms;
-            timing.drift_permille = 100;
-            timing.round = 20ms;
-            break;
-        case TimingProfile::lan:
-            timing.heartbeat = 100ms;
-            timing.lease = 600ms;
-            timing.promise = 700ms;
-            timing.drift_permille = 2;
-            timing.round = 20ms;
-            break;
-        case TimingProfile::wan:
-            timing.heartbeat = 1s;
-            timing.lease = 8s;
-            timing.promise = 10200ms;
-            timing.drift_permille = 100;
-            timing.round = 400ms;
-            timing.handover_window = 4s;
-            timing.drain = 4s;
-            timing.degrade_after = 10s;
-            break;
-    }
-    return timing;
+    // heartbeat, lease, promise, guard, drift_permille, round, handover_window, drain,
+    // degrade_after
+    if (profile == TimingProfile::lan)
+        return {100ms, 600ms, 700ms, 50ms, 2, 20ms, 500ms, 500ms, 3s};
+    if (profile == TimingProfile::wan) return {1s, 8s, 10200ms, 50ms, 100, 400ms, 4s, 4s, 10s};
+    return {250ms, 2s, 2600ms, 50ms, 100, 20ms, 500ms, 500ms, 3s};
 }
 
 Nanos promise_min(const Timing& timing) {

@@ -16,11 +16,8 @@ Result<LoadedHardState> newest_slot(ByteView file) {
         if (file.size() < (slot + 1) * kHardStateSlotBytes) continue;
         Result<HardState> read =
             decode_slot(file.subspan(slot * kHardStateSlotBytes, kHardStateSlotBytes));
-        if (!read.ok()) {
-            if (read.error().code == Errc::version) return std::move(read).error();
-            continue;
-        }
-        if (loaded.hard_state && loaded.hard_state->serial >= read->serial) continue;
+        if (!read && read.error().code == Errc::version) return std::move(read).error();
+        if (!read || (loaded.hard_state && loaded.hard_state->serial >= read->serial)) continue;
         loaded.hard_state = *std::move(read);
         loaded.next_slot = slot == 0 ? 1 : 0;
     }
@@ -29,9 +26,7 @@ Result<LoadedHardState> newest_slot(ByteView file) {
 
 Result<LoadedHardState> judge_hard_state_file(ByteView file, const NodeKey& self,
                                               const PastEvidence& past) {
-    Result<LoadedHardState> read = newest_slot(file);
-    if (!read.ok()) return read;
-    LoadedHardState loaded = *std::move(read);
+    LoadedHardState loaded = TANIST_TRY(newest_slot(file));
     const auto lost = [&](std::string why) {
         loaded.condition = HardStateCondition::lost;
         loaded.hard_state.reset();

@@ -14,13 +14,7 @@
 
 #include "failover/core/values/token.h"
 
-namespace tanist {
-struct BootTag;
-}
-
 namespace tanist::failover {
-
-using BootId = Id128<BootTag>;  // boot_id() of os/file.h
 
 struct Vote {  // this node's only vote in the epoch
     Epoch epoch;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "replicator/base/choice.h"
+
 namespace tanist::failover {
 namespace {
 
@@ -14,29 +16,18 @@ constexpr std::array<const char*, std::variant_size_v<Message>> kNames = {
 }  // namespace
 
 const char* to_string(RefuseReason reason) {
-    switch (reason) {
-        case RefuseReason::not_electable:
-            return "not electable";
-        case RefuseReason::stale:
-            return "a higher or equal epoch is promised";
-        case RefuseReason::config:
-            return "the config is newer here";
-        case RefuseReason::lease:
-            return "a promise to another holder is alive";
-        case RefuseReason::restarted:
-            return "restarted a moment ago";
-        case RefuseReason::log:
-            return "its log goes further";
-        case RefuseReason::paused:
-            return "failover is paused";
-        case RefuseReason::lag:
-            return "too much would be lost";
-        case RefuseReason::need_token:
-            return "it has no token of that epoch";
-        case RefuseReason::lost_hard_state:
-            return "it lost its ballot";
-    }
-    return "?";
+    constexpr std::array kReasons = {"?",
+                                     "not electable",
+                                     "a higher or equal epoch is promised",
+                                     "the config is newer here",
+                                     "a promise to another holder is alive",
+                                     "restarted a moment ago",
+                                     "its log goes further",
+                                     "failover is paused",
+                                     "too much would be lost",
+                                     "it has no token of that epoch",
+                                     "it lost its ballot"};
+    return name_in(kReasons, reason);
 }
 
 const char* name_of(const Message& message) { return kNames[message.index()]; }

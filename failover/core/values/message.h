@@ -70,11 +70,11 @@ struct Refuse {
     uint64_t nonce = 0;
     bool pre = false;
     RefuseReason reason = RefuseReason::stale;
-    Epoch promised;
-    Position end;
-    ConfigId config;
+    Epoch promised = {};
+    Position end = {};
+    ConfigId config = {};
     Nanos remaining{0};
-    std::optional<Token> token;  // stale: the newest that the voter has
+    std::optional<Token> token = {};  // stale: the newest that the voter has
     bool operator==(const Refuse&) const = default;
 };
 

@@ -35,8 +35,9 @@ enum class Mutation : uint8_t {
 };
 
 #ifdef TANIST_MUTATIONS
-void plant(Mutation mutation);  // for this thread, until the next call
-bool mutant(Mutation mutation);
+inline thread_local Mutation planted = Mutation::none;
+inline void plant(Mutation mutation) { planted = mutation; }  // for this thread
+inline bool mutant(Mutation mutation) { return planted == mutation; }
 #else
 constexpr bool mutant(Mutation) { return false; }
 #endif

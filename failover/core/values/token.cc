@@ -3,36 +3,22 @@
 #include <algorithm>
 
 #include "failover/core/values/mutation.h"
+#include "replicator/base/choice.h"
 
 namespace tanist::failover {
 namespace {
 
 bool is_operator(const Config& config, const NodeKey& key) {
     if (config.manual()) return config.votes(key) && !config.find(key)->nofailover;
-    return std::find(config.operators.begin(), config.operators.end(), key) !=
-           config.operators.end();
+    return std::ranges::count(config.operators, key) != 0;
 }
 
 }  // namespace
 
 const char* to_string(VoteKind kind) {
-    switch (kind) {
-        case VoteKind::automatic:
-            return "automatic";
-        case VoteKind::handover:
-            return "handover";
-        case VoteKind::lossy:
-            return "lossy";
-        case VoteKind::ordered:
-            return "ordered";
-        case VoteKind::accept_loss:
-            return "accept_loss";
-        case VoteKind::forced:
-            return "forced";
-        case VoteKind::again:
-            return "again";
-    }
-    return "?";
+    constexpr std::array kKinds = {"?",       "automatic",   "handover", "lossy",
+                                   "ordered", "accept_loss", "forced",   "again"};
+    return name_in(kKinds, kind);
 }
 
 bool is_signed(const GrantTerms& terms, const Grant& grant, const Signer& signer) {

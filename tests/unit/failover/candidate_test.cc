@@ -20,7 +20,7 @@ struct CandidateFixture : VoterFixture {
     void tick() {
         actions.clear();
         node_context.progress = now;
-        candidate->on_tick(now, actions);
+        candidate->on_tick();
     }
     // Until it asks for something, or `time` is over.
     void tick_for(Nanos time) {
@@ -36,12 +36,11 @@ struct CandidateFixture : VoterFixture {
         pre_grant(from, ask);
     }
     void pre_grant(int from, const VoteAsk& ask) {
-        candidate->on_pre_grant(key_of(from), {ask.terms.epoch, ask.terms.nonce, true, {}, {}}, now,
-                                actions);
+        candidate->on_pre_grant(key_of(from), {ask.terms.epoch, ask.terms.nonce, true, {}, {}});
     }
     void grant(int from, const VoteAsk& ask) {
         const Grant grant = make_grant(ask.terms, true, Policy{}, SimSigner(from));
-        candidate->on_grant(key_of(from), {ask.terms.epoch, ask.terms.nonce, grant}, now, actions);
+        candidate->on_grant(key_of(from), {ask.terms.epoch, ask.terms.nonce, grant});
     }
     void refuse(int from, const VoteAsk& ask, RefuseReason reason, Nanos remaining = {}) {
         Refuse refuse;
@@ -50,11 +49,11 @@ struct CandidateFixture : VoterFixture {
         refuse.pre = ask.pre;
         refuse.reason = reason;
         refuse.remaining = remaining;
-        candidate->on_refuse(key_of(from), refuse, now);
+        candidate->on_refuse(key_of(from), refuse);
     }
     VoteAsk campaign_by_order() {
         actions.clear();
-        candidate->campaign_with(order_of(config, VoteKind::ordered, 0, 0), now, actions);
+        candidate->campaign_with(order_of(config, VoteKind::ordered, 0, 0));
         return *asked();
     }
     // Up to the request to the others, which is returned.
@@ -66,8 +65,8 @@ struct CandidateFixture : VoterFixture {
         pre_grant(1, pre);
         const VoteAsk own = *asked();
         actions.clear();
-        Actions unheard;
-        voter->on_vote_ask(key_of(0), own, now, unheard);
+        voter->on_vote_ask(key_of(0), own);
+        actions.clear();
         grant(0, own);
         return own;
     }
@@ -103,7 +102,7 @@ TEST_CASE_FIXTURE(CandidateFixture, "candidate: refusals of a pre-vote use no ep
     refuse.nonce = pre.terms.nonce;
     refuse.pre = true;
     refuse.reason = RefuseReason::lease;
-    candidate->on_refuse(key_of(1), refuse, now);
+    candidate->on_refuse(key_of(1), refuse);
     pre_grant(0, pre);
     CHECK(candidate->phase() == CandidatePhase::asking);
     CHECK(candidate->refusals().at(key_of(1)) == RefuseReason::lease);
@@ -154,8 +153,8 @@ TEST_CASE_FIXTURE(CandidateFixture,
         tick();
     }
     CHECK(candidate->phase() == CandidatePhase::resting);
-    CHECK(candidate->deadline(now) >= now + config.timing.round / 2);
-    CHECK(candidate->deadline(now) <= now + 2 * config.timing.round);
+    CHECK(candidate->deadline() >= now + config.timing.round / 2);
+    CHECK(candidate->deadline() <= now + 2 * config.timing.round);
 }
 
 TEST_CASE_FIXTURE(CandidateFixture, "candidate: a vote that can no longer be won is over at once") {
@@ -168,7 +167,7 @@ TEST_CASE_FIXTURE(CandidateFixture, "candidate: a vote that can no longer be won
 
 TEST_CASE_FIXTURE(CandidateFixture,
                   "candidate: an order is tried while a promise may be in its way") {
-    candidate->campaign_with(order_of(config, VoteKind::ordered, 0, 0), now, actions);
+    candidate->campaign_with(order_of(config, VoteKind::ordered, 0, 0));
     for (const Instant end = now + config.timing.promise; now < end; pass(5ms)) {
         tick();
         CHECK(candidate->phase() != CandidatePhase::idle);
@@ -177,7 +176,7 @@ TEST_CASE_FIXTURE(CandidateFixture,
     node_context.progress = Instant{0};  // else it would go on by itself
     for (int i = 0; i < 1000 && candidate->phase() != CandidatePhase::idle; ++i) {
         pass(5ms);
-        candidate->on_tick(now, actions);
+        candidate->on_tick();
     }
     CHECK(candidate->phase() == CandidatePhase::idle);
 }
@@ -185,7 +184,7 @@ TEST_CASE_FIXTURE(CandidateFixture,
 TEST_CASE_FIXTURE(CandidateFixture, "candidate: an order waits for its node's own promise only") {
     for (const Nanos left : {300ms, 200ms, 100ms}) {
         refuse(0, campaign_by_order(), RefuseReason::lease, left);
-        CHECK(candidate->deadline(now) == now + left);
+        CHECK(candidate->deadline() == now + left);
     }
     tick_for(100ms);
     CHECK(asked() != nullptr);
@@ -195,31 +194,31 @@ TEST_CASE_FIXTURE(CandidateFixture, "candidate: who says when is asked again the
     tick_for(1s);
     const VoteAsk pre = *asked();
     refuse(1, pre, RefuseReason::lease, 3ms);
-    CHECK(candidate->deadline(now) == now + 3ms);
+    CHECK(candidate->deadline() == now + 3ms);
 }
 
 TEST_CASE_FIXTURE(CandidateFixture, "candidate: log ends of an earlier election rank nobody") {
     own_log(point(1, 5));
-    candidate->on_end_seen(key_of(1), {Epoch(1), Lsn(9)}, now);
+    candidate->on_end_seen(key_of(1), {Epoch(1), Lsn(9)});
     pass(10s);
     tick();
-    CHECK(candidate->deadline(now) == now);
+    CHECK(candidate->deadline() == now);
     candidate->stop();
-    candidate->on_end_seen(key_of(1), {Epoch(1), Lsn(9)}, now);
+    candidate->on_end_seen(key_of(1), {Epoch(1), Lsn(9)});
     tick();
-    CHECK(candidate->deadline(now) > now);
+    CHECK(candidate->deadline() > now);
 }
 
 TEST_CASE_FIXTURE(CandidateFixture, "candidate: the better heir asks first") {
     config.members[1].priority = 200;
     again();
     tick();
-    const Nanos behind_one = candidate->deadline(now) - now;
+    const Nanos behind_one = candidate->deadline() - now;
     config.members[1].priority = 50;
     config.members[2].priority = 50;
     again();
     tick();
-    CHECK(candidate->deadline(now) - now < behind_one);
+    CHECK(candidate->deadline() - now < behind_one);
 }
 
 TEST_CASE_FIXTURE(CandidateFixture, "candidate: nofailover, witness and suspect never ask") {
@@ -242,8 +241,8 @@ TEST_CASE_FIXTURE(CandidateFixture, "candidate: nofailover, witness and suspect 
 
 TEST_CASE_FIXTURE(CandidateFixture, "candidate: L6, a node whose disk hangs does not ask") {
     node_context.progress = Instant{now.ns - config.timing.lease.count()};
-    candidate->on_tick(now, actions);
+    candidate->on_tick();
     pass(1s);
-    candidate->on_tick(now, actions);
+    candidate->on_tick();
     CHECK(asked() == nullptr);
 }

@@ -111,9 +111,9 @@ const T* find_action(const Actions& actions) {
 struct VoterFixture {
     Config config = config_of(3, 0, 1);
     SimSigner signer{0};
-    NodeContext node_context{config, signer, {}, Instant{0}};
-    Actions actions;
-    Instant now{1'000'000'000'000};
+    NodeContext node_context{config, signer, {}, Instant{1'000'000'000'000}, Instant{0}};
+    Actions& actions = node_context.out;
+    Instant& now = node_context.now;
     VoterStart start;
     std::unique_ptr<Voter> voter;
 
@@ -121,7 +121,7 @@ struct VoterFixture {
     void restart() {
         node_context.config = config;
         actions.clear();
-        voter = std::make_unique<Voter>(node_context, start, now, 7, actions);
+        voter = std::make_unique<Voter>(node_context, start, 7);
         persist();
     }
     void persist() {
@@ -150,7 +150,7 @@ struct VoterFixture {
     }
     void ask(const VoteAsk& ask) {
         actions.clear();
-        voter->on_vote_ask(ask.terms.candidate, ask, now, actions);
+        voter->on_vote_ask(ask.terms.candidate, ask);
     }
     void ask(uint64_t epoch, int candidate, LogPoint base = {}) {
         ask(ask_for(epoch, candidate, base));
@@ -162,7 +162,7 @@ struct VoterFixture {
         ask(pre);
     }
     void adopt(uint64_t epoch, int leader) {
-        REQUIRE(voter->adopt(token_of(config, epoch, leader, {0, 1, 2}), actions).ok());
+        REQUIRE(voter->adopt(token_of(config, epoch, leader, {0, 1, 2})).ok());
         persist();
     }
     void renew(uint64_t epoch, int leader, Position end = {}) {
@@ -172,7 +172,7 @@ struct VoterFixture {
         renew.seq = 1;
         renew.end = end;
         renew.policy.level = config.level;
-        voter->on_renew(key_of(leader), renew, now, actions);
+        voter->on_renew(key_of(leader), renew);
     }
     bool granted() const { return find_message<VoteGrant>(actions) != nullptr; }
     std::optional<RefuseReason> refused() const {

@@ -14,7 +14,7 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: G1, only a data member of this group is 
     CHECK(refused() == RefuseReason::not_electable);
     VoteAsk forged = ask_for(1, 1);
     actions.clear();
-    voter->on_vote_ask(key_of(2), forged, now, actions);  // 2 asks in the name of 1
+    voter->on_vote_ask(key_of(2), forged);  // 2 asks in the name of 1
     CHECK(refused() == RefuseReason::not_electable);
 }
 
@@ -95,7 +95,7 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: G4, the holder itself may ask again") {
 TEST_CASE_FIXTURE(VoterFixture, "voter: G4, a release lets the successor through, then anybody") {
     adopt(1, 1);
     renew(1, 1);
-    voter->on_release(release_of(config, 1, 1, 2), now);
+    voter->on_release(release_of(config, 1, 1, 2));
     CHECK(voter->campaign_after() > now);  // this node is not the successor
     ask(2, 2);
     CHECK(granted());
@@ -104,7 +104,7 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: G4, a release lets the successor through
 TEST_CASE_FIXTURE(VoterFixture, "voter: G4, after the handover window anybody") {
     adopt(1, 1);
     renew(1, 1);
-    voter->on_release(release_of(config, 1, 1, 0), now);
+    voter->on_release(release_of(config, 1, 1, 0));
     ask(2, 2);
     CHECK(refused() == RefuseReason::lease);
     pass(config.timing.handover_window);
@@ -126,7 +126,7 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: G4, a release that the holder did not si
     renew(1, 1);
     ReleaseCert forged = release_of(config, 1, 2, 2);
     forged.leader = key_of(1);
-    voter->on_release(forged, now);
+    voter->on_release(forged);
     ask(2, 2);
     CHECK(refused() == RefuseReason::lease);
 }
@@ -194,12 +194,12 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: G6, a witness compares with the watermar
     config = config_of(2, 1, 1);
     std::swap(config.members[0].witness, config.members[2].witness);  // this node
     restart();
-    REQUIRE(voter->adopt(token_of(config, 1, 1, {0, 1}), actions).ok());
+    REQUIRE(voter->adopt(token_of(config, 1, 1, {0, 1})).ok());
     persist();
     Renew renew;
     renew.epoch = Epoch(1);
     renew.committed = {Epoch(1), Lsn(8)};
-    voter->on_renew(key_of(1), renew, now, actions);
+    voter->on_renew(key_of(1), renew);
     pass(config.timing.promise);
     ask(2, 2, point(1, 7));
     CHECK(refused() == RefuseReason::log);
@@ -238,7 +238,7 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: a clean stop makes no suspect") {
     restart();
     adopt(1, 1);
     renew(1, 1);
-    voter->on_clean_stop(actions);
+    voter->on_clean_stop();
     persist();
     crash(false);
     CHECK_FALSE(voter->hard_state().suspect);
@@ -256,15 +256,15 @@ TEST_CASE_FIXTURE(VoterFixture,
     renew(1, 1, {Epoch(1), Lsn(5)});
     CHECK(voter->hard_state().suspect);
     actions.clear();
-    voter->on_tick(now, actions);
+    voter->on_tick();
     REQUIRE(find_message<EndAsk>(actions) != nullptr);
     const uint64_t nonce = find_message<EndAsk>(actions)->nonce;
-    voter->on_end_told(key_of(1), {Epoch(1), nonce + 1, Lsn(5)}, actions);
+    voter->on_end_told(key_of(1), {Epoch(1), nonce + 1, Lsn(5)});
     CHECK(voter->hard_state().suspect);
-    voter->on_end_told(key_of(1), {Epoch(1), nonce, Lsn(6)}, actions);
+    voter->on_end_told(key_of(1), {Epoch(1), nonce, Lsn(6)});
     CHECK(voter->hard_state().suspect);
     own_log(point(1, 6));
-    voter->on_tick(now, actions);
+    voter->on_tick();
     CHECK_FALSE(voter->hard_state().suspect);
 }
 
@@ -277,10 +277,10 @@ TEST_CASE_FIXTURE(VoterFixture,
     adopt(1, 0);
     own_log(point(1, 3));
     node_context.log.durable = Lsn(2);
-    voter->on_own_barrier(point(1, 3).position, actions);
+    voter->on_own_barrier(point(1, 3).position);
     CHECK(voter->hard_state().suspect);  // not yet synced
     node_context.log.durable = Lsn(3);
-    voter->on_tick(now, actions);
+    voter->on_tick();
     CHECK_FALSE(voter->hard_state().suspect);
 }
 
@@ -316,9 +316,9 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: of two who ask at once the better heir i
     CHECK(find_message<PreGrant>(actions) != nullptr);
     pre_ask(1, point(1, 5));
     CHECK(refused() == RefuseReason::lease);
-    CHECK_FALSE(voter->own_promise_over(now));  // it lets that one try first, too
+    CHECK_FALSE(now >= voter->campaign_after());  // it lets that one try first, too
     pass(2 * config.timing.round);
-    CHECK(voter->own_promise_over(now));
+    CHECK(now >= voter->campaign_after());
     pre_ask(1, point(1, 5));
     CHECK(find_message<PreGrant>(actions) != nullptr);
 }
@@ -327,12 +327,12 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: a new holder has its turn until it renew
     config.lease_mode = LeaseMode::writes_only;
     restart();
     adopt(1, 1);
-    voter->expect_leader(key_of(1), now);
+    voter->expect_leader(key_of(1));
     pass(config.timing.promise - 1ns);
-    CHECK_FALSE(voter->own_promise_over(now));
+    CHECK_FALSE(now >= voter->campaign_after());
     renew(1, 1);
     pass(3 * config.timing.heartbeat);
-    CHECK(voter->own_promise_over(now));
+    CHECK(now >= voter->campaign_after());
 }
 
 TEST_CASE_FIXTURE(VoterFixture, "voter: who cannot win keeps the others waiting once") {
@@ -370,7 +370,7 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: A3 and S4, no ack once a higher epoch is
 }
 
 TEST_CASE_FIXTURE(VoterFixture, "voter: A3, no ack before the promise is durable") {
-    REQUIRE(voter->adopt(token_of(config, 1, 1, {0, 1}), actions).ok());
+    REQUIRE(voter->adopt(token_of(config, 1, 1, {0, 1})).ok());
     CHECK_FALSE(voter->may_ack(Epoch(1)));
     persist();
     CHECK(voter->may_ack(Epoch(1)));
@@ -379,7 +379,7 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: A3, no ack before the promise is durable
 TEST_CASE_FIXTURE(VoterFixture, "voter: T2, a second token of one epoch raises an alarm") {
     adopt(1, 1);
     actions.clear();
-    CHECK_FALSE(voter->adopt(token_of(config, 1, 2, {0, 2}), actions).ok());
+    CHECK_FALSE(voter->adopt(token_of(config, 1, 2, {0, 2})).ok());
     REQUIRE(find_action<action::Report>(actions) != nullptr);
     CHECK(find_action<action::Report>(actions)->what.rfind("ALARM", 0) == 0);
 }
@@ -389,14 +389,14 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: T2, a second token that nobody signed is
     actions.clear();
     Token forged = token_of(config, 1, 2, {0, 2});
     for (Grant& grant : forged.grants) grant.signature.bytes[0] ^= 1;
-    CHECK_FALSE(voter->adopt(forged, actions).ok());
+    CHECK_FALSE(voter->adopt(forged).ok());
     CHECK(find_action<action::Report>(actions) == nullptr);
 }
 
 TEST_CASE_FIXTURE(VoterFixture, "voter: a paused group grants nobody who was not asked to be") {
     adopt(1, 1);
     Policy paused{{Epoch(1), 1}, 1, AckLevel::durable, true};
-    voter->on_policy_store(key_of(1), {Epoch(1), paused}, actions);
+    voter->on_policy_store(key_of(1), {Epoch(1), paused});
     persist();
     ask(2, 2);
     CHECK(refused() == RefuseReason::paused);
@@ -431,19 +431,18 @@ TEST_CASE_FIXTURE(VoterFixture,
     ask(1, 1);
     CHECK(refused() == RefuseReason::lost_hard_state);
     actions.clear();
-    voter->on_tick(now, actions);
+    voter->on_tick();
     const auto nonce = [&] { return find_message<PromiseAsk>(actions)->nonce; };
     REQUIRE(find_message<PromiseAsk>(actions) != nullptr);
-    voter->on_promise_told(key_of(1), {nonce(), Epoch(4), {}, false}, now, actions);
+    voter->on_promise_told(key_of(1), {nonce(), Epoch(4), {}, false});
     CHECK(voter->hard_state().lost);
-    voter->on_promise_told(key_of(2), {nonce(), Epoch(9), {}, true}, now,
-                           actions);  // knows no more
+    voter->on_promise_told(key_of(2), {nonce(), Epoch(9), {}, true});  // knows no more
     CHECK(voter->hard_state().lost);
     actions.clear();
-    voter->on_tick(now, actions);
-    voter->on_promise_told(key_of(1), {nonce(), Epoch(4), {}, false}, now, actions);
+    voter->on_tick();
+    voter->on_promise_told(key_of(1), {nonce(), Epoch(4), {}, false});
     CHECK(voter->hard_state().lost);
-    voter->on_promise_told(key_of(2), {nonce(), Epoch(7), {}, false}, now, actions);
+    voter->on_promise_told(key_of(2), {nonce(), Epoch(7), {}, false});
     persist();
     CHECK_FALSE(voter->hard_state().lost);
     CHECK(voter->promised() == Epoch(7));
@@ -471,17 +470,17 @@ struct Amnesiac : VoterFixture {
     }
     void asks() {
         actions.clear();
-        voter->on_tick(now, actions);
+        voter->on_tick();
         const PromiseAsk* question = find_message<PromiseAsk>(actions);
         REQUIRE(question != nullptr);
         nonce = question->nonce;
     }
     void tells(int from, uint64_t epoch) {
-        voter->on_promise_told(key_of(from), {nonce, Epoch(epoch), {}, false}, now, actions);
+        voter->on_promise_told(key_of(from), {nonce, Epoch(epoch), {}, false});
         persist();
     }
     void lost_its_own(int from) {
-        voter->on_promise_told(key_of(from), {nonce, Epoch(0), {}, true}, now, actions);
+        voter->on_promise_told(key_of(from), {nonce, Epoch(0), {}, true});
     }
     bool knows() const { return !voter->hard_state().lost; }
 };
@@ -535,7 +534,7 @@ TEST_CASE_FIXTURE(Amnesiac,
                   "voter: an operator's word replaces a lost ballot by a new generation") {
     begin(3, {Epoch(9), Lsn(4)});
     tells(1, 11);
-    REQUIRE(voter->take_word({.seen = Epoch(10), .nonce = 3}, now, actions).ok());
+    REQUIRE(voter->take_word({.seen = Epoch(10), .nonce = 3}).ok());
     persist();
     REQUIRE(knows());
     const Epoch fresh = *forced_epoch(Epoch(11), 3);
@@ -556,7 +555,7 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: an operator's word lets a suspect's log 
     start.hard_state.suspect = true;
     restart();
     const Epoch before = voter->promised();
-    REQUIRE(voter->take_word({.seen = Epoch(5), .log_counts = true}, now, actions).ok());
+    REQUIRE(voter->take_word({.seen = Epoch(5), .log_counts = true}).ok());
     persist();
     CHECK(voter->promised() == before);
     CHECK_FALSE(voter->hard_state().suspect);
@@ -570,12 +569,11 @@ TEST_CASE_FIXTURE(VoterFixture,
     adopt(1, 1);
     actions.clear();
     const Policy weak{{Epoch(1), 2}, 0, AckLevel::durable, false};
-    voter->on_policy_store(key_of(1), {Epoch(1), weak}, actions);
+    voter->on_policy_store(key_of(1), {Epoch(1), weak});
     CHECK(find_action<action::SendAfterPersist>(actions) != nullptr);
     persist();
     actions.clear();
-    voter->on_policy_store(key_of(1), {Epoch(1), {{Epoch(1), 1}, 1, AckLevel::durable, false}},
-                           actions);
+    voter->on_policy_store(key_of(1), {Epoch(1), {{Epoch(1), 1}, 1, AckLevel::durable, false}});
     CHECK(find_message<PolicyStored>(actions) == nullptr);
     CHECK(voter->hard_state().policy.k == 0);
 }
