@@ -47,6 +47,9 @@ std::optional<CurveKey> curve_key_of(const NodeKey& key);
 bool verify(const NodeKey& key, ByteView message, const Signature& signature);
 // BLAKE2b-256. Use it only for secrets of 128 random bits, which need no slow hash.
 std::array<uint8_t, 32> digest(ByteView bytes);
+// A private file of one line: `prefix` and the secret in hex. False: the file has another form.
+Result<bool> read_key_file(const std::string& path, std::string_view prefix, MutableBytes secret);
+Status write_key_file(const std::string& path, std::string_view prefix, ByteView secret);
 // The running time does not depend on the contents.
 bool equal_secrets(ByteView a, ByteView b);
 

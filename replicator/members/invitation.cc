@@ -16,11 +16,7 @@ constexpr int64_t kMinuteNs = 60'000'000'000;
 }  // namespace
 
 std::array<uint8_t, 32> invite_digest(ByteView secret) {
-    Bytes bytes;
-    constexpr std::string_view kContext = "tanist invitation 1\n";
-    bytes.insert(bytes.end(), kContext.begin(), kContext.end());
-    bytes.insert(bytes.end(), secret.begin(), secret.end());
-    return digest(bytes);
+    return digest(view_of("tanist invitation 1\n" + std::string(as_text(secret))));
 }
 
 InviteAnswer present(const Invitation* invitation, ByteView secret, int64_t now_unix_ns) {
@@ -66,34 +62,24 @@ std::string encode_invitation(const Invitation& invitation) {
            std::to_string(invitation.expires_unix_ns) + " " + to_string(invitation.used_by) + "\n";
 }
 
+// The comparison at the end checks the whole text.
 Result<Invitation> decode_invitation(std::string_view text) {
-    const Error bad{Errc::corrupt, "this is not an invitation file; remove it"};
-    if (!text.starts_with(kInvitationPrefix) || !text.ends_with("\n")) return bad;
-    text.remove_prefix(kInvitationPrefix.size());
-    text.remove_suffix(1);
-    Invitation invitation;
-    if (text.size() < 2 * kDigits + 3 || text[kDigits] != ' ' ||
-        text[text.size() - kDigits - 1] != ' ') {
-        return bad;
+    const size_t number_at = kInvitationPrefix.size() + kDigits + 1;
+    Invitation read;
+    if (text.size() > number_at + kDigits) {
+        parse_hex(text.substr(kInvitationPrefix.size(), kDigits), read.digest.data(), kDigits / 2);
+        std::from_chars(&text[number_at], &text.back(), read.expires_unix_ns);
+        parse_hex(text.substr(text.size() - kDigits - 1, kDigits), read.used_by.bytes.data(),
+                  kDigits / 2);
     }
-    std::string_view number = text.substr(kDigits + 1, text.size() - 2 * kDigits - 2);
-    auto [end, error] =
-        std::from_chars(number.data(), number.data() + number.size(), invitation.expires_unix_ns);
-    if (error != std::errc{} || end != number.data() + number.size() ||
-        !parse_hex(text.substr(0, kDigits), invitation.digest.data(), invitation.digest.size()) ||
-        !parse_hex(text.substr(text.size() - kDigits), invitation.used_by.bytes.data(),
-                   invitation.used_by.bytes.size())) {
-        return bad;
-    }
-    return invitation;
+    if (encode_invitation(read) == text) return read;
+    return corrupt("this is not an invitation file; remove it");
 }
 
 Result<Invitation> read_invitation(const std::string& path) {
     Bytes bytes = TANIST_TRY(read_file(path, kFileBytesMax));
-    Result<Invitation> invitation =
-        decode_invitation({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
-    if (!invitation) return std::move(invitation).error().in(path);
-    return invitation;
+    Result<Invitation> invitation = decode_invitation(as_text(bytes));
+    return invitation ? invitation : std::move(invitation).error().in(path);
 }
 
 Status write_invitation(const std::string& path, const Invitation& invitation) {

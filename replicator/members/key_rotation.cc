@@ -1,6 +1,6 @@
 #include "replicator/members/key_rotation.h"
 
-#include <algorithm>
+#include <utility>
 
 namespace tanist {
 
@@ -12,9 +12,8 @@ Bytes new_key_statement(const ClusterId& cluster, const NodeKey& old_key, const 
 }
 
 Status begin_rotation(MemberList& list, const NodeKey& old_key, const NodeKey& new_key) {
-    auto node = std::find_if(list.nodes.begin(), list.nodes.end(),
-                             [&](const Member& n) { return n.key == old_key; });
-    if (node == list.nodes.end()) {
+    Member* node = list.node_of(old_key);
+    if (node == nullptr || node->key != old_key) {
         return Error{Errc::refused, "the member list has no node with key " + to_string(old_key)};
     }
     if (!node->old_key.is_zero()) {
@@ -29,12 +28,8 @@ Status begin_rotation(MemberList& list, const NodeKey& old_key, const NodeKey& n
 }
 
 bool end_rotation(MemberList& list, const NodeKey& new_key) {
-    for (Member& node : list.nodes) {
-        if (node.key != new_key || node.old_key.is_zero()) continue;
-        node.old_key = {};
-        return true;
-    }
-    return false;
+    Member* node = list.node_of(new_key);
+    return node != nullptr && node->key == new_key && !std::exchange(node->old_key, {}).is_zero();
 }
 
 }  // namespace tanist

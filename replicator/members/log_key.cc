@@ -1,9 +1,7 @@
 #include "replicator/members/log_key.h"
 
-#include <string_view>
-
 #include "replicator/config/commit_settings.h"
-#include "replicator/config/trust.h"
+#include "replicator/members/identity.h"
 #include "replicator/os/file.h"
 #include "replicator/os/random.h"
 
@@ -11,7 +9,6 @@ namespace tanist {
 namespace {
 
 constexpr std::string_view kLogKeyPrefix = "tanist-log-key-1 ";
-constexpr size_t kFileBytes = kLogKeyPrefix.size() + 2 * sizeof(LogKey::bytes) + 1;
 
 std::string path_of(const Layout& layout, const Settings& settings) {
     return settings.encrypt_at_rest_key.empty() ? layout.log_key() : settings.encrypt_at_rest_key;
@@ -20,10 +17,8 @@ std::string path_of(const Layout& layout, const Settings& settings) {
 Status make_log_key(const std::string& path) {
     LogKey key;
     random_bytes(key.bytes.data(), key.bytes.size());
-    std::string text = std::string(kLogKeyPrefix) + hex(key.bytes.data(), key.bytes.size()) + "\n";
     // The key must be durable before the first record that it encrypts.
-    Status written = replace_file(path, view_of(text));
-    wipe(text.data(), text.size());
+    Status written = write_key_file(path, kLogKeyPrefix, key.bytes);
     wipe(key.bytes.data(), key.bytes.size());
     if (!written.ok()) return Error(written.error()).in("the log's key cannot be made");
     return make_private(path);
@@ -32,14 +27,8 @@ Status make_log_key(const std::string& path) {
 }  // namespace
 
 Result<std::shared_ptr<const LogCipher>> load_log_key(const std::string& path) {
-    Bytes bytes = TANIST_TRY(read_secret_file(path, kFileBytes));
-    const std::string_view text(reinterpret_cast<const char*>(bytes.data()), bytes.size());
     LogKey key;
-    const bool good = text.size() == kFileBytes && text.starts_with(kLogKeyPrefix) &&
-                      parse_hex(text.substr(kLogKeyPrefix.size(), 2 * key.bytes.size()),
-                                key.bytes.data(), key.bytes.size());
-    wipe(bytes.data(), bytes.size());
-    if (!good) {
+    if (!TANIST_TRY(read_key_file(path, kLogKeyPrefix, key.bytes))) {
         return corrupt(path +
                        " is not a log's key file; put the right one back, or move "
                        "it and the log directory away to begin a new log");

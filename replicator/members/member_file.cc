@@ -117,14 +117,10 @@ void merge_old(MemberList& list, Member told) {
 bool take_old_keys(ByteView bytes, MemberList& list) {
     ByteReader in(bytes);
     in.u64();  // magic and format
-    list.version = in.u64();
-    in.into(list.cluster.bytes);
-    in.into(list.author.bytes);
+    in.fields(list.version, list.cluster, list.author);
     for (uint64_t count = in.u64(); count > 0 && in.ok(); --count) {
         Member& node = list.nodes.emplace_back();
-        in.into(node.key.bytes);
-        in.into(node.old_key.bytes);
-        node.rights.bits = in.u16();
+        in.fields(node.key, node.old_key, node.rights.bits);
         node.name = in.text(UINT8_MAX);
         node.endpoint = in.text(UINT8_MAX);
     }
@@ -170,12 +166,11 @@ Status take_old_file(const std::string& path, bool (*take)(ByteView, MemberList&
 }
 
 Result<MemberList> read_old_list(const Layout& layout, ByteView members) {
-    Result<MemberList> told = parse_list(layout.members(), members);
-    if (!told) return told;
-    if (!told->signer.is_zero()) return toml_error(layout.members(), 1, "the format is missing");
+    const MemberList told = TANIST_TRY(parse_list(layout.members(), members));
+    if (!told.signer.is_zero()) return toml_error(layout.members(), 1, "the format is missing");
     MemberList list;
     TANIST_TRY(take_old_file(old_keys_path(layout), take_old_keys, list));
-    for (const Member& node : told->nodes) {
+    for (const Member& node : told.nodes) {
         if (node.endpoint.empty()) return invalid(layout.members() + ": a member has no endpoint");
         merge_old(list,
                   {node.name, node.endpoint, node.key, {}, {}, node.key.is_zero(), node.witness});
@@ -249,13 +244,12 @@ Status write_member_list(const Layout& layout, const MemberList& list) {
 }
 
 Status change_own_copy(const Layout& layout, const ListChange& change) {
-    const Result<File> lock = lock_directory(layout.directory);
-    Result<MemberList> list = lock ? read_member_list(layout) : lock.error();
-    const Result<Identity> self = Identity::load(layout.identity());
-    if (!list || !self) return list ? self.error() : list.error();
-    TANIST_TRY(change(*list, self->key()));
-    sign_copy(*list, *self);
-    return list->version == 0 ? ok_status() : write_member_list(layout, *list);
+    const File lock = TANIST_TRY(lock_directory(layout.directory));
+    MemberList list = TANIST_TRY(read_member_list(layout));
+    const Identity self = TANIST_TRY(Identity::load(layout.identity()));
+    TANIST_TRY(change(list, self.key()));
+    sign_copy(list, self);
+    return list.version == 0 ? ok_status() : write_member_list(layout, list);
 }
 
 Status convert_member_list(const Layout& layout) {
@@ -283,29 +277,27 @@ bool has_voters(const Layout& layout) {
 }
 
 Result<MemberList> draft_member_list(const Layout& layout, const ListChange& change) {
-    const Result<MemberList> held = read_member_list(layout);
-    if (!held) return held;
-    TANIST_TRY(refuse_old_daemon(layout, *held));
-    const Result<NodeFile> node = read_node_file(layout.node());
-    const Result<Identity> self = Identity::load(layout.identity());
-    if (!node || !self) return node ? self.error() : node.error();
-    MemberList list = *held;
-    list.cluster = node->cluster;
-    list.epoch = std::max(list.epoch, node->epoch);
-    if (!enter_self(list, layout, self->key()).holds(list.author)) {
+    const MemberList held = TANIST_TRY(read_member_list(layout));
+    TANIST_TRY(refuse_old_daemon(layout, held));
+    const NodeFile node = TANIST_TRY(read_node_file(layout.node()));
+    const Identity self = TANIST_TRY(Identity::load(layout.identity()));
+    MemberList list = held;
+    list.cluster = node.cluster;
+    list.epoch = std::max(list.epoch, node.epoch);
+    if (!enter_self(list, layout, self.key()).holds(list.author)) {
         // The former primary's settings no longer apply. If it never listened, it is unreachable.
         for (Member& member : list.nodes) member.of_settings = false;
         std::erase_if(list.nodes, [&](const Member& m) {
-            return m.plain && m.endpoint.empty() && m.key != self->key();
+            return m.plain && m.endpoint.empty() && m.key != self.key();
         });
     }
-    TANIST_TRY(change(list, self->key()));
-    if (list == *held) return list;
-    if (list.binds(self->key()) && !list.rights_of(self->key()).has(Right::admit)) {
+    TANIST_TRY(change(list, self.key()));
+    if (list == held) return list;
+    if (list.binds(self.key()) && !list.rights_of(self.key()).has(Right::admit)) {
         return Error{Errc::refused,
                      "this node may not admit members; run this on the cluster's primary"};
     }
-    sign_list(list, *self);
+    sign_list(list, self);
     return list;
 }
 

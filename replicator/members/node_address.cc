@@ -27,11 +27,10 @@ Result<NodeAddress> parse_node_address(const std::string& text) {
     if (text.size() > kAddressBytesMax) return invalid_address("it is too long");
     std::string_view rest = std::string_view(text).substr(kScheme.size());
     NodeAddress address;
-    if (rest.size() <= kKeyDigits || rest[kKeyDigits] != '@' ||
-        !parse_hex(rest.substr(0, kKeyDigits), address.key.bytes.data(),
-                   address.key.bytes.size())) {
+    const auto key = from_hex<NodeKey>(rest.substr(0, kKeyDigits));
+    if (!key || rest.find('@') != kKeyDigits)
         return invalid_address("its key is not 64 hex digits and @");
-    }
+    address.key = *key;
     if (!curve_key_of(address.key)) return invalid_address("its key is no public key");
     rest.remove_prefix(kKeyDigits + 1);
     if (const size_t query = rest.find('?'); query != std::string_view::npos) {

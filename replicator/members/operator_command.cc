@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "replicator/base/choice.h"
 #include "replicator/base/text/json_text.h"
 #include "replicator/members/node_address.h"
 
@@ -12,28 +13,13 @@ using Kind = OperatorCommand::Kind;
 
 constexpr size_t kTextBytesMax = 512;  // the longest text is an address
 
-struct Name {
-    Kind kind;
-    const char* text;
-};
-constexpr Name kNames[] = {
-    {Kind::ticket, "ticket"},
-    {Kind::fence, "fence"},
-    {Kind::unfence, "unfence"},
-    {Kind::promote, "promote"},
-    {Kind::switchover, "switchover"},
-    {Kind::pause, "pause"},
-    {Kind::resume, "resume"},
-    {Kind::recover, "recover"},
-    {Kind::verify, "verify"},
-    {Kind::resync, "resync"},
-    {Kind::hold, "hold"},
-    {Kind::members_list, "members list"},
-    {Kind::members_add, "members add"},
-    {Kind::members_remove, "members remove"},
-    {Kind::members_allow_lead, "members allow-lead"},
-    {Kind::members_move, "members move"},
-};
+// In the order of Kind.
+constexpr std::array kNames = {
+    "ticket",      "fence",        "unfence",     "promote",        "switchover",
+    "pause",       "resume",       "recover",     "verify",         "resync",
+    "hold",        "members list", "members add", "members remove", "members allow-lead",
+    "members move"};
+static_assert(kNames.size() == static_cast<size_t>(Kind::members_move) + 1);
 
 template <class T>
 struct Field {
@@ -59,13 +45,12 @@ Error invalid_command(const std::string& why) {
 Status take_kind(const Json& value, OperatorCommand& command) {
     if (!value.is_string()) return invalid_command("its name is no text");
     const auto& name = value.get_ref<const std::string&>();
-    const auto* known = std::find_if(std::begin(kNames), std::end(kNames),
-                                     [&](const Name& candidate) { return name == candidate.text; });
-    if (known == std::end(kNames)) {
+    const Result<Kind> known = parse_choice<Kind>(kNames, name);
+    if (!known) {
         return invalid_command("this tanistd does not know \"" + name.substr(0, kTextBytesMax) +
                                "\"");
     }
-    command.kind = known->kind;
+    command.kind = *known;
     return ok_status();
 }
 
@@ -91,12 +76,7 @@ Status take_field(const std::string& name, const Json& value, OperatorCommand& c
 
 }  // namespace
 
-const char* to_string(Kind kind) {
-    for (const Name& name : kNames) {
-        if (name.kind == kind) return name.text;
-    }
-    return "?";
-}
+const char* to_string(Kind kind) { return name_in(kNames, kind); }
 
 std::string target_of(const OperatorCommand& command) {
     if (command.kind == Kind::switchover) return command.to;

@@ -17,23 +17,12 @@ namespace {
 constexpr auto kSetUpPatience = 5s;
 constexpr auto kSetUpRetry = 2ms;
 
-Status write_missing_settings(const Layout& layout) {
-    if (path_exists(layout.settings())) return ok_status();
-    return replace_file(layout.settings(), view_of(default_settings_file()));
-}
-
-Result<bool> holds_database(const std::string& path) {
-    Result<FileStat> stat = stat_path(path);
-    if (stat) return stat->bytes > 0;
-    if (stat.error().code == Errc::not_found) return false;
-    return std::move(stat).error();
-}
-
 // The node file is written last, so that an interrupted set-up starts again.
 Result<NodeFile> finish(const Layout& layout, NodeFile node) {
     node.place = place_of(layout.directory);
     TANIST_TRY(load_or_create_identity(layout.identity()));
-    TANIST_TRY(write_missing_settings(layout));
+    if (!path_exists(layout.settings()))
+        TANIST_TRY(replace_file(layout.settings(), view_of(default_settings_file())));
     TANIST_TRY(write_node_file(layout.node(), node));
     return node;
 }
@@ -51,14 +40,24 @@ Result<NodeFile> settle(const Layout& layout, NodeFile node) {
     return node;
 }
 
-NodeFile new_primary() {
+NodeFile new_node(Role role) {
     NodeFile fresh;
-    fresh.role = Role::primary;
+    fresh.role = role;
+    if (role != Role::primary) return fresh;
     fresh.name = host_name();
     fresh.cluster = random_id<ClusterId>();
     fresh.group = random_id<GroupId>();
     fresh.epoch = Epoch(1);
     return fresh;
+}
+
+// The lock prevents two processes that first use a database at the same time from creating two
+// group ids.
+Result<NodeFile> settle_or_found(const Layout& layout) {
+    File lock = TANIST_TRY(lock_directory(layout.directory));
+    Result<NodeFile> node = read_node_file(layout.node());
+    if (node) return settle(layout, std::move(*node));
+    return node.error().code == Errc::not_found ? finish(layout, new_node(Role::primary)) : node;
 }
 
 // Whether the file belongs to a set-up that was cut short.
@@ -100,10 +99,8 @@ std::string why_commits_are_hidden(const std::string& db) {
 }
 
 Status refuse_copy(const Layout& layout, const NodeFile& node) {
-    if (std::string why = describe_copy(layout, node); !why.empty()) {
-        return Error{Errc::refused, std::move(why)};
-    }
-    return ok_status();
+    const std::string why = describe_copy(layout, node);
+    return why.empty() ? ok_status() : Error{Errc::refused, why};
 }
 
 Result<std::string> set_copy_aside(const Layout& layout) {
@@ -172,40 +169,30 @@ Result<NodeFile> find_node(const Layout& layout) {
 
 Result<NodeFile> keep_directory(const Layout& layout) {
     TANIST_TRY(check_directory(layout.db, layout.directory));
-    File lock = TANIST_TRY(lock_directory(layout.directory));
-    Result<NodeFile> node = read_node_file(layout.node());
-    if (node) return settle(layout, std::move(*node));
-    return node.error().code == Errc::not_found ? finish(layout, new_primary()) : node;
+    return settle_or_found(layout);
 }
 
-// The lock prevents two processes that first use a database at the same time from creating two
-// group ids.
 Result<NodeFile> set_up_primary(const Layout& layout) {
-    Result<NodeFile> node = find_node(layout);
-    if (!node) return node;
-    if (node->role == Role::replica || node->role == Role::witness) {
-        return Error{Errc::refused, layout.db + " is a " + to_string(node->role) +
+    const NodeFile node = TANIST_TRY(find_node(layout));
+    if (node.role == Role::replica || node.role == Role::witness) {
+        return Error{Errc::refused, layout.db + " is a " + to_string(node.role) +
                                         "; writes belong on its primary"};
     }
     TANIST_TRY(check_place(layout));
-    File lock = TANIST_TRY(lock_directory(layout.directory));
-    node = read_node_file(layout.node());
-    if (node) return settle(layout, std::move(*node));
-    if (node.error().code != Errc::not_found) return node;
-    return finish(layout, new_primary());
+    return settle_or_found(layout);
 }
 
 Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
-    Result<NodeFile> node = find_node(layout);
-    if (!node) return node;
-    if (node->role == Role::replica) return settle(layout, std::move(*node));
-    if (node->role != Role::unknown) {
+    const NodeFile node = TANIST_TRY(find_node(layout));
+    if (node.role == Role::replica) return settle(layout, node);
+    if (node.role != Role::unknown) {
         return Error{Errc::refused, layout.db +
                                         " is the primary of its cluster and is never "
                                         "overwritten; choose another path"};
     }
-    const bool occupied = TANIST_TRY(holds_database(layout.db));
-    if (occupied && !replace) {
+    const Result<FileStat> file = stat_path(layout.db);
+    if (!file && file.error().code != Errc::not_found) return file.error();
+    if (file && file->bytes > 0 && !replace) {
         return Error{Errc::refused, layout.db +
                                         " holds another database; --replace overwrites it, "
                                         "or choose another path"};
@@ -216,17 +203,14 @@ Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
     for (const char* suffix : {"", "-wal", "-shm", "-journal"}) {
         if (path_exists(layout.db + suffix)) TANIST_TRY(make_private(layout.db + suffix));
     }
-    NodeFile fresh;
-    fresh.role = Role::replica;
-    return finish(layout, fresh);
+    return finish(layout, new_node(Role::replica));
 }
 
 Result<NodeFile> set_up_witness(const Layout& layout) {
-    Result<NodeFile> node = find_node(layout);
-    if (!node) return node;
-    if (node->role == Role::witness) return settle(layout, std::move(*node));
-    if (node->role != Role::unknown) {
-        return Error{Errc::refused, layout.db + " is the " + to_string(node->role) +
+    const NodeFile node = TANIST_TRY(find_node(layout));
+    if (node.role == Role::witness) return settle(layout, node);
+    if (node.role != Role::unknown) {
+        return Error{Errc::refused, layout.db + " is the " + to_string(node.role) +
                                         " of a cluster; choose another path for a witness"};
     }
     if (path_exists(layout.db)) {
@@ -236,9 +220,7 @@ Result<NodeFile> set_up_witness(const Layout& layout) {
     }
     TANIST_TRY(check_place(layout));
     File lock = TANIST_TRY(lock_directory(layout.directory));
-    NodeFile fresh;
-    fresh.role = Role::witness;
-    return finish(layout, fresh);
+    return finish(layout, new_node(Role::witness));
 }
 
 Result<NodeFile> read_set_up_node(const Layout& layout) {

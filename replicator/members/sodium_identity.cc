@@ -7,9 +7,7 @@
 namespace tanist {
 namespace {
 
-// The file is one line: this prefix and the seed in hex.
 constexpr std::string_view kIdentityPrefix = "tanist-identity-1 ";
-constexpr size_t kIdentityBytes = kIdentityPrefix.size() + 2 * crypto_sign_SEEDBYTES + 1;
 static_assert(crypto_sign_PUBLICKEYBYTES == sizeof(NodeKey::bytes));
 static_assert(crypto_sign_SEEDBYTES == 32 && crypto_sign_SECRETKEYBYTES == 64);
 static_assert(crypto_sign_BYTES == sizeof(Signature::bytes));
@@ -42,14 +40,8 @@ Result<Identity> Identity::create() {
 
 Result<Identity> Identity::load(const std::string& path) {
     TANIST_TRY(ready());
-    Bytes bytes = TANIST_TRY(read_secret_file(path, kIdentityBytes));
-    std::string_view text(reinterpret_cast<const char*>(bytes.data()), bytes.size());
     Identity identity;
-    bool good = text.size() == kIdentityBytes && text.starts_with(kIdentityPrefix) &&
-                parse_hex(text.substr(kIdentityPrefix.size(), 2 * identity.seed_.size()),
-                          identity.seed_.data(), identity.seed_.size());
-    sodium_memzero(bytes.data(), bytes.size());
-    if (!good) {
+    if (!TANIST_TRY(read_key_file(path, kIdentityPrefix, identity.seed_))) {
         return corrupt(path +
                        " is not an identity file; restore it from a backup, or "
                        "remove it and add this node to its cluster again");
@@ -59,10 +51,7 @@ Result<Identity> Identity::load(const std::string& path) {
 }
 
 Status Identity::save(const std::string& path) const {
-    std::string text = std::string(kIdentityPrefix) + hex(seed_.data(), seed_.size()) + "\n";
-    Status written = replace_file(path, view_of(text));
-    sodium_memzero(text.data(), text.size());
-    return written;
+    return write_key_file(path, kIdentityPrefix, seed_);
 }
 
 CurvePair Identity::curve() const {
@@ -105,6 +94,23 @@ std::array<uint8_t, 32> digest(ByteView bytes) {
     std::array<uint8_t, 32> out{};
     crypto_generichash(out.data(), out.size(), bytes.data(), bytes.size(), nullptr, 0);
     return out;
+}
+
+Result<bool> read_key_file(const std::string& path, std::string_view prefix, MutableBytes secret) {
+    const size_t digits = 2 * secret.size();
+    Bytes bytes = TANIST_TRY(read_secret_file(path, prefix.size() + digits + 1));
+    const std::string_view text = as_text(bytes);
+    const bool good = text.size() == prefix.size() + digits + 1 && text.starts_with(prefix) &&
+                      parse_hex(text.substr(prefix.size(), digits), secret.data(), secret.size());
+    sodium_memzero(bytes.data(), bytes.size());
+    return good;
+}
+
+Status write_key_file(const std::string& path, std::string_view prefix, ByteView secret) {
+    std::string text = std::string(prefix) + hex(secret.data(), secret.size()) + "\n";
+    Status written = replace_file(path, view_of(text));
+    sodium_memzero(text.data(), text.size());
+    return written;
 }
 
 bool equal_secrets(ByteView a, ByteView b) {
