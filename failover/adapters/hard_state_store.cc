@@ -16,14 +16,10 @@ Result<HardStateStore> HardStateStore::open(const std::string& directory, const 
     HardStateStore store;
     store.directory_ = directory;
     Bytes token = TANIST_TRY(read_if_there(directory + "/token", kTokenFileBytesMax));
-    if (!token.empty()) {
-        Result<Token> read = read_token_file(token);
-        if (read.ok()) {
-            store.found_.token = *std::move(read);
-        } else if (read.error().code == Errc::version) {
-            return std::move(read).error().in(directory + "/token");
-        }
-    }
+    Result<Token> read = read_token_file(token);
+    if (!read && read.error().code == Errc::version)
+        return std::move(read).error().in(directory + "/token");
+    if (read) store.found_.token = *std::move(read);
     const std::string path = directory + "/ballot";
     TANIST_TRY(sync_file_and_name(path));
     Bytes bytes = TANIST_TRY(read_if_there(path, kHardStateFileBytes));

@@ -76,7 +76,7 @@ Nanos Candidate::rank_delay() const {
     int rank = 0;
     for (const Member& member : config_.members) {
         const bool silent = voter_.token() && voter_.token()->leader() == member.node;
-        if (member.node == own.node || silent || !member.syncs() || member.nofailover) continue;
+        if (member.node == own.node || silent || !member.may_lead()) continue;
         const auto seen = ends_.find(member.node);
         const bool known =
             seen != ends_.end() && now_ < seen->second.at + kVoteRounds * timing_.round;

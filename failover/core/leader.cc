@@ -101,7 +101,7 @@ void Leader::yield_to(Epoch promised) {
 // leader stalls; only then is the member believed.
 bool Leader::believes(const NodeKey& voter) const {
     const Member* member = config_.find(voter);
-    if (member != nullptr && !member->witness && !member->nofailover) return true;
+    if (member != nullptr && member->may_lead()) return true;
     return !config_.manual() &&
            now_ - std::min(without_lease_since_, blocked_since_) > timing_.lease;
 }

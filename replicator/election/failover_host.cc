@@ -16,25 +16,6 @@ constexpr Nanos kAskListsFor = 1s;
 constexpr int kAskRounds = 5;
 constexpr Nanos kListCountsFor = 10s;  // voters are asked every two seconds
 
-failover::NodeStart node_start(const FailoverStart& start, const failover::StoredState& found,
-                               Epoch promised, const PromiseFile& promise) {
-    failover::NodeStart node;
-    node.config = start.list.config;
-    node.voter.condition = found.hard_state.condition;
-    if (found.hard_state.hard_state) node.voter.hard_state = *found.hard_state.hard_state;
-    node.voter.boot = boot_id();
-    node.voter.token = found.token;
-    if (start.list.config.manual()) {
-        node.voter.hard_state.promised =
-            std::max({node.voter.hard_state.promised, start.epoch, promised});
-        if (start.was_primary) node.leads = start.epoch;
-    } else {
-        node.voter.promise = promise.read();
-    }
-    node.seed = random_u64();
-    return node;
-}
-
 }  // namespace
 
 Result<std::unique_ptr<FailoverHost>> FailoverHost::start(FailoverStart start,
@@ -46,9 +27,8 @@ Result<std::unique_ptr<FailoverHost>> FailoverHost::start(FailoverStart start,
 }
 
 Status FailoverHost::open() {
-    auto identity = TANIST_TRY(Identity::load(start_.layout.identity()));
-    signer_.emplace(identity);
     TANIST_TRY(link_.open(start_.list));
+    signer_.emplace(link_.identity());
     control_ = TANIST_TRY(Control::open(start_.layout.control(), true, false));
     promise_ = TANIST_TRY(manual() ? PromiseFile() : PromiseFile::open(start_.layout.promise()));
     const auto log = start_.log_state();
@@ -59,9 +39,15 @@ Status FailoverHost::open() {
         note(NoteLevel::error, "this node does not know what it promised in elections",
              {{"reason", store.found().hard_state.reason}});
     }
-    failover::NodeStart start =
-        node_start(start_, store.found(), epoch_guard_.promised(), promise_);
-    start.log = *log;
+    failover::NodeStart start{start_.list.config, {}, *log, random_u64()};
+    const failover::LoadedHardState& found = store.found().hard_state;
+    start.voter = {found.hard_state.value_or(failover::HardState{}), found.condition, boot_id(),
+                   store.found().token, manual() ? std::nullopt : promise_.read()};
+    if (manual()) {
+        Epoch& promised = start.voter.hard_state.promised;
+        promised = std::max({promised, start_.epoch, epoch_guard_.promised()});
+        if (start_.was_primary) start.leads = start_.epoch;
+    }
     const failover::Timing& timing = start_.list.config.timing;
     const Instant now = boot_now();
     if (start_.was_primary) hopeful_until_ = now + timing.promise + timing.lease;
@@ -89,8 +75,8 @@ Status FailoverHost::open() {
 }
 
 void FailoverHost::stop(bool for_good) {
-    if (std::exchange(stopped_, true)) return;
-    for_good_.store(for_good);
+    if (stopping_.load()) return;
+    for_good_ = for_good;
     stopping_.store(true);
     post(failover::event::Tick{});
     if (thread_.joinable()) thread_.join();
@@ -114,14 +100,15 @@ failover::OperatorCert FailoverHost::sign(failover::OperatorCert order) const {
 void FailoverHost::run() {
     perform(first_);
     while (!stopping_.load()) {
-        link_.wait({inbox_.fd()}, until_deadline(boot_now()));
+        const Nanos left = std::clamp(node_->deadline() - boot_now(), Nanos(0), kElectionWait);
+        link_.wait({inbox_.fd()}, deferred_.empty() && ticked_ ? left : kRolePoll);
         link_.maintain(boot_now());
         decide_whether_to_stand(boot_now());
         take_inbox();
         if (!manual()) publish(boot_now());
     }
     if (manual()) return;
-    if (for_good_.load()) step(failover::event::CleanStop{});
+    if (for_good_) step(failover::event::CleanStop{});
     control_.set_failover("");
 }
 
@@ -131,11 +118,6 @@ void FailoverHost::decide_whether_to_stand(Instant now) {
     const bool asks = now < asks_until_ && !link_.all_told_their_lists();
     const bool stands = !asks && !link_.is_outranked(Instant{now.ns - kListCountsFor.count()});
     if (std::exchange(stands_, stands) != stands) step(failover::event::MayStand{stands});
-}
-
-Nanos FailoverHost::until_deadline(Instant now) const {
-    if (!deferred_.empty() || !ticked_) return kRolePoll;
-    return std::clamp(node_->deadline() - now, Nanos(0), kElectionWait);
 }
 
 // Events that arrive while a role changes wait: a decision needs a log in a known state.
@@ -176,9 +158,8 @@ bool FailoverHost::step(const failover::Event& event) {
         }
         give(event);
         for (const failover::Action& action : actions) {
-            if (const auto* gate = std::get_if<failover::action::SetGate>(&action)) {
+            if (const auto* gate = std::get_if<failover::action::SetGate>(&action))
                 set_gate(gate->gate);
-            }
         }
         if (manual()) epoch_guard_.promise(node_->voter().promised());
         using failover::LeaderPhase;
@@ -186,7 +167,7 @@ bool FailoverHost::step(const failover::Event& event) {
         epoch_guard_.eager_ = phase == LeaderPhase::starting || phase == LeaderPhase::draining;
     }
     perform(actions);
-    if (!waiting_.empty()) send_persisted();
+    send_persisted();
     return true;
 }
 
@@ -320,11 +301,11 @@ void FailoverHost::publish(Instant now) {
     shape_ = shape;
     published_ = now;
     if (gate_.state != failover::GateState::open) show_gate(now);
-    control_.set_failover(failover_status(
-        {start_.list, seen, self(), gate_, log_.value_or(failover::LogState{}), start_.endpoint,
-         now - led_ > start_.list.config.timing.lease, following(now),
-         start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{}},
-        [this](const NodeKey& voter) { return link_.heard_at(voter); }));
+    control_.set_failover(failover_status({start_.list, link_, seen, self(), gate_,
+                                           log_.value_or(failover::LogState{}), start_.endpoint,
+                                           now - led_ > start_.list.config.timing.lease,
+                                           following(now), start_.settings.failover.authority,
+                                           authority_ ? authority_->report() : AuthorityReport{}}));
 }
 
 }  // namespace tanist

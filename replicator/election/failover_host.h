@@ -96,7 +96,6 @@ class FailoverHost {
     std::vector<NodeKey> following(Instant now) const;
     void publish(Instant now);
     void send_persisted();
-    Nanos until_deadline(Instant now) const;
 
     FailoverStart start_;
     EpochGuard& epoch_guard_;
@@ -125,8 +124,7 @@ class FailoverHost {
     failover::event::Greeted greeted_;  // as the node knows it
     std::atomic<bool> steps_down_{false};
     std::atomic<bool> stopping_{false};
-    std::atomic<bool> for_good_{false};
-    bool stopped_ = false;
+    bool for_good_ = false;  // set before stopping_
     std::thread thread_;
 };
 

@@ -8,15 +8,7 @@ namespace tanist {
 namespace {
 
 const char* to_string(failover::GateState state) {
-    switch (state) {
-        case failover::GateState::closed:
-            return "closed";
-        case failover::GateState::waiting:
-            return "waiting";
-        case failover::GateState::open:
-            return "open";
-    }
-    return "?";
+    return name_in(std::array{"closed", "waiting", "open"}, state);
 }
 
 // Returns one sentence, or "" if this node may be elected when needed.
@@ -35,12 +27,8 @@ std::string why_not_eligible(const FailoverFacts& facts) {
 
 // Returns why the configuration prevents an automatic failover, or "".
 std::string why_config_prevents_failover(const failover::Config& config) {
-    size_t data = 0;
-    size_t electable = 0;
-    for (const failover::Member& member : config.members) {
-        data += member.witness ? 0 : 1;
-        electable += member.witness || member.nofailover ? 0 : 1;
-    }
+    const auto data = std::ranges::count_if(config.members, &failover::Member::syncs);
+    const auto electable = std::ranges::count_if(config.members, &failover::Member::may_lead);
     if (config.members.size() < 3) {
         return "manual promotion only: fewer than three voters have no majority when one is gone; "
                "add a replica, a witness or an authority";
@@ -120,9 +108,8 @@ Json authority_json(const FailoverFacts& facts) {
     const AuthorityReport& report = facts.authority_report;
     Json record;
     if (view && view->record) {
-        const Member* holder = facts.list.find(view->record->holder);
         record = {{"epoch", view->record->promised.value},
-                  {"holder", holder != nullptr ? holder->name : to_string(view->record->holder)},
+                  {"holder", facts.list.name_of(view->record->holder)},
                   {"base", to_string(view->record->base)}};
     }
     return {{"address", facts.authority},
@@ -149,13 +136,11 @@ std::string problem_of(const FailoverFacts& facts) {
     return why.empty() ? "" : "no automatic failover: " + why;
 }
 
-Json voters_json(const FailoverFacts& facts,
-                 const std::function<Instant(const NodeKey&)>& heard_at) {
+Json voters_json(const FailoverFacts& facts) {
     Json voters = Json::array();
     for (const failover::Member& member : facts.list.config.members) {
         if (failover::is_authority(member.node)) continue;
         const Member* address = facts.list.find(member.node);
-        const Instant heard = heard_at(member.node);
         voters.push_back({{"name", address->name},
                           {"endpoint", address->endpoint},
                           {"key", to_string(member.node)},
@@ -163,7 +148,7 @@ Json voters_json(const FailoverFacts& facts,
                           {"witness", member.witness},
                           {"priority", member.priority},
                           {"nofailover", member.nofailover},
-                          {"heard_ns", heard.ns}});
+                          {"heard_ns", facts.link.heard_at(member.node).ns}});
     }
     return voters;
 }
@@ -180,8 +165,7 @@ Json leader_json(const FailoverFacts& facts) {
 
 }  // namespace
 
-std::string failover_status(const FailoverFacts& facts,
-                            const std::function<Instant(const NodeKey&)>& heard_at) {
+std::string failover_status(const FailoverFacts& facts) {
     const failover::NodeView& view = facts.view;
     const failover::Config& config = facts.list.config;
     const std::string why_not = why_not_eligible(facts);
@@ -192,11 +176,9 @@ std::string failover_status(const FailoverFacts& facts,
                " replicas have confirmed its first record";
     }
     Json refusals = Json::array();
-    for (const auto& [node, reason] : view.refusals) {
-        const Member* address = facts.list.find(node);
-        refusals.push_back({{"name", address != nullptr ? address->name : to_string(node)},
-                            {"reason", failover::to_string(reason)}});
-    }
+    for (const auto& [node, reason] : view.refusals)
+        refusals.push_back(
+            {{"name", facts.list.name_of(node)}, {"reason", failover::to_string(reason)}});
     Json json{
         {"mode", "automatic"},
         {"role", failover::to_string(view.role)},
@@ -225,7 +207,7 @@ std::string failover_status(const FailoverFacts& facts,
         {"data_needed", data_needed(facts)},
         {"endpoint", facts.endpoint},
         {"config", std::to_string(config.id.epoch.value) + "." + std::to_string(config.id.version)},
-        {"voters", voters_json(facts, heard_at)},
+        {"voters", voters_json(facts)},
         {"authority", authority_json(facts)},
         {"refusals", refusals}};
     return json_line(json);

@@ -2,17 +2,17 @@
 // (…_ns); status/status.cc converts them to seconds.
 #pragma once
 
-#include <functional>
 #include <string>
 
 #include "failover/core/node.h"
 #include "replicator/authority/authority_link.h"
-#include "replicator/election/voter_list.h"
+#include "replicator/election/vote_link.h"
 
 namespace tanist {
 
 struct FailoverFacts {
     const VoterList& list;
+    const VoteLink& link;
     const failover::NodeView& view;
     NodeKey self;
     failover::Gate gate;
@@ -24,8 +24,7 @@ struct FailoverFacts {
     AuthorityReport authority_report;
 };
 
-std::string failover_status(const FailoverFacts& facts,
-                            const std::function<Instant(const NodeKey&)>& heard_at);
+std::string failover_status(const FailoverFacts& facts);
 
 // The status of a primary that cannot create the list of voters.
 std::string founding_status(const std::string& problem);

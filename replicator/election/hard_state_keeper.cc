@@ -63,14 +63,13 @@ bool HardStateKeeper::disk_is_full() const {
 void HardStateKeeper::try_canary() {
     if (canary_.empty()) return;
     if (!canary_file_.is_open()) {
-        auto opened = File::open(canary_, File::Mode::create);
-        canary_fails_ = !opened;
-        if (!opened) return;
-        canary_file_ = std::move(opened).value();
+        if (auto opened = File::open(canary_, File::Mode::create))
+            canary_file_ = *std::move(opened);
     }
     Bytes bytes;
     ByteWriter(bytes).u64(++canaries_);
-    canary_fails_ = !canary_file_.write_at(0, bytes) || !canary_file_.sync_data();
+    canary_fails_ =
+        !canary_file_.is_open() || !canary_file_.write_at(0, bytes) || !canary_file_.sync_data();
     if (!canary_fails_ && !disk_is_full()) post_(failover::event::Progress{});
 }
 

@@ -31,8 +31,7 @@ Status VoteLink::open(const VoterList& list) {
     TANIST_TRY(peer_auth_.open(*link_));
     list_id_ = list.config.id;
     for (const Member& address : list.addresses) {
-        if (address.key == peer_auth_.identity().key() || failover::is_authority(address.key))
-            continue;
+        if (address.key == identity().key() || failover::is_authority(address.key)) continue;
         Peer& peer = peers_[address.key];
         peer.address = address;
         peer.patience = kSilentAfter;
@@ -84,7 +83,7 @@ bool VoteLink::put(Peer& peer, Body body, Instant now) {
 void VoteLink::send(const NodeKey& to, const failover::Message& message, Instant now) {
     auto peer = peers_.find(to);
     if (peer == peers_.end()) return;
-    put(peer->second, Vote{peer_auth_.identity().key(), failover::encode(message)}, now);
+    put(peer->second, Vote{identity().key(), failover::encode(message)}, now);
 }
 
 void VoteLink::heard(const NodeKey& from, Instant now) {
@@ -141,7 +140,10 @@ bool VoteLink::is_dead(Peer& peer, Instant now) const {
 void VoteLink::maintain(Instant now) {
     if (first_maintained_.ns == 0) first_maintained_ = now;
     receive_all(now);
-    poll_keys(now);
+    if (now - keys_polled_ >= kKeysPollEvery) {
+        keys_polled_ = now;
+        peer_auth_.reload(*link_);
+    }
     for (auto& [node, peer] : peers_) {
         if (is_dead(peer, now)) {
             peer.patience = std::min(2 * peer.patience, kSilentAtMost);
@@ -169,12 +171,10 @@ void VoteLink::receive_all(Instant now) {
 }
 
 void VoteLink::hand_list(Peer& peer, Instant now) {
-    if (!peer_auth_.may_lead(peer_auth_.identity().key())) return;
+    if (!peer_auth_.may_lead(identity().key())) return;
     peer.handed = now;
     const bool wants = peer.has < list_id_ && !(peer.witness && data_lacks_list(now));
-    put(peer,
-        Voters{peer_auth_.identity().key(),
-               wants ? encode_member_list(peer_auth_.list()) : Bytes{}},
+    put(peer, Voters{identity().key(), wants ? encode_member_list(peer_auth_.list()) : Bytes{}},
         now);
 }
 
@@ -183,12 +183,6 @@ bool VoteLink::data_lacks_list(Instant now) const {
     return std::any_of(peers_.begin(), peers_.end(), [this](const auto& entry) {
         return !entry.second.witness && entry.second.has < list_id_;
     });
-}
-
-void VoteLink::poll_keys(Instant now) {
-    if (now - keys_polled_ < kKeysPollEvery) return;
-    keys_polled_ = now;
-    peer_auth_.reload(*link_);
 }
 
 }  // namespace tanist

@@ -26,6 +26,7 @@ class VoteLink {
     // Call this before the link's thread starts.
     Status open(const VoterList& list);
 
+    const Identity& identity() const { return peer_auth_.identity(); }
     void send(const NodeKey& to, const failover::Message& message, Instant now);
     void heard(const NodeKey& from, Instant now);
     // When this voter was last heard; zero: never.
@@ -63,7 +64,6 @@ class VoteLink {
     void receive_all(Instant now);
     void hand_list(Peer& peer, Instant now);
     bool data_lacks_list(Instant now) const;
-    void poll_keys(Instant now);
 
     PeerAuth peer_auth_;
     std::unique_ptr<Link> link_;

@@ -7,16 +7,11 @@
 namespace tanist {
 namespace {
 
-failover::TimingProfile profile_of(FailoverSettings::Profile profile) {
-    switch (profile) {
-        case FailoverSettings::Profile::lan:
-            return failover::TimingProfile::lan;
-        case FailoverSettings::Profile::wan:
-            return failover::TimingProfile::wan;
-        case FailoverSettings::Profile::standard:
-            break;
-    }
-    return failover::TimingProfile::standard;
+failover::Timing timing_of(const Settings& settings) {
+    using enum failover::TimingProfile;
+    const FailoverSettings::Profile profile = settings.failover.profile;
+    if (profile == FailoverSettings::Profile::lan) return failover::timing_of(lan);
+    return failover::timing_of(profile == FailoverSettings::Profile::wan ? wan : standard);
 }
 
 // Sets the number and level of the confirmations, and what happens if they do not come.
@@ -43,17 +38,17 @@ Status take_commit_rule(const CommitPolicy& commit, uint32_t replicas, failover:
 }  // namespace
 
 const Member* VoterList::find(const NodeKey& node) const {
-    for (const Member& address : addresses) {
-        if (address.key == node) return &address;
-    }
-    return nullptr;
+    const auto found = std::ranges::find(addresses, node, &Member::key);
+    return found == addresses.end() ? nullptr : &*found;
 }
 
 const Member* VoterList::at(const std::string& endpoint) const {
-    for (const Member& address : addresses) {
-        if (address.endpoint == endpoint) return &address;
-    }
-    return nullptr;
+    const auto found = std::ranges::find(addresses, endpoint, &Member::endpoint);
+    return found == addresses.end() ? nullptr : &*found;
+}
+
+std::string VoterList::name_of(const NodeKey& node) const {
+    return find(node) != nullptr ? find(node)->name : to_string(node);
 }
 
 VoterList voters_of(const failover::Config& config, const MemberList& list,
@@ -156,7 +151,7 @@ Result<failover::Config> found_voters(const MemberList& list, const GroupId& gro
     config.cluster = list.cluster;
     config.group = group;
     config.id = {Epoch(0), 1};
-    config.timing = failover::timing_of(profile_of(settings.failover.profile));
+    config.timing = timing_of(settings);
     for (const Member& member : list.others({}))
         config = with_voter(config, {}, voter_of(member, list));
     TANIST_TRY(take_commit_rule(settings.commit, failover::k_max(config), config));
@@ -166,9 +161,7 @@ Result<failover::Config> found_voters(const MemberList& list, const GroupId& gro
                                                                : failover::OnAppExit::keep;
     config.lag_max_on_failover =
         settings.failover.lag_commits_max.value_or(config.sync_k == 0 ? kLagOnFailover : 0);
-    if (std::string why = failover::why_invalid(config); !why.empty()) {
-        return Error{Errc::refused, why};
-    }
+    TANIST_TRY(failover::check(config));
     return config;
 }
 

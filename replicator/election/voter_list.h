@@ -17,6 +17,7 @@ struct VoterList {
     std::vector<Member> addresses;  // one for each member of the config, in the same order
     const Member* find(const NodeKey& node) const;
     const Member* at(const std::string& endpoint) const;
+    std::string name_of(const NodeKey& node) const;  // its key, if it is no voter
     bool operator==(const VoterList&) const = default;
 };
 

@@ -15,6 +15,7 @@ namespace {
 
 constexpr Nanos kReviveEvery = 2s;
 constexpr Nanos kAppGoneAfter = 40ms;
+constexpr Instant kAppPresent{INT64_MAX};
 constexpr Nanos kManualHostStays = 10s;
 constexpr int kVotesQueuedMax = 256;
 
@@ -27,8 +28,7 @@ Status Elections::open(const NodeKey& self) {
     // A killed daemon may have left a control block that shows a primary with an open gate.
     site_.control.set_failover("");
     auto found = TANIST_TRY(find_own_voters(site_.layout, self_));
-    list_id_ = found.id;
-    at_least_ = found.at_least;
+    (found.missing.empty() ? list_id_ : at_least_) = found.id;
     missing_ = found.missing;
     was_away_ = found.votes;
     if (!found.votes) {
@@ -144,16 +144,15 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
     if (told == nullptr) {
         TANIST_TRY(store_voters(site_.layout, config));
     } else {
-        const Result<File> lock = lock_directory(site_.layout.directory);
-        TANIST_TRY(lock ? write_member_list(site_.layout, *told) : lock.error());
+        const File lock = TANIST_TRY(lock_directory(site_.layout.directory));
+        TANIST_TRY(write_member_list(site_.layout, *told));
     }
     {
         std::lock_guard lock(mutex_);
         list_id_ = config.id;
     }
     TANIST_TRY(keep_promise(site_.layout, voters_, voters_of(config, list(), voters_)));
-    auto renewed = TANIST_TRY(take_voting_key(site_.layout, config, self_));
-    if (renewed) key_changed_();
+    if (TANIST_TRY(take_voting_key(site_.layout, config, self_))) key_changed_();
     const std::string what = "list " + std::to_string(config.id.epoch.value) + "." +
                              std::to_string(config.id.version) + ", " +
                              std::to_string(config.members.size()) + " voters";
@@ -227,10 +226,8 @@ Status Elections::start_manual() {
         if (said.group == to_string(role_.file().group)) enter_key(known, said.endpoint, key);
     }
     voters_ = manual_voters(known, role_.file().group, self_, site_.settings);
-    if (std::string why = failover::why_invalid(voters_.config); !why.empty())
-        return Error{Errc::refused, why};
-    if (const auto promised = manual_promise(site_.layout, self_); !promised)
-        return promised.error();
+    TANIST_TRY(failover::check(voters_.config));
+    TANIST_TRY(manual_promise(site_.layout, self_));
     needed_ = boot_now();
     return start_host();
 }
@@ -294,8 +291,7 @@ void Elections::maintain(bool busy) {
 // anything else. The same applies if no failover node could start with a new list of voters.
 void Elections::revive() {
     if (!missing_.empty()) return site_.control.set_problem(missing_);
-    const bool lost = host_ ? host_->view().role == failover::NodeRole::stopped
-                            : site_.host.epoch_guard().votes();
+    const bool lost = !host_ || host_->view().role == failover::NodeRole::stopped;
     if (!lost || boot_now() - revived_ < kReviveEvery) return;
     revived_ = boot_now();
     stop(false);
@@ -313,17 +309,14 @@ bool Elections::watches_application() const {
 // An application's presence is a flock, released with its last connection or its process.
 void Elections::watch_application() {
     if (!watches_application()) return;
-    const Instant now = boot_now();
     if (!site_.control.nobody_present()) {
-        app_seen_ = true;
-        app_missed_ = Instant{0};
-        return;
+        app_gone_at_ = kAppPresent;
+    } else if (app_gone_at_ == kAppPresent) {
+        app_gone_at_ = boot_now() + kAppGoneAfter;
+    } else if (app_gone_at_ && boot_now() >= *app_gone_at_) {
+        app_gone_at_.reset();
+        host_->post(failover::event::AppGone{});
     }
-    if (!app_seen_) return;
-    if (app_missed_.ns == 0) app_missed_ = now;
-    if (now - app_missed_ < kAppGoneAfter) return;
-    app_seen_ = false;
-    host_->post(failover::event::AppGone{});
 }
 
 void Elections::deliver(failover::event::Received vote) {
@@ -353,7 +346,7 @@ Status Elections::move(const std::string& name, const std::string& endpoint) {
 
 // If the host does not start again, revive() says why.
 void Elections::follow_addresses() {
-    if (manual() || !host_ || voters_of(voters_.config, list(), voters_) == voters_) return;
+    if (!host_ || voters_of(voters_.config, list(), voters_) == voters_) return;
     stop_for_new_list();
     static_cast<void>(start());
 }

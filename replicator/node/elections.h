@@ -114,10 +114,9 @@ class Elections {
     Instant needed_{0};                 // when a manual host was last needed
     std::vector<Member> started_with_;  // the members of that host
     std::atomic<int> votes_queued_{0};
-    Instant revived_{0};     // when the host was last started again
-    bool app_seen_ = false;  // an application has used the primary...
-    Instant app_missed_{0};  // ...and has been absent since then
-    std::mutex mutex_;       // guards the fields below; only the node thread changes them
+    Instant revived_{0};                  // when the host was last started again
+    std::optional<Instant> app_gone_at_;  // nothing: no application has used the primary
+    std::mutex mutex_;  // guards the fields below; only the node thread changes them
     std::unique_ptr<FailoverHost> host_;
     failover::ConfigId list_id_;
 };

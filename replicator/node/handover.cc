@@ -218,9 +218,7 @@ void Handover::give_up() {
                           ? "it was elected, and no replica confirmed its first record in time"
                           : "the voters did not agree in time";
     for (const auto& [node, reason] : view.refusals) {
-        const Member* voter = elections_.host()->list().find(node);
-        why += std::string("; ") + (voter != nullptr ? voter->name : to_string(node)) + ": " +
-               failover::to_string(reason);
+        why += "; " + elections_.host()->list().name_of(node) + ": " + failover::to_string(reason);
     }
     if (pending_->asked.kind == Kind::promote) {
         why += "; if only for what members that do not answer may have: --force --accept-loss";
@@ -263,10 +261,9 @@ void Handover::on(failover::action::Committed& order) {
     if (!role_.shipper() || role_.file().epoch != order.watermark.epoch) return;
     change_.end_shipping_barrier();
     if (elections_.host()->view().promised > order.watermark.epoch) return;
-    const Status done = lead(order.watermark.epoch);
-    if (done && elections_.manual()) opened();
-    if (done) return elections_.host()->post(failover::event::Tick{});
-    cannot_lead(done.error());
+    if (const Status done = lead(order.watermark.epoch); !done) return cannot_lead(done.error());
+    if (elections_.manual()) opened();
+    elections_.host()->post(failover::event::Tick{});
 }
 
 Status Handover::lead(Epoch next) {
@@ -328,10 +325,9 @@ void Handover::on(failover::action::Follow& order) {
 void Handover::elected(Epoch epoch, const NodeKey& leader) {
     const bool awaits = pending_ && (pending_->asked.kind == Kind::promote ||
                                      pending_->asked.kind == Kind::switchover);
-    if (!awaits) return;
-    if (epoch <= pending_->before) return;
-    const bool wanted = leader == pending_->node;
-    finish(wanted ? ok_status() : Status(Error{Errc::refused, "another node was elected"}));
+    if (!awaits || epoch <= pending_->before) return;
+    finish(leader == pending_->node ? ok_status()
+                                    : Error{Errc::refused, "another node was elected"});
 }
 
 void Handover::on(failover::action::Drain&) {

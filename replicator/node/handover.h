@@ -16,10 +16,7 @@
 
 namespace tanist {
 
-// Asks `members`, and begins the plan for a node whose log ends at `end`. A node of another group
-// counts as not reached.
-std::vector<PolledStatus> survey(const Site& site, const RunningRole& role,
-                                 const std::vector<Member>& members, Position end, Json& plan);
+struct PromotionPlan;
 
 class Handover {
   public:
@@ -69,6 +66,11 @@ class Handover {
     Status begin_switchover(PendingCommand& begun);
     Status begin_pause(PendingCommand& begun);
     Status begin_recovery(PendingCommand& begun);
+    // Asks `members`, and begins the plan for a node whose log ends at `end`. A node of another
+    // group counts as not reached.
+    std::vector<PolledStatus> survey(const std::vector<Member>& members, Position end, Json& plan);
+    PromotionPlan plan_promotion();
+    Epoch ask_members(PromotionPlan& plan);
     Status audit_begun(const PendingCommand& begun, const std::string& how) const;
     bool is_done() const;
     void give_up();

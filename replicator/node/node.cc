@@ -56,7 +56,6 @@ struct Node::Parts final : RoleHost {
                         }};
     Handover handover{site, role, change, elections};
 
-    bool stopped = false;
     std::atomic<bool> stopping{false};
     std::thread thread;  // the node thread
 
@@ -113,7 +112,7 @@ Status Node::Parts::open() {
     TANIST_TRY(sync_directory(layout.directory));
     // Another process may have changed the file before this one got the lock.
     TANIST_TRY(role.read_again());
-    if (auto made = load_or_create_identity(layout.identity()); !made) return made.error();
+    TANIST_TRY(load_or_create_identity(layout.identity()));
     TANIST_TRY(prepare_member_list(layout, options.settings, role.file().role));
     TANIST_TRY(finish_key_change(layout));
     auto key = TANIST_TRY(load_or_create_identity(layout.identity()));
@@ -264,9 +263,7 @@ void Node::hand_over(Nanos patience) {
 }
 
 void Node::stop(Nanos patience) {
-    if (parts_->stopped) return;
-    parts_->stopped = true;
-    parts_->stopping.store(true);
+    if (parts_->stopping.exchange(true)) return;
     parts_->orders.close();
     if (parts_->thread.joinable()) parts_->thread.join();
     parts_->commands.stop();

@@ -20,21 +20,14 @@ bool may_pass(const Error& error, bool served_before) {
 }
 
 // Shows a problem in the status, which reads the control block only while ship.lock is held.
-class ShownProblem {
-  public:
-    ShownProblem(const Layout& layout, const std::string& problem) {
-        auto lock = ShipLock::take(layout.ship_lock());
-        auto control = Control::open(layout.control(), true, false);
-        if (!lock || !control) return;
-        lock_ = std::move(lock).value();
-        (*control)->engine_pid.store(static_cast<uint32_t>(process_id()));
-        (*control)->engine_beat_ns.store(boot_now().ns);
-        control->set_problem(problem);
-    }
-
-  private:
-    ShipLock lock_;
-};
+Result<ShipLock> show_problem(const Layout& layout, const std::string& problem) {
+    ShipLock lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
+    Control control = TANIST_TRY(Control::open(layout.control(), true, false));
+    control->engine_pid.store(static_cast<uint32_t>(process_id()));
+    control->engine_beat_ns.store(boot_now().ns);
+    control.set_problem(problem);
+    return lock;
+}
 
 }  // namespace
 
@@ -50,7 +43,7 @@ Result<std::unique_ptr<Node>> start_when_disk_allows(const SqliteApi& api,
         if (std::exchange(told, why) != why) {
             note(NoteLevel::error, "waits", {{"database", layout.db}, {"reason", why}});
         }
-        const ShownProblem shown(layout, why);
+        const Result<ShipLock> shown = show_problem(layout, why);
         if (wait_readable(stop_fd, kTryEvery)) return std::unique_ptr<Node>();
     }
 }

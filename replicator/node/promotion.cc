@@ -10,9 +10,6 @@
 #include "replicator/status/status.h"
 
 namespace tanist {
-namespace {
-
-constexpr Nanos kElectionSlack = 3s;
 
 struct PromotionPlan {
     Json json;                        // for the operator
@@ -24,6 +21,10 @@ struct PromotionPlan {
     size_t needed = 0;  // data members that must answer, this node included
     Epoch next;
 };
+
+namespace {
+
+constexpr Nanos kElectionSlack = 3s;
 
 constexpr const char* kMayNotLead =
     "this node's key may not lead its cluster, so nobody would follow it; on the primary: tanist "
@@ -42,16 +43,67 @@ Json member_json(const Member& member, const PolledStatus& answer) {
     return json;
 }
 
+// Witnesses make a majority, but they confirm nothing.
+void count_replicas(PromotionPlan& plan, const failover::Config& config) {
+    const auto replicas = std::ranges::count(plan.answering, false, &Member::witness);
+    const bool degrades = config.on_unavailable == failover::OnUnavailable::degrade;
+    if (!plan.can_open || degrades || replicas >= config.sync_k) return;
+    plan.can_open = false;
+    plan.unsafe.push_back("too few replicas answer to confirm its commits");
+}
+
+// A primary that lost its majority keeps its epoch and may write no more. It can be promoted.
+bool may_write(const failover::NodeView& view) {
+    return view.leader == failover::LeaderPhase::open && boot_now() < view.gate.until;
+}
+
+// Returns why the plan is not carried out, or "". With `automatic` failover nobody can force a
+// promotion over a member that has more of the history.
+std::string why_refused(const PromotionPlan& plan, const OperatorCommand& asked, bool automatic) {
+    if (!plan.impossible.empty() || plan.unsafe.empty()) return plan.impossible;
+    if (automatic && plan.behind) return plan.unsafe.front();
+    if (!asked.force || !asked.accept_loss) {
+        return plan.unsafe.front() +
+               "; to promote all the same: --force --accept-loss --assert-fenced NODE";
+    }
+    if (!asked.asserted.empty()) return "";
+    return "a forced promotion needs your word that the old primary is dead: --assert-fenced NODE";
+}
+
+}  // namespace
+
+std::vector<PolledStatus> Handover::survey(const std::vector<Member>& members, Position end,
+                                           Json& plan) {
+    const uint64_t heard = site_.control->primary_lsn.load();
+    plan = {{"node", site_.layout.named()},
+            {"end", to_string(end)},
+            {"applied", site_.control->applied_lsn.load()},
+            {"primary_end_last_heard", heard},
+            {"lost_commits_at_least", heard - std::min(heard, end.lsn.value)},
+            {"members", Json::array()}};
+    auto answers = poll_status(site_.layout, site_.settings, members, kPollPatience);
+    for (size_t i = 0; i < answers.size(); ++i) {
+        plan["members"].push_back(member_json(members[i], answers[i]));
+        answers[i].reached &= answers[i].cluster == to_string(role_.file().cluster) &&
+                              answers[i].group == to_string(role_.file().group);
+    }
+    return answers;
+}
+
 // Asks the members and adds the reasons for and against a promotion to the plan. Returns the
 // highest known epoch.
-Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const Site& site,
-                  const RunningRole& role, const FailoverHost& host) {
-    const Position end = site.control.captured().position;
-    const std::vector<PolledStatus> answers = survey(site, role, members, end, plan.json);
-    const failover::Config& config = host.list().config;
-    Epoch highest = std::max(role.file().epoch, host.view().promised);
+Epoch Handover::ask_members(PromotionPlan& plan) {
+    const FailoverHost* host = elections_.host();
+    std::vector<Member> members = elections_.other_members();
+    std::erase_if(members, [&](const Member& member) {
+        return (host->manual() && member.witness) || member.endpoint == site_.host.own_endpoint();
+    });
+    const Position end = site_.control.captured().position;
+    const std::vector<PolledStatus> answers = survey(members, end, plan.json);
+    const failover::Config& config = host->list().config;
+    Epoch highest = std::max(role_.file().epoch, host->view().promised);
     PolledStatus own;
-    read_status(status_json(site.layout), Epoch{}, own);
+    read_status(status_json(site_.layout), Epoch{}, own);
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
         if (!answer.reached) continue;
@@ -80,7 +132,7 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
                                   to_string(answer.log_end) + "; promote that one");
         }
     }
-    const std::optional<failover::AuthorityView> authority = host.view().authority;
+    const std::optional<failover::AuthorityView> authority = host->view().authority;
     if (authority && authority->serves_another) {
         plan.impossible =
             "another node writes to the authority, so it lives; stop its daemon first";
@@ -102,30 +154,11 @@ Epoch ask_members(PromotionPlan& plan, const std::vector<Member>& members, const
     return highest;
 }
 
-// Witnesses make a majority, but they confirm nothing.
-void count_replicas(PromotionPlan& plan, const failover::Config& config) {
-    const auto replicas = std::count_if(plan.answering.begin(), plan.answering.end(),
-                                        [](const Member& member) { return !member.witness; });
-    const bool degrades = config.on_unavailable == failover::OnUnavailable::degrade;
-    if (!plan.can_open || degrades || replicas >= config.sync_k) return;
-    plan.can_open = false;
-    plan.unsafe.push_back("too few replicas answer to confirm its commits");
-}
-
-// A primary that lost its majority keeps its epoch and may write no more. It can be promoted.
-bool may_write(const failover::NodeView& view) {
-    return view.leader == failover::LeaderPhase::open && boot_now() < view.gate.until;
-}
-
-PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Elections& elections) {
+PromotionPlan Handover::plan_promotion() {
     PromotionPlan plan;
-    const FailoverHost* host = elections.host();
-    std::vector<Member> members = elections.other_members();
-    std::erase_if(members, [&](const Member& member) {
-        return (host->manual() && member.witness) || member.endpoint == site.host.own_endpoint();
-    });
-    const Epoch highest = ask_members(plan, members, site, role, *host);
-    if (elections.list().version == 0) {
+    const FailoverHost* host = elections_.host();
+    const Epoch highest = ask_members(plan);
+    if (elections_.list().version == 0) {
         plan.unsafe.push_back(
             "this node does not know the other members, so one of them may be a primary");
     }
@@ -135,27 +168,28 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Election
         plan.unsafe.push_back("the primary had " + std::to_string(lost) +
                               " more commits when it was last heard; they would be lost");
     }
-    const bool leads = host->manual() ? role.replica() == nullptr : may_write(host->view());
-    if (leads) plan.impossible = site.layout.db + " is the primary already";
-    if (role.replica() && host->manual() && !role.replica()->log_state().whole) {
-        plan.impossible = site.layout.db + " is empty or needs a sync from a primary";
+    const bool leads = host->manual() ? role_.replica() == nullptr : may_write(host->view());
+    if (leads) plan.impossible = site_.layout.db + " is the primary already";
+    if (role_.replica() && host->manual() && !role_.replica()->log_state().whole) {
+        plan.impossible = site_.layout.db + " is empty or needs a sync from a primary";
     }
-    if (role.replica() && is_held(site.layout)) {
-        plan.impossible = site.layout.db +
+    if (role_.replica() && is_held(site_.layout)) {
+        plan.impossible = site_.layout.db +
                           " is held, so it lacks commits that its log has; first: tanist hold "
                           "--release " +
-                          site.layout.db;
+                          site_.layout.db;
     }
-    if (role.replica() && role.file().cluster.is_zero()) {
+    if (role_.replica() && role_.file().cluster.is_zero()) {
         plan.impossible =
-            site.layout.db + " has never had a primary, so there is nothing to promote";
+            site_.layout.db + " has never had a primary, so there is nothing to promote";
     }
-    if (elections.list().binds(elections.self()) && !elections.list().may_lead(elections.self()))
+    if (elections_.list().binds(elections_.self()) &&
+        !elections_.list().may_lead(elections_.self()))
         plan.impossible = kMayNotLead;
     // The nonce includes this node's index in the list, so two concurrent forced promotions get
     // different epochs.
-    const std::vector<Member>& nodes = elections.list().nodes;
-    const auto place = std::ranges::find(nodes, elections.self(), &Member::key) - nodes.begin();
+    const std::vector<Member>& nodes = elections_.list().nodes;
+    const auto place = std::ranges::find(nodes, elections_.self(), &Member::key) - nodes.begin();
     const auto next =
         failover::forced_epoch(highest, static_cast<uint16_t>(random_u64() << 7 | place));
     if (!next) plan.impossible = "there is no higher epoch left";
@@ -166,46 +200,13 @@ PromotionPlan plan_promotion(const Site& site, const RunningRole& role, Election
     return plan;
 }
 
-// Returns why the plan is not carried out, or "". With `automatic` failover nobody can force a
-// promotion over a member that has more of the history.
-std::string why_refused(const PromotionPlan& plan, const OperatorCommand& asked, bool automatic) {
-    if (!plan.impossible.empty() || plan.unsafe.empty()) return plan.impossible;
-    if (automatic && plan.behind) return plan.unsafe.front();
-    if (!asked.force || !asked.accept_loss) {
-        return plan.unsafe.front() +
-               "; to promote all the same: --force --accept-loss --assert-fenced NODE";
-    }
-    if (!asked.asserted.empty()) return "";
-    return "a forced promotion needs your word that the old primary is dead: --assert-fenced NODE";
-}
-
-}  // namespace
-
-std::vector<PolledStatus> survey(const Site& site, const RunningRole& role,
-                                 const std::vector<Member>& members, Position end, Json& plan) {
-    const uint64_t heard = site.control->primary_lsn.load();
-    plan = {{"node", site.layout.named()},
-            {"end", to_string(end)},
-            {"applied", site.control->applied_lsn.load()},
-            {"primary_end_last_heard", heard},
-            {"lost_commits_at_least", heard - std::min(heard, end.lsn.value)},
-            {"members", Json::array()}};
-    auto answers = poll_status(site.layout, site.settings, members, kPollPatience);
-    for (size_t i = 0; i < answers.size(); ++i) {
-        plan["members"].push_back(member_json(members[i], answers[i]));
-        answers[i].reached &= answers[i].cluster == to_string(role.file().cluster) &&
-                              answers[i].group == to_string(role.file().group);
-    }
-    return answers;
-}
-
 // Checks the plan first. Then the voters are asked and decide by their rules.
 Status Handover::begin_promotion(PendingCommand& begun) {
     const OperatorCommand& asked = begun.asked;
     // Readers see the result of a sync a moment before it is complete. The rest needs no primary.
     const Instant give_up = boot_now() + kElectionSlack;
     while (role_.replica() && !role_.log_state()->whole && boot_now() < give_up) pause_for(1ms);
-    const PromotionPlan plan = plan_promotion(site_, role_, elections_);
+    const PromotionPlan plan = plan_promotion();
     begun.result["plan"] = plan.json;
     if (asked.dry_run) return ok_status();
     const std::string refused = why_refused(plan, asked, !elections_.manual());
@@ -235,11 +236,10 @@ Status Handover::begin_promotion(PendingCommand& begun) {
         if (alone) order.epoch = plan.next;
         begun.result["old_primary_fenced"] = !alone && plan.answering.size() + 1 >= plan.needed;
     }
-    order.target = elections_.host()->self();
+    order.target = begun.node = elections_.host()->self();
     order.signed_unix_ns = unix_now_ns();
     order.nonce = random_u64() << 16 | failover::parts_of(plan.next).forced_nonce;
     const failover::Timing& timing = elections_.host()->list().config.timing;
-    begun.node = elections_.host()->self();
     begun.give_up = boot_now() + timing.promise + timing.lease + kElectionSlack;
     elections_.host()->post(failover::event::Promote{elections_.host()->sign(order)});
     return ok_status();

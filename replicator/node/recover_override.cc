@@ -9,70 +9,49 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kDonePatience = 5s;
-
-// The plan of `tanist recover`. `needed`: log suspect or hard state lost. `impossible`: why
-// recovery is refused. `more_at`: a node with more of the history, so that this node's log does not
-// count.
-struct RecoveryPlan {
-    Json json;
-    bool needed = false;
-    std::string impossible;
-    std::string more_at;
-    failover::OperatorWord word;
-};
-
-RecoveryPlan plan_recovery(const Site& site, const RunningRole& role, Elections& elections) {
-    RecoveryPlan plan;
-    const failover::NodeView view = elections.host()->view();
-    const auto log = role.log_state();
-    const Position end = log ? log->end.position : Position{};
-    const bool is_witness = role.file().role == Role::witness;
-    plan.word = {.seen = view.promised,
-                 .nonce = static_cast<uint16_t>(random_u64() | 1),
-                 .log_counts = !is_witness};
-    plan.needed = view.suspect || view.lost_hard_state;
-    for (const PolledStatus& answer :
-         survey(site, role, elections.other_members(), end, plan.json)) {
-        if (!answer.reached) continue;
-        plan.word.seen = std::max({plan.word.seen, answer.epoch, answer.elected});
-        if (answer.leads) {
-            plan.impossible = answer.endpoint + " is the primary: it gives this node what it lacks";
-        } else if (!is_witness && answer.log_end > end) {
-            plan.word.log_counts = false;
-            plan.more_at = answer.endpoint + ", up to " + to_string(answer.log_end);
-        }
-    }
-    if (plan.impossible.empty() && !plan.more_at.empty() && !view.lost_hard_state) {
-        plan.impossible = "more of the history is at " + plan.more_at + "; promote that node";
-    }
-    plan.json["suspect"] = view.suspect;
-    plan.json["lost_ballot"] = view.lost_hard_state;
-    plan.json["log_counts"] = plan.word.log_counts;
-    plan.json["more_at"] = plan.more_at;
-    plan.json["impossible"] = plan.impossible;
-    return plan;
-}
+constexpr Nanos kDonePatience = std::chrono::seconds(5);
 
 }  // namespace
 
 Status Handover::begin_recovery(PendingCommand& begun) {
-    const RecoveryPlan plan = plan_recovery(site_, role_, elections_);
-    begun.result["plan"] = plan.json;
-    begun.result["already"] = !plan.needed;
-    if (begun.asked.dry_run || !plan.needed) return ok_status();
-    if (!plan.impossible.empty()) return Error{Errc::refused, plan.impossible};
+    const failover::NodeView view = elections_.host()->view();
+    const Position end = role_.log_state().value_or(failover::LogState{}).end.position;
+    const bool has_log = role_.file().role != Role::witness;
+    failover::OperatorWord word{view.promised, static_cast<uint16_t>(random_u64() | 1)};
+    Json& plan = begun.result["plan"];
+    std::string impossible;
+    std::string more_at;  // a node with more of the history
+    for (const PolledStatus& answer : survey(elections_.other_members(), end, plan)) {
+        if (!answer.reached) continue;
+        word.seen = std::max({word.seen, answer.epoch, answer.elected});
+        if (answer.leads) {
+            impossible = answer.endpoint + " is the primary: it gives this node what it lacks";
+        } else if (has_log && answer.log_end > end) {
+            more_at = answer.endpoint + ", up to " + to_string(answer.log_end);
+        }
+    }
+    if (impossible.empty() && !more_at.empty() && !view.lost_hard_state) {
+        impossible = "more of the history is at " + more_at + "; promote that node";
+    }
+    plan["suspect"] = view.suspect;
+    plan["lost_ballot"] = view.lost_hard_state;
+    plan["log_counts"] = begun.log_counts = word.log_counts = has_log && more_at.empty();
+    plan["more_at"] = more_at;
+    plan["impossible"] = impossible;
+    const bool needed = view.suspect || view.lost_hard_state;
+    begun.result["already"] = !needed;
+    if (begun.asked.dry_run || !needed) return ok_status();
+    if (!impossible.empty()) return Error{Errc::refused, impossible};
     if (!begun.asked.accept_loss) {
         return Error{
             Errc::refused,
             "what this node had acknowledged may be lost; to go on all the same: --accept-suspect"};
     }
-    const char* what = plan.word.log_counts ? ", its log counts as it is, up to "
-                                            : ", it votes again; its log ends at ";
-    TANIST_TRY(audit_begun(begun, what + plan.json.value("end", "")));
-    begun.log_counts = plan.word.log_counts;
+    const char* what = word.log_counts ? ", its log counts as it is, up to "
+                                       : ", it votes again; its log ends at ";
+    TANIST_TRY(audit_begun(begun, what + to_string(end)));
     begun.give_up = boot_now() + kDonePatience;
-    elections_.host()->post(failover::event::Recover{plan.word});
+    elections_.host()->post(failover::event::Recover{word});
     return ok_status();
 }
 

@@ -98,8 +98,8 @@ Status Elections::found() {
 }
 
 void Elections::found_voters_when_due() {
-    const bool wanted = site_.settings.failover.automatic && !site_.host.epoch_guard().votes() &&
-                        role_.engine() && role_.file().role == Role::primary;
+    const bool wanted = site_.settings.failover.automatic && manual() && role_.engine() &&
+                        role_.file().role == Role::primary;
     if (!wanted && manual()) publish_outcome("", ok_status());
     if (!wanted) return;
     seeks_voters_.store(true);
@@ -169,8 +169,7 @@ bool Elections::all_hold_the_log(const failover::Config& list) const {
 }
 
 void Elections::change_voters_when_due() {
-    const bool due = boot_now() - tried_ >= kChangeEvery;
-    if (!host_ || !role_.engine() || !due) return;
+    if (!host_ || !role_.engine() || boot_now() - tried_ < kChangeEvery) return;
     tried_ = boot_now();
     if (host_->view().leader != failover::LeaderPhase::open) return;
     const failover::Config now = voters_.config;
@@ -194,9 +193,7 @@ void Elections::change_voters_when_due() {
 
 Status Elections::change_voters(const failover::Config& now, const failover::Config& wanted) {
     const failover::Config next = step_towards(wanted, now, role_.file().epoch, own_);
-    if (std::string why = failover::why_invalid(next); !why.empty()) {
-        return Error{Errc::refused, why};
-    }
+    TANIST_TRY(failover::check(next));
     auto hold = TANIST_TRY(site_.hold_writers(kHoldPatience));
     const bool removes = next.members.size() < now.members.size();
     const bool relies_on_more = next.sync_k > now.sync_k;
@@ -233,18 +230,15 @@ Status Elections::force_voters(Epoch forced, const std::vector<Member>& answerin
     config.id = {forced, 1};
     config.sync_k = std::min(config.sync_k, failover::k_max(config));
     if (config.sync_k == 0) config.lease_mode = failover::LeaseMode::full;
-    if (std::string why = failover::why_invalid(config); !why.empty()) {
-        return Error{Errc::refused, why};
-    }
+    TANIST_TRY(failover::check(config));
     stop(false);
-    const std::optional<failover::LogState> log = role_.log_state();
-    const auto amended = amend_hard_state(
-        site_.layout, self_, log ? log->end.position.epoch : Epoch(0), [&](auto& state) {
-            state.promised = std::max(state.promised, forced);
-            state.config = config;
-        });
-    if (!amended) return amended.error();
-    if (*amended) return adopt(config, self_);
+    const Epoch log_epoch = role_.log_state().value_or(failover::LogState{}).end.position.epoch;
+    const auto amend = [&](failover::HardState& state) {
+        state.promised = std::max(state.promised, forced);
+        state.config = config;
+    };
+    if (TANIST_TRY(amend_hard_state(site_.layout, self_, log_epoch, amend)))
+        return adopt(config, self_);
     return Error{Errc::refused, "this node does not know what it promised; see: tanist recover"};
 }
 

@@ -67,8 +67,8 @@ Status finish_key_change(const Layout& layout) {
     const Result<MemberList> list = read_member_list(layout);
     const failover::Config config = TANIST_TRY(list ? config_of(*list) : list.error());
     NodeKey self;
-    auto taken = take_voting_key(layout, config, self);
-    return taken ? ok_status() : Status(std::move(taken).error());
+    TANIST_TRY(take_voting_key(layout, config, self));
+    return ok_status();
 }
 
 }  // namespace tanist

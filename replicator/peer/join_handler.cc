@@ -30,9 +30,7 @@ Result<std::vector<std::string>> JoinHandler::invite(Link& link,
     }
     InviteSecret secret;
     random_bytes(secret.data(), secret.size());
-    Invitation invitation;
-    invitation.digest = invite_digest(secret);
-    invitation.expires_unix_ns = unix_now_ns() + Nanos(expires).count();
+    const Invitation invitation{invite_digest(secret), unix_now_ns() + Nanos(expires).count(), {}};
     TANIST_TRY(write_invitation(peer_auth_.layout().invitation(), invitation));
     invitation_ = invitation;
     peer_auth_.set_inviting(link, true);
@@ -47,15 +45,11 @@ Result<std::vector<std::string>> JoinHandler::invite(Link& link,
 
 bool JoinHandler::takes(Link& link, const Incoming& incoming, const Envelope& envelope,
                         const Body& body, const Followed& followed) {
-    if (const auto* asked = std::get_if<Join>(&body)) {
-        join(link, incoming, envelope, *asked, followed);
-        return true;
-    }
-    if (const auto* offered = std::get_if<MembersList>(&body)) {
-        take_list(link, incoming, envelope, *offered, followed);
-        return true;
-    }
-    return false;
+    const auto* asked = std::get_if<Join>(&body);
+    const auto* offered = std::get_if<MembersList>(&body);
+    if (asked != nullptr) join(link, incoming, envelope, *asked, followed);
+    if (offered != nullptr) take_list(link, incoming, envelope, *offered, followed);
+    return asked != nullptr || offered != nullptr;
 }
 
 void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& envelope,
@@ -135,13 +129,12 @@ Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const 
 // Ignores a list that changes the voters while this node is one. Such a list arrives in a `voters`
 // message, and the node thread writes the hard state first (node/elections.h).
 Status JoinHandler::store(Link& link, MemberList offered, const Followed& followed) {
-    const Result<failover::Config> config = config_of(offered);
-    const Result<File> lock = lock_directory(peer_auth_.layout().directory);
-    if (!config || !lock) return config ? lock.error() : config.error();
+    const failover::Config config = TANIST_TRY(config_of(offered));
+    const File lock = TANIST_TRY(lock_directory(peer_auth_.layout().directory));
     peer_auth_.reload(link);
     const NodeKey& self = peer_auth_.identity().key();
     const Result<failover::Config> held = config_of(peer_auth_.list());
-    const bool concerned = followed.votes || config->votes(self) || (held && held->votes(self));
+    const bool concerned = followed.votes || config.votes(self) || (held && held->votes(self));
     const bool first_keys = !peer_auth_.keyed() && offered.binds(self);
     if (concerned && !first_keys && offered.voters != peer_auth_.list().voters) return ok_status();
     const Status written = write_member_list(peer_auth_.layout(), offered);

@@ -135,7 +135,7 @@ Status change_membership(const Layout& layout, const OperatorCommand& command) {
 
 // The list changes first. After a crash the remaining files keep the node from voting.
 Status forget_voters(const Layout& layout) {
-    if (const Result<NodeFile> node = read_set_up_node(layout); !node) return node.error();
+    TANIST_TRY(read_set_up_node(layout));
     const ShipLock stopped = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     TANIST_TRY(convert_member_list(layout));
     TANIST_TRY(change_own_copy(layout, [](MemberList& list, const NodeKey&) {

@@ -123,6 +123,11 @@ std::string why_invalid(const Config& config) {
     return why_invalid(config.timing);
 }
 
+Status check(const Config& config) {
+    const std::string why = why_invalid(config);
+    return why.empty() ? ok_status() : Error{Errc::refused, why};
+}
+
 bool is_majority(const Config& config, NodeSet nodes) {
     size_t count = 0;
     for (const Member& member : config.members) count += contains(nodes, member.node);

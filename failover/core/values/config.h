@@ -31,6 +31,7 @@ struct Member {
     bool operator==(const Member&) const = default;
     // Sync member: its acks count, and its grants count for the data rule.
     bool syncs() const { return !witness; }
+    bool may_lead() const { return !witness && !nofailover; }  // without an operator
 };
 
 // An authority is a witness without a key pair (authority_voter.h). Its key is a fixed prefix and
@@ -99,6 +100,7 @@ constexpr size_t kMembersMax = 32;
 constexpr size_t kManualMembersMax = 65;  // a primary and all its replicas
 constexpr size_t kOperatorsMax = 8;
 std::string why_invalid(const Config& config);
+Status check(const Config& config);  // the same as an error: refused
 Bytes encode(const Config& config);
 Result<Config> decode_config(ByteView bytes);
 

@@ -19,8 +19,7 @@ bool holds_replica(const std::string& db) {
 
 // Without the mark, the file would take writes that its first sync then undoes.
 Result<NodeFile> follow_with_restored(const Layout& layout) {
-    Result<NodeFile> node = set_up_replica(layout, true);
-    if (!node) return node;
+    NodeFile node = TANIST_TRY(set_up_replica(layout, true));
     note(NoteLevel::info, "a restored database waits for its primary",
          {{"otherwise", "to begin a new cluster, stop this, remove " + layout.directory +
                             " and run: tanist init " + layout.db}});

@@ -24,27 +24,25 @@ Result<std::optional<failover::Config>> config_voted_under(const Layout& layout,
 }  // namespace
 
 Result<OwnVoters> find_own_voters(const Layout& layout, const NodeKey& self) {
-    const Result<MemberList> list = read_member_list(layout);
-    const Result<failover::Config> config = list ? config_of(*list) : list.error();
-    const auto voted = config_voted_under(layout, self);
-    if (!config || !voted) return config ? voted.error() : config.error();
-    if (!*voted && !config->votes(self)) return OwnVoters{};
+    const MemberList list = TANIST_TRY(read_member_list(layout));
+    const failover::Config config = TANIST_TRY(config_of(list));
+    const auto voted = TANIST_TRY(config_voted_under(layout, self));
+    if (!voted && !config.votes(self)) return OwnVoters{};
     // A forced promotion writes the hard state first, and may have crashed there.
-    const failover::Config& newest = *voted && (*voted)->id > config->id ? **voted : *config;
+    const failover::Config& newest = voted && voted->id > config.id ? *voted : config;
     const bool known = std::all_of(newest.members.begin(), newest.members.end(),
-                                   [&](const auto& voter) { return config->votes(voter.node); });
-    if (known && !list->voters.empty()) {
-        if (newest.id > config->id) TANIST_TRY(store_voters(layout, newest));
-        return OwnVoters{.votes = true, .id = newest.id, .missing = {}, .at_least = {}};
+                                   [&](const auto& voter) { return config.votes(voter.node); });
+    if (known && !list.voters.empty()) {
+        if (newest.id > config.id) TANIST_TRY(store_voters(layout, newest));
+        return OwnVoters{.votes = true, .id = newest.id};
     }
-    const char* what = list->version == 0 ? " is gone" : " is older than the ballot";
+    const char* what = list.version == 0 ? " is gone" : " is older than the ballot";
     return OwnVoters{
         .votes = true,
-        .id = {},
+        .id = voted ? voted->id : failover::ConfigId{},
         .missing = layout.members() + what +
                    ", so this node decides nothing until another voter hands it the list; if none "
-                   "does, copy that file from another voter and start this one again",
-        .at_least = *voted ? (*voted)->id : failover::ConfigId{}};
+                   "does, copy that file from another voter and start this one again"};
 }
 
 Status prepare_member_list(const Layout& layout, const Settings& settings, Role role) {

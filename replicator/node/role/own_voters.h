@@ -13,10 +13,9 @@
 namespace tanist {
 
 struct OwnVoters {
-    bool votes = false;           // this node votes, or has voted
-    failover::ConfigId id;        // of the list, if there is one
-    std::string missing;          // why a node that has voted has no list; "": it has one
-    failover::ConfigId at_least;  // missing: older lists must not be accepted
+    bool votes = false;          // this node votes, or has voted
+    failover::ConfigId id = {};  // of the list; if that is missing, no older one is accepted
+    std::string missing = {};    // why a node that has voted has no list; "": it has one
 };
 // `self` is this node's key.
 Result<OwnVoters> find_own_voters(const Layout& layout, const NodeKey& self);

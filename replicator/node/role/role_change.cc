@@ -297,11 +297,8 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     role_.stop(Nanos(0));
     TANIST_TRY(hold->set_writable(false));
     TANIST_TRY(hold->sync());
-    LogPoint end;
-    {
-        auto log = TANIST_TRY(open_log());
-        end = log->end();
-    }
+    std::unique_ptr<Log> log = TANIST_TRY(open_log());
+    const LogPoint end = std::exchange(log, nullptr)->end();
     auto intent = TANIST_TRY(IntentFile::open(site_.layout.intent()));
     intent.set_database(site_.layout.db);
     TANIST_TRY(intent.write({.done = end, .target = end, .durable = end}, true));
@@ -319,14 +316,11 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
 
 Status RoleChange::ship_barrier(Epoch next_epoch) {
     role_.stop(Nanos(0));
-    const auto start = [&]() -> Status {
-        TANIST_TRY(nothing_higher_is_kept(next_epoch));
-        NodeFile next = role_.file();
-        next.epoch = next_epoch;
-        TANIST_TRY(role_.write(next));
-        return role_.start_shipper();
-    };
-    Status done = start();
+    Status done = nothing_higher_is_kept(next_epoch);
+    NodeFile next = role_.file();
+    next.epoch = next_epoch;
+    if (done) done = role_.write(next);
+    if (done) done = role_.start_shipper();
     if (done) return done;
     if (auto served = role_.start_replica(false); !served) role_.end_daemon(served.error());
     return done;
@@ -380,8 +374,7 @@ Status RoleChange::open_as_primary(Epoch next_epoch) {
 
 Status RoleChange::remain_primary(Epoch next_epoch) {
     demotion_due_ = false;
-    auto taken = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
-    std::optional<WriteHold> hold = std::move(taken);
+    std::optional<WriteHold> hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
     const bool is_captured = all_is_captured(*hold).ok();
     role_.stop(0s);
     NodeFile next = role_.file();
