@@ -10,7 +10,7 @@ namespace tanist::failover {
 
 Status Leader::switch_over_to(const NodeKey& target) {
     if (phase_ != LeaderPhase::open) {
-        return Error{Errc::refused, "only an open primary can hand over"};
+        return refused("only an open primary can hand over");
     }
     const Member* member = config_.find(target);
     if (member == nullptr || !member->syncs() || target == self()) {

@@ -110,7 +110,7 @@ void Leader::maintain_strength() {
 }
 
 Status Leader::set_paused(bool paused) {
-    if (phase_ != LeaderPhase::open) return Error{Errc::refused, "this node is not the primary"};
+    if (phase_ != LeaderPhase::open) return refused("this node is not the primary");
     if (change_ != Change::none) return Error{Errc::busy, "another policy change is under way"};
     Policy next = policy_;
     next.paused = paused;

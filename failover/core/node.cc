@@ -188,8 +188,7 @@ void Node::handle(const Event& event) {
         [&](const event::Promote& e) { report(promote(e.order), "promotion"); },
         [&](const event::Pause& e) { report(leader_.set_paused(e.paused), "pause"); },
         [&](const event::Recover& e) {
-            report(leader_.active() ? Error{Errc::refused, "it is the primary"}
-                                    : voter_.take_word(e.word),
+            report(leader_.active() ? refused("it is the primary") : voter_.take_word(e.word),
                    "recovery");
         },
         [&](const event::AuthorityAnswered& e) { authority_->on_answer(e); }};
@@ -206,7 +205,7 @@ void Node::halt(const std::string& reason) {
 Status Node::promote(const OperatorCert& order) {
     TANIST_TRY(verify(order, config_, context_.signer));
     if (order.target != self()) return Error{Errc::invalid, "the order names another node"};
-    if (leader_.active()) return Error{Errc::refused, "it is the primary"};
+    if (leader_.active()) return refused("it is the primary");
     candidate_.campaign_with(order);
     return ok_status();
 }

@@ -296,12 +296,12 @@ Status Voter::adopt(const Token& token) {
                                ", held by " + to_string(token_->leader()) + " and " +
                                to_string(token.leader()),
                            action::Report::alarm});
-        return Error{Errc::refused, "another token of this epoch is known"};
+        return refused("another token of this epoch is known");
     }
     if (token.epoch() < hard_state_.promised) {
         return Error{Errc::stale_epoch, "a higher epoch is promised"};
     }
-    if (hard_state_.lost) return Error{Errc::refused, "the ballot is lost"};
+    if (hard_state_.lost) return refused("the ballot is lost");
     TANIST_TRY(verify(token, config_, context_.signer));
     const bool higher = token.epoch() > hard_state_.promised;
     if (higher) promise_epoch(token.epoch());

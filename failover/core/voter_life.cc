@@ -139,7 +139,7 @@ void Voter::replace_lost_hard_state(const char* by) {
 Status Voter::take_word(const OperatorWord& word) {
     const Epoch known = std::max({word.seen, highest_seen_, log_.end.position.epoch});
     const std::optional<Epoch> fresh = forced_epoch(known, word.nonce);
-    if (!fresh) return Error{Errc::refused, "there is no higher epoch left"};
+    if (!fresh) return refused("there is no higher epoch left");
     if (word.log_counts) hard_state_.suspect = false;
     if (hard_state_.lost) {
         hard_state_.promised = std::max(hard_state_.promised, *fresh);

@@ -17,15 +17,14 @@ failover::Timing timing_of(const Settings& settings) {
 // Sets the number and level of the confirmations, and what happens if they do not come.
 Status take_commit_rule(const CommitPolicy& commit, uint32_t replicas, failover::Config& config) {
     if (commit.rule.level == AckLevel::received) {
-        return Error{Errc::refused,
-                     "failover = \"automatic\" with ack = \"" + to_string(commit.rule) +
-                         "\" is not supported: a replica's power cut could undo what it said; "
-                         "use durable:K"};
+        return refused("failover = \"automatic\" with ack = \"" + to_string(commit.rule) +
+                       "\" is not supported: a replica's power cut could undo what it said; "
+                       "use durable:K");
     }
     config.sync_k = 0;
     if (!commit.rule.waits()) return ok_status();
     if (std::string why = why_impossible(commit.rule, replicas); !why.empty()) {
-        return Error{Errc::refused, why};
+        return refused(why);
     }
     config.sync_k = static_cast<uint8_t>(replicas_needed(commit.rule, replicas));
     if (commit.on_timeout == OnTimeout::degrade) {

@@ -14,13 +14,13 @@ Bytes new_key_statement(const ClusterId& cluster, const NodeKey& old_key, const 
 Status begin_rotation(MemberList& list, const NodeKey& old_key, const NodeKey& new_key) {
     Member* node = list.node_of(old_key);
     if (node == nullptr || node->key != old_key) {
-        return Error{Errc::refused, "the member list has no node with key " + to_string(old_key)};
+        return refused("the member list has no node with key " + to_string(old_key));
     }
     if (!node->old_key.is_zero()) {
-        return Error{Errc::refused, "a rotation of " + node->name + " is going on already"};
+        return refused("a rotation of " + node->name + " is going on already");
     }
     if (list.node_of(new_key) != nullptr || !curve_key_of(new_key)) {
-        return Error{Errc::refused, "the new key is in use already, or is none"};
+        return refused("the new key is in use already, or is none");
     }
     node->old_key = node->key;
     node->key = new_key;

@@ -294,8 +294,7 @@ Result<MemberList> draft_member_list(const Layout& layout, const ListChange& cha
     TANIST_TRY(change(list, self.key()));
     if (list == held) return list;
     if (list.binds(self.key()) && !list.rights_of(self.key()).has(Right::admit)) {
-        return Error{Errc::refused,
-                     "this node may not admit members; run this on the cluster's primary"};
+        return refused("this node may not admit members; run this on the cluster's primary");
     }
     sign_list(list, self);
     return list;

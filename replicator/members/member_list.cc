@@ -111,15 +111,14 @@ Status add_member(MemberList& list, Member member) {
     for (const Member* other :
          {list.named(member.name), list.named(member.endpoint), list.node_of(member.key)}) {
         if (other == nullptr) continue;
-        return Error{Errc::refused,
-                     "member " + other->name + " (" + other->endpoint +
-                         ") is there already; remove it first if it lost its directory"};
+        return refused("member " + other->name + " (" + other->endpoint +
+                       ") is there already; remove it first if it lost its directory");
     }
     const bool full =
         !member.endpoint.empty() && list.others(list.author).size() >= limits::kMembersMax;
     if (full || list.nodes.size() >= kListedNodesMax) {
-        return Error{Errc::refused, "there are already " + std::to_string(list.nodes.size()) +
-                                        " members, which is the most"};
+        return refused("there are already " + std::to_string(list.nodes.size()) +
+                       " members, which is the most");
     }
     list.nodes.push_back(std::move(member));
     return ok_status();

@@ -59,11 +59,10 @@ Status leave_image_layer(const Layout& layout, Role role) {
         if (role != Role::replica) break;  // on a primary, Tanist adds no risk
         const Result<File> copied = File::open_unchecked(layout.db + suffix, File::Mode::write);
         if (!copied || !is_open_elsewhere(*copied)) continue;
-        return Error{Errc::refused,
-                     layout.db +
-                         " may be part of an image (overlayfs), and a program that has it open "
-                         "would not see its commits; start tanistd before that program, or keep "
-                         "the replica on a volume"};
+        return refused(layout.db +
+                       " may be part of an image (overlayfs), and a program that has it open "
+                       "would not see its commits; start tanistd before that program, or keep "
+                       "the replica on a volume");
     }
     TANIST_TRY(layer.truncate(0));
     return layer.write_at_durably(0, view_of(birth));

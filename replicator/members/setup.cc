@@ -77,12 +77,10 @@ Result<NodeFile> begin_anew(const Layout& layout) {
     const std::vector<std::string> names = TANIST_TRY(list_directory(layout.directory));
     for (const std::string& name : names) {
         if (is_of_set_up(layout, name)) continue;
-        return Error{
-            Errc::refused,
-            layout.directory + "/" + name +
-                " was not made by Tanist here, so it is not obeyed. Remove it, or, if it is "
-                "yours: tanist init --keep " +
-                layout.db + " (for a replica: tanistd --config FILE)"};
+        return refused(layout.directory + "/" + name +
+                       " was not made by Tanist here, so it is not obeyed. Remove it, or, if it is "
+                       "yours: tanist init --keep " +
+                       layout.db + " (for a replica: tanistd --config FILE)");
     }
     TANIST_TRY(remove_path(layout.identity()));  // the directory's creator may know the key
     return NodeFile{};
@@ -100,7 +98,7 @@ std::string why_commits_are_hidden(const std::string& db) {
 
 Status refuse_copy(const Layout& layout, const NodeFile& node) {
     const std::string why = describe_copy(layout, node);
-    return why.empty() ? ok_status() : Error{Errc::refused, why};
+    return why.empty() ? ok_status() : refused(why);
 }
 
 Result<std::string> set_copy_aside(const Layout& layout) {
@@ -111,9 +109,9 @@ Result<std::string> set_copy_aside(const Layout& layout) {
     const Status renamed = rename_path(layout.directory, aside);
     if (renamed) return aside;
     // A mount point, or a directory of an image (overlayfs).
-    return Error{Errc::refused, layout.directory + " was copied here and cannot be set aside (" +
-                                    renamed.error().message +
-                                    "); empty it, or keep it: tanist init --keep " + layout.db};
+    return refused(layout.directory + " was copied here and cannot be set aside (" +
+                   renamed.error().message + "); empty it, or keep it: tanist init --keep " +
+                   layout.db);
 }
 
 Status check_place(const Layout& layout) {
@@ -175,8 +173,8 @@ Result<NodeFile> keep_directory(const Layout& layout) {
 Result<NodeFile> set_up_primary(const Layout& layout) {
     const NodeFile node = TANIST_TRY(find_node(layout));
     if (node.role == Role::replica || node.role == Role::witness) {
-        return Error{Errc::refused, layout.db + " is a " + to_string(node.role) +
-                                        "; writes belong on its primary"};
+        return refused(layout.db + " is a " + to_string(node.role) +
+                       "; writes belong on its primary");
     }
     TANIST_TRY(check_place(layout));
     return settle_or_found(layout);
@@ -186,16 +184,16 @@ Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
     const NodeFile node = TANIST_TRY(find_node(layout));
     if (node.role == Role::replica) return settle(layout, node);
     if (node.role != Role::unknown) {
-        return Error{Errc::refused, layout.db +
-                                        " is the primary of its cluster and is never "
-                                        "overwritten; choose another path"};
+        return refused(layout.db +
+                       " is the primary of its cluster and is never "
+                       "overwritten; choose another path");
     }
     const Result<FileStat> file = stat_path(layout.db);
     if (!file && file.error().code != Errc::not_found) return file.error();
     if (file && file->bytes > 0 && !replace) {
-        return Error{Errc::refused, layout.db +
-                                        " holds another database; --replace overwrites it, "
-                                        "or choose another path"};
+        return refused(layout.db +
+                       " holds another database; --replace overwrites it, "
+                       "or choose another path");
     }
     TANIST_TRY(check_place(layout));
     File lock = TANIST_TRY(lock_directory(layout.directory));
@@ -210,13 +208,13 @@ Result<NodeFile> set_up_witness(const Layout& layout) {
     const NodeFile node = TANIST_TRY(find_node(layout));
     if (node.role == Role::witness) return settle(layout, node);
     if (node.role != Role::unknown) {
-        return Error{Errc::refused, layout.db + " is the " + to_string(node.role) +
-                                        " of a cluster; choose another path for a witness"};
+        return refused(layout.db + " is the " + to_string(node.role) +
+                       " of a cluster; choose another path for a witness");
     }
     if (path_exists(layout.db)) {
-        return Error{Errc::refused, layout.db +
-                                        " is there, and a witness has no database; choose another "
-                                        "path"};
+        return refused(layout.db +
+                       " is there, and a witness has no database; choose another "
+                       "path");
     }
     TANIST_TRY(check_place(layout));
     File lock = TANIST_TRY(lock_directory(layout.directory));

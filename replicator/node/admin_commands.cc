@@ -121,10 +121,9 @@ void AdminCommands::take(const Incoming& incoming, uint64_t session, const Comma
     }
     if (command && !tickets_.take(key, command->ticket, boot_now())) {
         audit_outcome(layout_, to_string(command->kind), layout_.db,
-                      Error{Errc::refused, "refused: without a ticket, or with an old one"},
+                      refused("refused: without a ticket, or with an old one"),
                       name_of(keys_.list(), key));
-        command = Error{Errc::refused,
-                        "the command came twice or too late, so nothing was done; give it again"};
+        command = refused("the command came twice or too late, so nothing was done; give it again");
     }
     if (command) command->who = name_of(keys_.list(), key);
     begin(std::move(command), answer);

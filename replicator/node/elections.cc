@@ -40,9 +40,9 @@ Status Elections::open(const NodeKey& self) {
         return ok_status();
     }
     if (site_.host.endpoints().empty()) {
-        return Error{Errc::refused, site_.layout.db +
-                                        " is a member of a group that elects its primary; "
-                                        "start its tanistd with --listen ENDPOINT"};
+        return refused(site_.layout.db +
+                       " is a member of a group that elects its primary; "
+                       "start its tanistd with --listen ENDPOINT");
     }
     site_.host.epoch_guard().begin();
     const bool hopeful = role_.file().role == Role::primary && missing_.empty();
@@ -200,10 +200,10 @@ Status Elections::start_manual() {
     stop(false);
     MemberList known = list();
     if (!known.voters.empty()) {
-        return Error{Errc::refused,
-                     "this node has no vote in its group yet; if all voters are lost, stop its "
-                     "tanistd and run: tanist members forget-voters " +
-                         site_.layout.db};
+        return refused(
+            "this node has no vote in its group yet; if all voters are lost, stop its "
+            "tanistd and run: tanist members forget-voters " +
+            site_.layout.db);
     }
     started_with_ = known.nodes;
     known.cluster = role_.file().cluster;
@@ -366,7 +366,7 @@ Result<Member> Elections::successor(const std::string& name) {
             continue;
         ranked.insert({{member.priority, report->applied}, member});
     }
-    Result<Member> later = Error{Errc::refused, "no replica that may lead follows just now"};
+    Result<Member> later = refused("no replica that may lead follows just now");
     for (const auto& [rank, member] : ranked) {
         const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
         if (!said.reached || said.late || said.suspect || (manual() && said.key.empty())) continue;

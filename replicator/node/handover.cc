@@ -71,13 +71,12 @@ Status Handover::execute(PendingCommand& begun) {
     const OperatorCommand& command = begun.asked;
     if (command.kind == Kind::members_move) return elections_.move(command.name, command.node);
     if (command.kind == Kind::recover) {
-        return Error{
-            Errc::refused,
+        return refused(
             "nobody votes here by itself: failover is manual, so no log is suspect and no ballot "
-            "can be lost"};
+            "can be lost");
     }
     if (role_.file().role == Role::witness) {
-        return Error{Errc::refused, "a witness holds no data, and no role that could change"};
+        return refused("a witness holds no data, and no role that could change");
     }
     if (elections_.manual()) {
         // A fenced primary votes like a replica, and its vote ends its role.
@@ -96,9 +95,9 @@ Status Handover::execute(PendingCommand& begun) {
             return change_.unfence(command.who);
         case Kind::pause:
         case Kind::resume:
-            return Error{Errc::refused,
-                         "nobody votes here by itself: failover is manual, so there is nothing "
-                         "to pause"};
+            return refused(
+                "nobody votes here by itself: failover is manual, so there is nothing "
+                "to pause");
         default:
             return invalid("that is no command of this socket");
     }
@@ -112,7 +111,7 @@ Status Handover::ask_voters(PendingCommand& begun) {
     const FailoverHost* host = elections_.host();
     if (host == nullptr) {
         const std::string& why = elections_.missing();
-        return Error{Errc::refused, why.empty() ? "this node does not vote just now" : why};
+        return refused(why.empty() ? "this node does not vote just now" : why);
     }
     begun.target = site_.layout.db;
     begun.began = boot_now();
@@ -140,16 +139,14 @@ Status Handover::begin_pause(PendingCommand& begun) {
     const failover::NodeView view = elections_.host()->view();
     if (view.leader != failover::LeaderPhase::open) {
         if (view.token && view.token->leader() == elections_.host()->self()) {
-            return Error{Errc::refused,
-                         site_.layout.db +
-                             " was not elected since it started; see: tanist status " +
-                             site_.layout.db};
+            return refused(site_.layout.db +
+                           " was not elected since it started; see: tanist status " +
+                           site_.layout.db);
         }
         const Member* leader =
             view.token ? elections_.host()->list().find(view.token->leader()) : nullptr;
-        return Error{Errc::refused, site_.layout.db +
-                                        " is not the primary; run this on its machine" +
-                                        (leader != nullptr ? ": " + leader->endpoint : "")};
+        return refused(site_.layout.db + " is not the primary; run this on its machine" +
+                       (leader != nullptr ? ": " + leader->endpoint : ""));
     }
     begun.result["paused"] = pause;
     begun.result["already"] = view.policy.paused == pause;
@@ -223,7 +220,7 @@ void Handover::give_up() {
     if (pending_->asked.kind == Kind::promote) {
         why += "; if only for what members that do not answer may have: --force --accept-loss";
     }
-    finish(Error{Errc::refused, why});
+    finish(refused(why));
 }
 
 // -- orders of the elections
@@ -269,7 +266,7 @@ void Handover::on(failover::action::Committed& order) {
 Status Handover::lead(Epoch next) {
     Status done = role_.replica()  ? change_.become_primary(next)
                   : role_.engine() ? change_.remain_primary(next)
-                                   : Status(Error{Errc::refused, "there is no log here"});
+                                   : Status(refused("there is no log here"));
     if (done && !elections_.manual()) done = role_.engine()->sync_log();
     audit_outcome(site_.layout, "promote, epoch " + std::to_string(next.value), site_.layout.db,
                   done, "the voters");
@@ -292,7 +289,7 @@ void Handover::on(failover::action::StepDown& order) {
         const bool releases =
             hands_over && elections_.host()->view().leader == failover::LeaderPhase::releasing;
         if (const Status gone =
-                releases ? change_.give_up(order.epoch.next()) : Error{Errc::refused, order.reason};
+                releases ? change_.give_up(order.epoch.next()) : refused(order.reason);
             !gone) {
             finish(gone);
             return elections_.stop(false);
@@ -326,8 +323,7 @@ void Handover::elected(Epoch epoch, const NodeKey& leader) {
     const bool awaits = pending_ && (pending_->asked.kind == Kind::promote ||
                                      pending_->asked.kind == Kind::switchover);
     if (!awaits || epoch <= pending_->before) return;
-    finish(leader == pending_->node ? ok_status()
-                                    : Error{Errc::refused, "another node was elected"});
+    finish(leader == pending_->node ? ok_status() : refused("another node was elected"));
 }
 
 void Handover::on(failover::action::Drain&) {
@@ -349,7 +345,7 @@ void Handover::on(failover::action::AppendBarrier&) {
 
 void Handover::on(failover::action::Report& order) {
     if (order.kind == failover::action::Report::refusal) {
-        return finish(Error{Errc::refused, order.what});
+        return finish(refused(order.what));
     }
     maintain();
 }

@@ -209,8 +209,8 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     const PromotionPlan plan = plan_promotion();
     begun.result["plan"] = plan.json;
     if (asked.dry_run) return ok_status();
-    const std::string refused = why_refused(plan, asked, !elections_.manual());
-    if (!refused.empty()) return Error{Errc::refused, refused};
+    const std::string why = why_refused(plan, asked, !elections_.manual());
+    if (!why.empty()) return refused(why);
     const bool forced = asked.force && asked.accept_loss;
     const std::string& word = asked.asserted;
     TANIST_TRY(audit_begun(begun, ", by vote" + (word.empty() ? "" : ", asserted dead: " + word)));

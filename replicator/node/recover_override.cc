@@ -41,11 +41,10 @@ Status Handover::begin_recovery(PendingCommand& begun) {
     const bool needed = view.suspect || view.lost_hard_state;
     begun.result["already"] = !needed;
     if (begun.asked.dry_run || !needed) return ok_status();
-    if (!impossible.empty()) return Error{Errc::refused, impossible};
+    if (!impossible.empty()) return refused(impossible);
     if (!begun.asked.accept_loss) {
-        return Error{
-            Errc::refused,
-            "what this node had acknowledged may be lost; to go on all the same: --accept-suspect"};
+        return refused(
+            "what this node had acknowledged may be lost; to go on all the same: --accept-suspect");
     }
     const char* what = word.log_counts ? ", its log counts as it is, up to "
                                        : ", it votes again; its log ends at ";

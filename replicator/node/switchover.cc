@@ -41,32 +41,31 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     auto target = TANIST_TRY(elections_.successor(asked.to));
     const Member* voter = elections_.host()->list().at(target.endpoint);
     if (!role_.engine() || elections_.host()->view().leader != failover::LeaderPhase::open) {
-        return Error{Errc::refused, site_.layout.db +
-                                        " is no primary that takes writes; run this on "
-                                        "the primary"};
+        return refused(site_.layout.db +
+                       " is no primary that takes writes; run this on "
+                       "the primary");
     }
     if (site_.host.endpoints().empty()) {
-        return Error{Errc::refused, "this primary listens nowhere, so it could not follow " +
-                                        target.name + "; start its tanistd with --listen"};
+        return refused("this primary listens nowhere, so it could not follow " + target.name +
+                       "; start its tanistd with --listen");
     }
     if (!elections_.list().may_lead(target.key)) {
-        return Error{Errc::refused,
-                     target.name +
-                         "'s key may not lead this cluster; allow it: tanist members allow-lead " +
-                         site_.layout.db + " " + target.name};
+        return refused(target.name +
+                       "'s key may not lead this cluster; allow it: tanist members allow-lead " +
+                       site_.layout.db + " " + target.name);
     }
     // The report may be old: ask whether the member still runs.
     const auto said = poll_status(site_.layout, site_.settings, {target}, kPollPatience)[0];
     const std::optional<PeerReport> report = site_.control.peer_at(target.endpoint);
     if (voter == nullptr || !report || report->state != PeerState::streaming || !said.reached) {
-        return Error{Errc::refused, target.name +
-                                        " does not follow just now; see: tanist "
-                                        "status " +
-                                        site_.layout.db};
+        return refused(target.name +
+                       " does not follow just now; see: tanist "
+                       "status " +
+                       site_.layout.db);
     }
     if (const auto [why, wait] = why_not_yet(said, begun.before, elections_.list()); !why.empty()) {
         if (wait > Nanos(0)) begun.result["wait_seconds"] = static_cast<double>(wait.count()) / 1e9;
-        return Error{Errc::refused, target.name + " " + why};
+        return refused(target.name + " " + why);
     }
     const Position position = site_.control.captured().position;
     begun.result["from"] = site_.layout.named();

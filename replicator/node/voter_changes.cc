@@ -66,28 +66,25 @@ Status Elections::check_answer(const Member& member) const {
     if (said == answers_.end() || boot_now() - said->second.at > kFreshAnswer)
         return Error{Errc::unreachable, member.name + " does not answer"};
     if (!member.holds(said->second.facts.node)) {
-        return Error{
-            Errc::refused,
-            member.name + " answers with the key of another member; remove one of the two"};
+        return refused(member.name +
+                       " answers with the key of another member; remove one of the two");
     }
     if (said->second.facts.witness == member.witness) return ok_status();
-    return Error{Errc::refused,
-                 member.name + (member.witness ? " holds data; add it without --witness"
-                                               : " is a witness; add it with --witness")};
+    return refused(member.name + (member.witness ? " holds data; add it without --witness"
+                                                 : " is a witness; add it with --witness"));
 }
 
 // -- founding
 
 Status Elections::found() {
     const std::vector<std::string>& own = site_.host.endpoints();
-    if (own.empty())
-        return Error{Errc::refused, "failover = \"automatic\" needs a tanistd with --listen"};
+    if (own.empty()) return refused("failover = \"automatic\" needs a tanistd with --listen");
     if (is_wildcard(own.front()) && site_.settings.advertise.empty()) {
-        return Error{Errc::refused, "nobody can connect to " + own.front() +
-                                        "; set `advertise` to this node's own address"};
+        return refused("nobody can connect to " + own.front() +
+                       "; set `advertise` to this node's own address");
     }
     const std::vector<Member> members = other_members();
-    if (members.empty()) return Error{Errc::refused, "there is no other member yet"};
+    if (members.empty()) return refused("there is no other member yet");
     for (const Member& member : members) TANIST_TRY(check_answer(member));
     const auto config = TANIST_TRY(found_voters(list_, role_.file().group, site_.settings));
     if (!config.votes(self_))
@@ -239,7 +236,7 @@ Status Elections::force_voters(Epoch forced, const std::vector<Member>& answerin
     };
     if (TANIST_TRY(amend_hard_state(site_.layout, self_, log_epoch, amend)))
         return adopt(config, self_);
-    return Error{Errc::refused, "this node does not know what it promised; see: tanist recover"};
+    return refused("this node does not know what it promised; see: tanist recover");
 }
 
 }  // namespace tanist

@@ -85,7 +85,7 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
 Status JoinHandler::why_not_invited(const Incoming& incoming, const Join& join,
                                     bool& knows_secret) {
     if (curve_key_of(join.node) != std::optional<CurveKey>(incoming.caller.curve)) {
-        return Error{Errc::refused, "the message names another node as its sender"};
+        return refused("the message names another node as its sender");
     }
     if (incoming.caller.kind == Caller::Kind::member) return ok_status();
     const Invitation* invitation = invitation_ ? &*invitation_ : nullptr;
@@ -97,7 +97,7 @@ Status JoinHandler::why_not_invited(const Incoming& incoming, const Join& join,
                   to_string(join.node) + ", after key " + to_string(invitation->used_by) +
                   " had used it; one of the two was not meant to have it";
     }
-    return Error{Errc::refused, say(answer, invitation)};
+    return refused(say(answer, invitation));
 }
 
 Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const Join& join,
@@ -109,13 +109,13 @@ Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const 
         member ? why_refused(incoming.caller, list, followed)
                : why_list_refused(peer_auth_.keyed() ? peer_auth_.list() : MemberList{}, list,
                                   join.node);
-    if (!why.empty()) return Error{Errc::refused, why};
+    if (!why.empty()) return refused(why);
     if (list.node_of(peer_auth_.identity().key()) == nullptr ||
         !list.binds(peer_auth_.identity().key())) {
-        return Error{Errc::refused, "the member list does not name this node's key"};
+        return refused("the member list does not name this node's key");
     }
     if (!followed.cluster.is_zero() && followed.cluster != list.cluster) {
-        return Error{Errc::refused, "this node belongs to another cluster"};
+        return refused("this node belongs to another cluster");
     }
     if (invitation_) {
         invitation_->used_by = join.node;

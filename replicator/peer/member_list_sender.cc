@@ -90,7 +90,7 @@ Status MemberListSender::enter_new_key(Link& link, const NodeKey& old_key,
     const Bytes statement = new_key_statement(peer_auth_.list().cluster, old_key, announced.key);
     if (!verify(old_key, statement, announced.by_old) ||
         !verify(announced.key, statement, announced.by_new)) {
-        return Error{Errc::refused, "a signature of the announcement is wrong"};
+        return refused("a signature of the announcement is wrong");
     }
     const Member* known = peer_auth_.list().node_of(old_key);
     // The member repeats the announcement because it missed the answer.

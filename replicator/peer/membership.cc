@@ -61,9 +61,9 @@ Status add_by_address(const Layout& layout, const OperatorCommand& command) {
 // An operator runs no daemon, so there is no join.
 Status add_operator(const OperatorCommand& command, MemberList& list) {
     if (!list.has_keys()) {
-        return Error{Errc::refused,
-                     "this cluster knows nobody by a key yet; add a node by the tanist:// address "
-                     "that it prints first"};
+        return refused(
+            "this cluster knows nobody by a key yet; add a node by the tanist:// address "
+            "that it prints first");
     }
     if (command.name.empty()) {
         return invalid("an operator needs a name, for the audit log: --name NAME");
@@ -82,8 +82,7 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
     if (command.kind == OperatorCommand::Kind::members_add) {
         if (command.is_operator) return add_operator(command, list);
         if (command.name == list.node_of(self)->name) {
-            return Error{Errc::refused,
-                         command.name + " is the name of this primary; choose another --name"};
+            return refused(command.name + " is the name of this primary; choose another --name");
         }
         return add_member(list, {.name = command.name,
                                  .endpoint = command.node,
@@ -96,15 +95,13 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
         return Error{Errc::not_found, "no member is named " + command.node};
     if (!removes) {
         if (member->plain)
-            return Error{Errc::refused,
-                         command.node + " is connected to without a key, so it needs no right"};
+            return refused(command.node + " is connected to without a key, so it needs no right");
         member->rights = kPrimaryRights;
         return ok_status();
     }
     if (member->holds(self)) {
-        return Error{Errc::refused, command.node +
-                                        " is this primary; hand over first: tanist switchover " +
-                                        layout.db + " --to MEMBER"};
+        return refused(command.node + " is this primary; hand over first: tanist switchover " +
+                       layout.db + " --to MEMBER");
     }
     std::erase(list.nodes, Member(*member));
     return ok_status();
@@ -113,9 +110,8 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
 Status change_as_primary(const Layout& layout, const OperatorCommand& command) {
     const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     if (node.role != Role::primary) {
-        return Error{
-            Errc::refused,
-            layout.db + " is a replica; its members are kept by the primary, run it there"};
+        return refused(layout.db +
+                       " is a replica; its members are kept by the primary, run it there");
     }
     if (command.kind == OperatorCommand::Kind::members_add && is_node_address(command.node))
         return add_by_address(layout, command);

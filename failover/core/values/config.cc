@@ -125,7 +125,7 @@ std::string why_invalid(const Config& config) {
 
 Status check(const Config& config) {
     const std::string why = why_invalid(config);
-    return why.empty() ? ok_status() : Error{Errc::refused, why};
+    return why.empty() ? ok_status() : refused(why);
 }
 
 bool is_majority(const Config& config, NodeSet nodes) {

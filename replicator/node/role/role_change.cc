@@ -133,9 +133,8 @@ Status RoleChange::unfence(const std::string& who) {
     auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file()));
     if (news) {
         site_.host.superseded(*news);
-        return Error{Errc::refused, news->by + " knows a primary of epoch " +
-                                        std::to_string(news->epoch.value) +
-                                        "; this node becomes its replica"};
+        return refused(news->by + " knows a primary of epoch " + std::to_string(news->epoch.value) +
+                       "; this node becomes its replica");
     }
     TANIST_TRY(audit(site_.layout, {who, "unfence", site_.layout.db, "begun"}));
     // The replicas have other records at the next positions of this epoch, so begin a new epoch.
@@ -352,8 +351,8 @@ Status RoleChange::become_primary(Epoch next) {
 Status RoleChange::nothing_higher_is_kept(Epoch next) {
     TANIST_TRY(role_.read_again());
     if (role_.file().epoch <= next) return ok_status();
-    return Error{Errc::refused, "a primary of epoch " + std::to_string(role_.file().epoch.value) +
-                                    " has been here meanwhile"};
+    return refused("a primary of epoch " + std::to_string(role_.file().epoch.value) +
+                   " has been here meanwhile");
 }
 
 Status RoleChange::open_as_primary(Epoch next_epoch) {
