@@ -38,10 +38,9 @@ std::set<std::string> databases_here(Role role) {
 // not visible.
 std::set<std::string> databases_served(Role role) {
     std::set<std::string> found;
-    std::error_code error;
-    for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
+    for (const std::string& process : process_directories()) {
         std::error_code hidden;
-        for (fs::directory_iterator file(at->path() / "fd", hidden); !hidden && file != end;
+        for (fs::directory_iterator file(process + "/fd", hidden), end; !hidden && file != end;
              file.increment(hidden)) {
             std::error_code gone;
             const std::string path = fs::read_symlink(file->path(), gone).string();

@@ -1,5 +1,6 @@
 // Checks endpoints in settings and members files.
 
+#include "replicator/base/text/host_port.h"
 #include "replicator/base/text/number.h"
 #include "replicator/config/settings.h"
 
@@ -20,11 +21,11 @@ bool is_ipv4(std::string_view host) {
 }
 
 Status check_tcp(const std::string& endpoint, std::string_view address) {
-    size_t colon = address.rfind(':');
-    if (colon == std::string_view::npos || colon == 0 || !is_port(address.substr(colon + 1))) {
+    const HostPort parts(address);
+    if (parts.host.empty() || !is_port(parts.port) || address.starts_with("tcp://")) {
         return invalid(endpoint + " has no port: write tcp://HOST:PORT");
     }
-    if (address.substr(0, colon) == "localhost") {
+    if (parts.host == "localhost") {
         return invalid(endpoint + ": write 127.0.0.1 or [::1], localhost can mean either");
     }
     return ok_status();
@@ -47,8 +48,7 @@ Status check_endpoint(const std::string& endpoint) {
 
 bool is_local_endpoint(const std::string& endpoint) {
     if (!endpoint.starts_with("tcp://")) return true;
-    std::string_view host = std::string_view(endpoint).substr(6);
-    host = host.substr(0, host.rfind(':'));
+    const std::string host = HostPort(endpoint).host;
     return host == "[::1]" || (is_ipv4(host) && host.starts_with("127."));
 }
 

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "replicator/base/text/host_port.h"
 #include "replicator/config/host_name.h"
 
 namespace tanist {
@@ -13,13 +14,13 @@ std::string host_name() {
 }
 
 bool is_wildcard(const std::string& endpoint) {
-    const std::string host = endpoint.substr(0, endpoint.rfind(':'));
-    return host == "tcp://0.0.0.0" || host == "tcp://[::]" || host == "tcp://*";
+    const std::string host = endpoint.starts_with("tcp://") ? HostPort(endpoint).host : "";
+    return host == "0.0.0.0" || host == "[::]" || host == "*";
 }
 
 std::string reachable(const std::string& endpoint) {
     if (!is_wildcard(endpoint)) return endpoint;
-    return "tcp://" + host_name() + endpoint.substr(endpoint.rfind(':'));
+    return "tcp://" + host_name() + ":" + HostPort(endpoint).port;
 }
 
 }  // namespace tanist

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "replicator/base/text/host_port.h"
 #include "replicator/config/settings.h"
 #include "replicator/http/http_server.h"
 #include "replicator/http/request.h"
@@ -34,17 +35,15 @@ Error no_address(const std::string& address) {
 }
 
 Result<OwnedFd> listen_on(const std::string& address) {
-    const size_t colon = address.rfind(':');
-    if (colon == std::string::npos || colon == 0) return no_address(address);
-    std::string host = address.substr(0, colon);
-    if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-    const std::string port = address.substr(colon + 1);
-    if (!is_port(port)) return no_address(address);
+    const HostPort parts(address);
+    if (parts.host.empty() || !is_port(parts.port) || address.starts_with("tcp://"))
+        return no_address(address);
+    const std::string port = parts.port == "*" ? "0" : parts.port;
     addrinfo hints{};
     hints.ai_flags = AI_PASSIVE | AI_NUMERICSERV;
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
-    const int wrong = ::getaddrinfo(host.c_str(), port == "*" ? "0" : port.c_str(), &hints, &found);
+    const int wrong = ::getaddrinfo(parts.bare_host().c_str(), port.c_str(), &hints, &found);
     if (wrong == EAI_NONAME) return no_address(address);
     if (wrong != 0) return cannot_listen(address);
     OwnedFd socket(::socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
@@ -78,8 +77,7 @@ Result<std::unique_ptr<HttpServer>> HttpServer::start(const std::string& address
     auto server = std::make_unique<HttpServer>();
     server->listener_ = TANIST_TRY(listen_on(address));
     server->status_ = std::move(status);
-    server->address_ =
-        address.substr(0, address.rfind(':') + 1) + std::to_string(port_of(server->listener_));
+    server->address_ = HostPort(address).host + ":" + std::to_string(port_of(server->listener_));
     server->thread_ = std::thread(&HttpServer::run, server.get());
     return server;
 }

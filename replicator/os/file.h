@@ -117,6 +117,7 @@ Status sync_directory(const std::string& path);
 Status sync_file_and_name(const std::string& path);
 std::string directory_of(const std::string& path);  // "." if the path names none
 Result<std::vector<std::string>> list_directory(const std::string& path);
+std::vector<std::string> process_directories();  // "/proc/123" for each process that is visible
 Status rename_path(const std::string& from, const std::string& to);
 // The same, but never replaces a file. refused: `to` exists.
 Status rename_to_new(const std::string& from, const std::string& to);

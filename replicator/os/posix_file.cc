@@ -328,6 +328,14 @@ Result<std::vector<std::string>> list_directory(const std::string& path) {
     return names;
 }
 
+std::vector<std::string> process_directories() {
+    std::vector<std::string> found;
+    const Result<std::vector<std::string>> names = list_directory("/proc");
+    for (const std::string& name : names ? *names : std::vector<std::string>())
+        if (name.find_first_not_of("0123456789") == name.npos) found.push_back("/proc/" + name);
+    return found;
+}
+
 Status rename_path(const std::string& from, const std::string& to) {
     if (::rename(from.c_str(), to.c_str()) == 0) return ok_status();
     return os_error("rename", from + " to " + to, errno);

@@ -7,8 +7,8 @@
 #include <fstream>
 #include <optional>
 
-#include "replicator/base/text/number.h"
 #include "replicator/os/event.h"
+#include "replicator/os/file.h"
 #include "replicator/sqlite/foreign_writers.h"
 
 namespace tanist {
@@ -74,14 +74,12 @@ std::string name_of_process(const fs::path& process) {
 
 std::string scan_processes(const std::string& db, const FileId& wal) {
     const std::string base = fs::path(db).filename().string();
-    const std::string self = std::to_string(::getpid());
+    const std::string self = "/proc/" + std::to_string(::getpid());
     std::string found;
-    std::error_code error;
-    for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
-        const std::string pid = at->path().filename().string();
-        if (pid == self || !parse_number<uint32_t>(pid)) continue;
-        if (!writes(at->path(), base + "-wal", wal) || maps(at->path(), base + "-shm")) continue;
-        found += (found.empty() ? "" : ", ") + name_of_process(at->path());
+    for (const std::string& process : process_directories()) {
+        if (process == self || !writes(process, base + "-wal", wal) || maps(process, base + "-shm"))
+            continue;
+        found += (found.empty() ? "" : ", ") + name_of_process(process);
     }
     return found;
 }

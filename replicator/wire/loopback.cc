@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "replicator/base/text/host_port.h"
 #include "replicator/base/text/number.h"
 #include "replicator/wire/endpoint_probe.h"
 
@@ -17,7 +18,7 @@ constexpr Nanos kObstacleAfter = 2s;
 }  // namespace
 
 uint16_t loopback_port(const std::string& endpoint) {
-    return parse_number<uint16_t>(endpoint.substr(endpoint.rfind(':') + 1)).value_or(0);
+    return parse_number<uint16_t>(HostPort(endpoint).port).value_or(0);
 }
 
 Status Loopback::begin() {

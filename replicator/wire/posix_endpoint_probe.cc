@@ -8,6 +8,7 @@
 #include <cstring>
 #include <optional>
 
+#include "replicator/base/text/host_port.h"
 #include "replicator/wire/endpoint_probe.h"
 
 namespace tanist {
@@ -20,13 +21,13 @@ struct ProbeAddress {
     socklen_t size = 0;
 };
 
-std::optional<ProbeAddress> tcp_address(std::string host, const std::string& port) {
-    if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+std::optional<ProbeAddress> tcp_address(const HostPort& parts) {
     addrinfo hints{};
     hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
-    if (::getaddrinfo(host.c_str(), port.c_str(), &hints, &found) != 0) return std::nullopt;
+    if (::getaddrinfo(parts.bare_host().c_str(), parts.port.c_str(), &hints, &found) != 0)
+        return std::nullopt;
     ProbeAddress address;
     address.size = found->ai_addrlen;
     std::memcpy(&address.bytes, found->ai_addr, address.size);
@@ -35,11 +36,7 @@ std::optional<ProbeAddress> tcp_address(std::string host, const std::string& por
 }
 
 std::optional<ProbeAddress> address_of(const std::string& endpoint) {
-    if (endpoint.starts_with("tcp://")) {
-        const size_t colon = endpoint.rfind(':');
-        if (colon <= 6) return std::nullopt;
-        return tcp_address(endpoint.substr(6, colon - 6), endpoint.substr(colon + 1));
-    }
+    if (endpoint.starts_with("tcp://")) return tcp_address(HostPort(endpoint));
     if (!endpoint.starts_with("ipc://")) return std::nullopt;
     sockaddr_un local{};
     local.sun_family = AF_UNIX;

@@ -1,3 +1,5 @@
+// This folder is `tanist diverged`. It may use what failover/cli may use.
+//
 // Writes a diverged tail as a SQLite database, for people with the sqlite3 shell.
 #pragma once
 

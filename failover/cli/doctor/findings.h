@@ -1,3 +1,5 @@
+// This folder is `tanist doctor`. It may use what failover/cli may use.
+//
 // The checks of `tanist doctor`. Each function adds what it found and leaves everything as it was.
 // The database is only read, and only through SQLite.
 #pragma once

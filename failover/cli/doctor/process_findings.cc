@@ -195,17 +195,14 @@ Replication replication_of(const Layout& layout) {
 
 void find_processes(const Layout& layout, Findings& findings) {
     const Replication now = replication_of(layout);
-    std::error_code error;
     size_t seen = 0;
-    for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {
-        const std::string number = at->path().filename().string();
-        if (number.find_first_not_of("0123456789") != std::string::npos) continue;
+    for (const std::string& process : process_directories()) {
         Program program;
-        read_open_files(at->path(), layout, program);
+        read_open_files(process, layout, program);
         if (!program.opens) continue;
         ++seen;
-        program.name = name_of(at->path());
-        read_mapped_code(at->path(), program);
+        program.name = name_of(process);
+        read_mapped_code(process, program);
         findings.push_back(judge(program, layout, now));
     }
     const std::string foreign = find_foreign_writers(layout.db);

@@ -12,6 +12,7 @@
 #include <cstring>
 
 #include "replicator/base/bytes.h"
+#include "replicator/base/text/host_port.h"
 #include "replicator/base/text/number.h"
 #include "replicator/os/notes.h"
 #include "replicator/wire/limits/connection_limiter.h"
@@ -39,18 +40,16 @@ struct Address {
 // "tcp://127.0.0.1:7400", "tcp://[::1]:*", "tcp://*:7400".
 bool parse(const std::string& endpoint, Address& out) {
     if (!endpoint.starts_with("tcp://")) return false;
-    const size_t colon = endpoint.rfind(':');
-    std::string host = endpoint.substr(6, colon - 6);
-    const std::string port_text = endpoint.substr(colon + 1);
-    const std::optional<uint16_t> port = port_text == "*" ? 0 : parse_number<uint16_t>(port_text);
+    const HostPort parts(endpoint);
+    const std::optional<uint16_t> port = parts.port == "*" ? 0 : parse_number<uint16_t>(parts.port);
     if (!port) return false;
-    if (host == "*") host = "0.0.0.0";
-    if (host.starts_with('[') && host.ends_with(']')) {
+    const std::string host = parts.host == "*" ? "0.0.0.0" : parts.bare_host();
+    if (parts.is_ipv6()) {
         auto* v6 = reinterpret_cast<sockaddr_in6*>(&out.storage);
         v6->sin6_family = AF_INET6;
         v6->sin6_port = htons(*port);
         out.bytes = sizeof *v6;
-        return ::inet_pton(AF_INET6, host.substr(1, host.size() - 2).c_str(), &v6->sin6_addr) == 1;
+        return ::inet_pton(AF_INET6, host.c_str(), &v6->sin6_addr) == 1;
     }
     auto* v4 = reinterpret_cast<sockaddr_in*>(&out.storage);
     v4->sin_family = AF_INET;
@@ -166,8 +165,7 @@ std::unique_ptr<ConnectionLimiter> ConnectionLimiter::open(const std::string& en
     OwnedFd fd(::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     reason = fd ? listen_on(fd.get(), address) : errno;
     if (reason != 0) return nullptr;
-    std::string bound =
-        endpoint.substr(0, endpoint.rfind(':') + 1) + std::to_string(port_of(address));
+    std::string bound = "tcp://" + HostPort(endpoint).host + ":" + std::to_string(port_of(address));
     return std::unique_ptr<ConnectionLimiter>(new ConnectionLimiter(
         std::move(fd), std::move(bound), port_of(address), descriptors_most() / 2));
 }
