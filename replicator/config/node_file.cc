@@ -17,7 +17,7 @@ using NodeFields = std::map<std::string, TomlValue>;
 
 Result<NodeFields> read_node_fields(const std::string& path) {
     NodeFields fields;
-    for (const char* name : {"role", "name", "cluster", "group", "place", "boot"})
+    for (const char* name : {"role", "name", "cluster", "group", "place", "boot", "before_boot"})
         fields[name] = std::string();
     for (const char* name :
          {"version", "epoch", "superseded_by", "mark_pending", "moved", "behind"})
@@ -68,6 +68,7 @@ Result<NodeFile> read_node_file(const std::string& path) {
     node.mark_pending = number("mark_pending") != 0;
     node.moved = number("moved") != 0;
     node.behind = number("behind") != 0;
+    node.before_boot = parse_position(text("before_boot")).value_or(Position{});
     node.place = text("place");
     node.boot = text("boot");
     return node;
@@ -87,6 +88,8 @@ Status write_node_file(const std::string& path, const NodeFile& node) {
     if (node.mark_pending) text += "mark_pending = 1\n";
     if (node.moved) text += "moved = 1\n";
     if (node.behind) text += "behind = 1\n";
+    if (node.before_boot != Position{})
+        text += "before_boot = " + toml_quote(to_string(node.before_boot)) + "\n";
     text += "place = " + toml_quote(node.place) + "\n";
     text += "boot = " + toml_quote(node.boot) + "\n";
     return replace_file(path, view_of(text));

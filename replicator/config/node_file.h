@@ -30,6 +30,8 @@ struct NodeFile {
     bool moved = false;
     // fenced: a replica has records of this primary that its own log lacks. Nothing is shipped.
     bool behind = false;
+    // primary: the former epoch and the log's end, when a boot last began an epoch.
+    Position before_boot;
     std::string place;  // where the directory was created or last served; see config/trust.h
     std::string boot;   // boot id of the engine's last run, in hex; "": never
     bool operator==(const NodeFile&) const = default;

@@ -1,7 +1,6 @@
 #include "replicator/peer/find_newer_epoch.h"
 
 #include "replicator/members/member_list.h"
-#include "replicator/os/file.h"
 #include "replicator/peer/status_poll.h"
 
 namespace tanist {
@@ -18,7 +17,7 @@ Nanos patience_of(const Settings& settings) {
 }  // namespace
 
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
-                                                   const NodeFile& self, Position* furthest) {
+                                                   const NodeFile& self, Furthest* furthest) {
     auto members = TANIST_TRY(read_other_members(layout));
     for (const std::string& endpoint : settings.replicas) {
         members.push_back({.name = endpoint, .endpoint = endpoint, .plain = true});
@@ -26,17 +25,21 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     MemberList list = TANIST_TRY(read_member_list(layout));
     // Only nodes that may lead are believed: PeerAuth::may_lead().
     std::erase_if(members, [&](const Member& member) { return !list.may_lead(member.key); });
-    const bool booted = !self.moved && self.boot != to_string(boot_id());
     std::optional<Superseded> highest;
-    for (const PolledStatus& answer : poll_status(
-             layout, settings, members, self.moved ? kPollPatience : patience_of(settings))) {
+    const auto answers =
+        poll_status(layout, settings, members, self.moved ? kPollPatience : patience_of(settings));
+    for (size_t i = 0; i < answers.size(); ++i) {
+        const PolledStatus& answer = answers[i];
         if (!answer.reached || answer.cluster != to_string(self.cluster) ||
             answer.group != to_string(self.group)) {
             continue;
         }
-        const Position owed =
-            booted ? std::min(answer.log_end, answer.primary_synced) : answer.log_end;
-        if (furthest != nullptr && owed.epoch >= self.epoch) *furthest = std::max(*furthest, owed);
+        if (furthest != nullptr && answer.log_end.epoch >= self.epoch) {
+            if (answer.log_end > furthest->end) furthest->member = members[i];
+            furthest->end = std::max(furthest->end, answer.log_end);
+            const Position synced = std::min(answer.log_end, answer.primary_synced);
+            if (synced.epoch >= self.epoch) furthest->synced = std::max(furthest->synced, synced);
+        }
         if (answer.epoch <= self.epoch) continue;
         if (!highest || answer.epoch > highest->epoch) {
             highest = Superseded{answer.epoch, answer.endpoint};

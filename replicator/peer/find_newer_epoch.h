@@ -8,16 +8,23 @@
 #include "replicator/base/result.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/settings.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/layout.h"
 #include "replicator/peer/role_host.h"
 
 namespace tanist {
 
-// `furthest` gets the members' highest position that this node must have, even after a power cut.
+// How far the members' logs go in this node's epoch.
+struct Furthest {
+    Member member;  // has the longest log
+    Position end;
+    Position synced;  // the last record that this node had synced, too
+};
+
 // Errors: those of reading the member list.
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
                                                    const NodeFile& self,
-                                                   Position* furthest = nullptr);
+                                                   Furthest* furthest = nullptr);
 
 // Call this before the node listens. refused: a node with the key `self` answers at this node's
 // address in the member list, so this one is a copy.

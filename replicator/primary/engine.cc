@@ -20,6 +20,7 @@
 #include "replicator/primary/capture_loop.h"
 #include "replicator/primary/engine_archive.h"
 #include "replicator/primary/local_log.h"
+#include "replicator/primary/lost_records.h"
 #include "replicator/primary/ship_loop.h"
 #include "replicator/primary/verifier.h"
 #include "replicator/process/daemonize.h"
@@ -35,12 +36,14 @@ constexpr Nanos kServiceStays = 300ms;
 
 // A new boot of the machine starts a new epoch: the log's unsynced tail may be gone, and its LSNs
 // must not get another meaning. So does a log that has lost records in this boot.
-Result<NodeFile> enter_epoch(const Layout& layout, NodeFile node, bool elected, bool log_failed) {
+Result<NodeFile> enter_epoch(const Layout& layout, NodeFile node, Lsn end, bool elected,
+                             bool log_failed) {
     std::string boot = to_string(boot_id());
     // With elections, only a token begins an epoch. Until then commits belong to the last one.
     if (elected && node.epoch.value != 0) return node;
     if (node.epoch.value == 0 || node.boot != boot || log_failed) {
         bool first_start = node.epoch.value != 0 && node.boot.empty();
+        node.before_boot = log_failed || node.boot.empty() ? Position{} : Position{node.epoch, end};
         if (!first_start) node.epoch = node.epoch.next();
         node.boot = boot;
         TANIST_TRY(write_node_file(layout.node(), node));
@@ -75,14 +78,15 @@ struct Engine::State {
     Instant idle_since{0};
     Instant in_line_since{0};  // since when another engine waits in line; 0: none
 
-    Status open();
-    Status enter();
+    Status open(const SqliteApi& api);
+    Status enter(const SqliteApi& api);
     Status run(const SqliteApi& api);
     Status start_packer(const SqliteApi& api);
     void begin_acks();
     void publish_rule();
     void open_archive_command();
     Status open_archiver(const SqliteApi& api);
+    bool may_lack_own_commits() const;
     bool stopped_cleanly() const;
     Result<bool> catch_up_with_own_log(const SqliteApi& api);
     bool idle_long_enough();
@@ -94,7 +98,7 @@ struct Engine::State {
 // Checks whether this node was superseded while it was away. The check must precede writes and the
 // epoch of a new boot, whose number may be the new primary's. A superseded engine only fences the
 // node and leaves. A host has done this check already.
-Status Engine::State::enter() {
+Status Engine::State::enter(const SqliteApi& api) {
     if (options.host == nullptr && !node.boot.empty()) {
         auto news = TANIST_TRY(find_newer_epoch(layout, options.settings, node, &options.furthest));
         if (news) {
@@ -105,8 +109,17 @@ Status Engine::State::enter() {
     // If the log failed in this boot, replicas are ahead although the database lacks no commit.
     const bool log_failed = !node.moved && !options.database_is_at_log_end &&
                             control.captured().position.lsn > log->end().position.lsn;
-    if (!options.elected && !log_failed) began = {node.epoch, log->end().position.lsn};
-    if (const bool behind = began && options.furthest > log->end().position; behind || node.moved) {
+    const bool compares = !options.elected && !log_failed;
+    // A power cut loses unsynced records. Those that are not taken back are judged in the replica's
+    // session. The databases of a group do not follow their pack, so a group takes none.
+    const bool booted = !node.moved && node.boot != to_string(boot_id());
+    const Furthest& furthest = options.furthest;
+    const bool behind = compares && (booted ? furthest.synced : furthest.end) > log->end().position;
+    if (booted && !behind && !node.behind && furthest.end > log->end().position &&
+        !layout.is_group() && may_lack_own_commits())
+        TANIST_TRY(take_lost_records(api, layout, furthest, *log));
+    const Lsn end = log->end().position.lsn;
+    if (behind || node.moved) {
         node.moved = false;
         node.behind |= behind;
         if (behind) node.role = Role::fenced;
@@ -117,11 +130,14 @@ Status Engine::State::enter() {
         options.holds_epoch = false;
         return ok_status();
     }
-    node = TANIST_TRY(enter_epoch(layout, std::move(node), options.elected, log_failed));
+    node = TANIST_TRY(enter_epoch(layout, std::move(node), end, options.elected, log_failed));
+    // An epoch that an operator began since has given the earlier records up.
+    const bool is_of_boot = node.before_boot.epoch.next() == node.epoch;
+    if (compares) began = is_of_boot ? node.before_boot : Position{node.epoch, end};
     return ok_status();
 }
 
-Status Engine::State::open() {
+Status Engine::State::open(const SqliteApi& api) {
     // The packer closes descriptors of the files, which would drop the application's locks.
     if (options.host == nullptr && layout.is_group())
         return invalid("the engine of a group cannot run in a thread; start: tanistd --db " +
@@ -162,7 +178,7 @@ Status Engine::State::open() {
         note(NoteLevel::warning, "the log's tail was torn and has been cut",
              {{"bytes", std::to_string(log->recovery().torn_bytes)},
               {"reason", log->recovery().torn_reason}});
-    TANIST_TRY(enter());
+    TANIST_TRY(enter(api));
     control->epoch.store(node.epoch.value);
     log_was_cut = Lsn(control->durable_lsn.load()) > log->end().position.lsn;
     begin_acks();
@@ -172,12 +188,7 @@ Status Engine::State::open() {
 // Runs once in each boot, before anybody may write. After a power cut the database must have the
 // commits that waited for replicas. True: the database was behind, and is at the log's end now.
 Result<bool> Engine::State::catch_up_with_own_log(const SqliteApi& api) {
-    // A fenced primary keeps its role in the control block, too.
-    const auto role = static_cast<Role>(control->role.load());
-    const bool ran_before = role == Role::primary || role == Role::fenced;
-    if (ran_before || options.database_is_at_log_end || options.database_has_log || !log->last() ||
-        !path_exists(layout.db) || stopped_cleanly())
-        return false;
+    if (!may_lack_own_commits() || !log->last() || stopped_cleanly()) return false;
     auto replayed = replay_local_log(api, layout.db, *log, read_wal_begun(layout));
     if (replayed) return *replayed > 0;
     if (path_exists(layout.waited())) {
@@ -193,6 +204,13 @@ Result<bool> Engine::State::catch_up_with_own_log(const SqliteApi& api) {
     note(NoteLevel::warning, "the database was not compared with its log",
          {{"database", layout.db}, {"reason", replayed.error().message}});
     return false;
+}
+
+// A fenced primary keeps its role in the control block, too.
+bool Engine::State::may_lack_own_commits() const {
+    const auto role = static_cast<Role>(control->role.load());
+    return role != Role::primary && role != Role::fenced && !options.database_is_at_log_end &&
+           !options.database_has_log && path_exists(layout.db);
 }
 
 // True: the database was left at the log's end. Capture finds out what others changed since.
@@ -362,7 +380,7 @@ void Engine::State::fence(const Superseded& news) {
 Result<std::unique_ptr<Engine>> Engine::start(const SqliteApi& api, EngineOptions options) {
     auto state = std::make_unique<State>(std::move(options));
     state->idle_since = boot_now();
-    TANIST_TRY(state->open());
+    TANIST_TRY(state->open(api));
     std::unique_ptr<Engine> engine(new Engine(std::move(state)));
     TANIST_TRY(engine->state_->run(api));
     return engine;

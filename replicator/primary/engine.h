@@ -18,6 +18,7 @@
 #include "replicator/base/result.h"
 #include "replicator/config/settings.h"
 #include "replicator/log/log.h"
+#include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/role_host.h"
 #include "replicator/sqlite/sqlite_api.h"
 
@@ -38,7 +39,7 @@ struct EngineOptions {
     // Voters elect the primary. Only a token begins an epoch; an engine without one ships nothing.
     bool elected = false;
     bool holds_epoch = true;
-    Position furthest = {};  // the furthest end of the members' logs, if the host has asked
+    Furthest furthest = {};              // if the host has asked
     std::shared_ptr<Log> log = nullptr;  // just promoted: still open from the replica
 };
 

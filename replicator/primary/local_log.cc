@@ -78,16 +78,20 @@ Result<bool> shows_commit(SqliteHandle& handle, LogReader& log, const RecordHead
 // Walks back to the record at which the WAL ends. For an empty WAL, walks back to the record before
 // the first one that the WAL held. A few WALs are enough: a power cut loses only one restart,
 // because SQLite syncs the header of the new WAL.
-Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& shows) {
+Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& shows,
+                                std::span<const RecordHeader> more) {
     using Kind = OwnPlace::Kind;
     const LogStat stat = log.stat();
+    const LogPoint end = more.empty() ? stat.end : more.back().point();
     const std::unique_ptr<LogReader> reader = log.reader();
     bool met = false;  // met a record of this WAL beyond its present end
     std::optional<RecordHeader> newest;
     uint32_t salt = 0;
     int wals = 0;
-    for (Lsn lsn = stat.end.position.lsn; lsn > stat.base.position.lsn; lsn = Lsn(lsn.value - 1)) {
-        const RecordHeader record = TANIST_TRY(reader->header_of(lsn));
+    for (Lsn lsn = end.position.lsn; lsn > stat.base.position.lsn; lsn = Lsn(lsn.value - 1)) {
+        const RecordHeader record = lsn > stat.end.position.lsn
+                                        ? more[lsn.value - more.front().lsn.value]
+                                        : TANIST_TRY(reader->header_of(lsn));
         const bool is_gap = record.kind == RecordKind::gap;
         // An EPOCH after a replay says where in the WAL the replayed commits ended.
         const bool is_epoch = record.kind == RecordKind::epoch && record.page_bytes != 0;
@@ -116,7 +120,7 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
         salt = record.wal.salt2;
         if (wals > kWalsMax) break;
         if (TANIST_TRY(ends_at(record, wal, shows))) {
-            if (here == stat.end) return OwnPlace{};
+            if (here == end) return OwnPlace{};
             // Without a WAL the place is unknown: the program that removed the WAL may have written
             // more than the log knows.
             const bool nowhere = wal.salt1 == 0 && wal.salt2 == 0;
@@ -131,6 +135,31 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
         if (is_gap) break;
     }
     return OwnPlace{newest ? Kind::unknown : Kind::covered, {}};
+}
+
+// A held-back commit of `more` has no checksums. The replay compares its pages.
+Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log& log,
+                          std::span<const RecordHeader> more) {
+    const RecordHeader* last = nullptr;
+    for (const RecordHeader& record : more) {
+        if (record.kind == RecordKind::commit) last = &record;
+        if (record.kind != RecordKind::commit && record.kind != RecordKind::abort) return false;
+    }
+    if (last == nullptr) return true;
+    auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
+    const auto header = TANIST_TRY(handle->header());
+    const WalEnd wal = header ? TANIST_TRY(read_wal_end(*handle, *header)) : WalEnd{};
+    if (!same_wal(*last, wal)) return false;
+    if (last->wal.frame < wal.frame) {
+        uint8_t frame[kWalFrameHeaderBytes] = {};
+        TANIST_TRY(handle->read_wal(wal_frame_offset(last->wal.frame, last->page_bytes), frame));
+        const WalChecksum sum{last->wal.checksum_a, last->wal.checksum_b};
+        return sum != WalChecksum{} && decode_wal_frame_header(frame).checksum == sum;
+    }
+    const auto shows = [&](const RecordHeader& record) {
+        return record.lsn >= more.front().lsn ? true : shows_commit(*handle, *log.reader(), record);
+    };
+    return TANIST_TRY(find_own_place(log, wal, shows, more)).kind != OwnPlace::Kind::unknown;
 }
 
 Result<uint64_t> replay_local_log(const SqliteApi& api, const std::string& db_path, Log& log,

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 
 #include "replicator/log/log.h"
@@ -48,8 +49,14 @@ struct OwnPlace {
 using ShowsCommit = std::function<Result<bool>(const RecordHeader&)>;
 // Finds the place by the end of the database's WAL. Page images are whole, so replaying commits
 // that the database already has does no harm. Replaying over commits that the log does not know
-// would.
-Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& shows);
+// would. `more`: records that continue the log.
+Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& shows,
+                                std::span<const RecordHeader> more = {});
+
+// True if the database has the commits of `more`, or gets them by a replay once they are in the
+// log. False if it has taken other commits since, or if its WAL does not prove either.
+Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log& log,
+                          std::span<const RecordHeader> more);
 
 // Replays the commits that the database lacks as one commit, and returns their number. `begun`:
 // from shm/waited.h. corrupt: the database's place in the log is unknown. busy: another program

@@ -43,7 +43,8 @@ struct ShipLoopOptions {
     // Called on the ship thread when the state of a member changes.
     std::function<void(const std::string& endpoint, PeerState state)> reported =
         [](const auto&...) {};
-    // The epoch and the log's end at the engine's start. Nothing: replicas are allowed to be ahead.
+    // The epoch and the log's end before the last boot, or else at the engine's start. Nothing:
+    // replicas are allowed to be ahead.
     std::optional<Position> began = {};
 };
 
@@ -96,7 +97,7 @@ class ShipLoop {
     void reload_members();
     void complete(MemberList& list) const;
     void ship_to(std::vector<Member> members);
-    bool was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const;
+    bool was_set_back(Peer& peer, const Welcome& welcome, Lsn owed) const;
     void notice_lost_records(const Peer& peer, const Welcome& welcome);
     void reached_by(Peer& peer, const NodeKey& node);
     void send_told();

@@ -89,6 +89,11 @@ void ReplicaLoop::receive_all() {
             if (ours && tail_check_.answered(*history, *shared_.log)) go_on_with_sync();
             continue;
         }
+        if (const auto* ask = std::get_if<RecordsAsk>(&*body)) {
+            send_message(*link_, incoming->from, envelope->session, Epoch{},
+                         shared_.records_after(ask->after));
+            continue;
+        }
         // With voters, a new key of the primary comes with a new epoch.
         auto* hello = std::get_if<Hello>(&*body);
         const NodeKey greets = hello != nullptr ? hello->node : NodeKey{};

@@ -32,6 +32,19 @@ LogPoint ReplicaShared::log_end() const {
     return log->end();
 }
 
+// The chain proves that the asker has this log's history up to `point`.
+Records ReplicaShared::records_after(const LogPoint& point) const {
+    if (!log_is_open.load(std::memory_order_acquire)) return {};
+    const std::lock_guard lock(exchanging_);
+    const std::unique_ptr<LogReader> reader = log->reader();
+    const Result<RecordHeader> next = reader->header_of(point.position.lsn.next());
+    if (!next || next->previous != point.chain) return {};
+    Records records;
+    const Lsn end = log->end().position.lsn;
+    return reader->read_run(next->lsn, end, limits::kBodyBytesMax, records.bytes) ? records
+                                                                                  : Records{};
+}
+
 Status ReplicaShared::begin_sync_log(const LogPoint& base) {
     sync_log.reset();
     const LogOptions options = TANIST_TRY(log_options(layout, settings));

@@ -63,7 +63,8 @@ struct ReplicaShared {
     Mailbox<ApplyCommand> to_apply;
     Mailbox<ReceiverEvent> to_net;
     Status open_log(GroupId group);
-    LogPoint log_end() const;  // any thread, once log_is_open
+    LogPoint log_end() const;                            // any thread, once log_is_open
+    Records records_after(const LogPoint& point) const;  // any thread
     // -- store thread, or the thread that has stopped it.
     // The log to which records are appended.
     Log& appended_to() { return sync_log ? *sync_log : *log; }
@@ -98,7 +99,7 @@ struct ReplicaShared {
     std::unique_ptr<Archiver> archiver;  // null: no archive; set with the log
 
   private:
-    mutable std::mutex exchanging_;  // guards the pointer `log` against log_end()
+    mutable std::mutex exchanging_;  // guards the pointer `log` against other threads
 };
 
 }  // namespace tanist

@@ -21,6 +21,7 @@ Subject subject_of(MessageType type) {
         case MessageType::roster:
         case MessageType::members:
         case MessageType::voters:
+        case MessageType::records_ask:
             return Subject::stream;
         case MessageType::vote:
             return Subject::vote;
@@ -39,7 +40,8 @@ Subject subject_of(MessageType type) {
 
 const char* why_denied(const Caller& caller, MessageType type, const AuthorityPolicy& policy) {
     const bool member = caller.kind == Kind::member;
-    const bool streams = subject_of(type) == Subject::stream && type != MessageType::voters;
+    const bool streams = subject_of(type) == Subject::stream && type != MessageType::voters &&
+                         type != MessageType::records_ask;
     if (caller.other_user && !(streams && policy.runs_as_root))
         return "another user of this machine needs keys for that";
     switch (subject_of(type)) {

@@ -23,6 +23,7 @@ size_t body_bytes_max(MessageType type) {
         case MessageType::sync_pages:
         case MessageType::status:
         case MessageType::command_result:
+        case MessageType::records:
             return limits::kFrameBytesMax;
         default:
             return limits::kControlBodyBytesMax;
@@ -135,6 +136,8 @@ void transfer(auto& io, Is<MembersList> auto& m) { transfer_rest(io, m.list); }
 void transfer(auto& io, Is<MembersHave> auto& m) { io.fields(m.version); }
 void transfer(auto& io, Is<NewKey> auto& m) { io.fields(m.key, m.by_old, m.by_new); }
 void transfer(auto& io, Is<HistoryAsk> auto& m) { io.fields(m.lsn); }
+void transfer(auto& io, Is<RecordsAsk> auto& m) { io.fields(m.after); }
+void transfer(auto& io, Is<Records> auto& m) { transfer_rest(io, m.bytes); }
 
 void transfer(ByteWriter& out, const SyncAsk& m) {
     out.fields(m.ask, m.first, m.count, static_cast<uint32_t>(m.hashes.size()));
@@ -387,7 +390,7 @@ const char* to_string(MessageType type) {
         "ack",        "need_sync", "sync_begin",     "sync_ask",    "sync_pages", "sync_end",
         "status_ask", "status",    "join",           "joined",      "members",    "members_have",
         "new_key",    "command",   "command_result", "history_ask", "history",    "roster",
-        "vote",       "voters",    "voters_have"};
+        "vote",       "voters",    "voters_have",    "records_ask", "records"};
     return name_in(kNames, type);
 }
 

@@ -57,8 +57,10 @@ enum class MessageType : uint16_t {
     vote = 24,            // between voters, candidates and the leader
     voters = 25,          // member -> member: the list of voters; empty: asks for voters_have
     voters_have = 26,     // member -> member: who the sender is, and which voter list it keeps
+    records_ask = 27,     // primary -> replica, before a session: asks for records that it has lost
+    records = 28,         // replica -> primary
 };
-constexpr MessageType kMessageTypeLast = MessageType::voters_have;
+constexpr MessageType kMessageTypeLast = MessageType::records;
 
 enum class RefuseCode : uint16_t {
     version = 1,  // no common protocol version
@@ -286,10 +288,19 @@ struct VotersHave {
     bool nofailover = false;
 };
 
+// A primary whose log has lost its end in a reboot asks for the records after that end.
+struct RecordsAsk {
+    LogPoint after;
+};
+// Whole records. Empty: the log does not go on from that point, or the next record is too long.
+struct Records {
+    Bytes bytes;
+};
+
 using Body = std::variant<Hello, Welcome, Refuse, Data, Heartbeat, Ack, NeedSync, SyncBegin,
                           SyncAsk, SyncPages, SyncEnd, StatusAsk, StatusText, Join, Joined,
                           MembersList, MembersHave, NewKey, Command, CommandResult, HistoryAsk,
-                          History, Roster, Vote, Voters, VotersHave>;
+                          History, Roster, Vote, Voters, VotersHave, RecordsAsk, Records>;
 
 struct Message {
     Envelope envelope;  // encode() fills type, flags, body_bytes and body_hash

@@ -34,7 +34,7 @@ Error replica_has_no_fence(const Layout& layout) {
 Status RoleChange::start() {
     if (role_.file().role == Role::replica) return role_.start_replica(false);
     if (role_.file().role == Role::witness) return role_.start_witness();
-    Position furthest;
+    Furthest furthest;
     // If this node votes, the elections decide whether it leads. Else another node may have been
     // promoted meanwhile.
     if (!site_.host.epoch_guard().votes() && role_.file().superseded_by.value == 0 &&

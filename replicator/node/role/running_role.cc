@@ -35,7 +35,8 @@ bool RunningRole::was_cut_short() const {
 
 // -- begin and end
 
-Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch, Position furthest) {
+Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
+                                 const Furthest& furthest) {
     const bool votes = site_.host.epoch_guard().votes();
     EngineOptions start;
     start.db_path = site_.layout.db;

@@ -47,7 +47,8 @@ class RunningRole {
     BarrierShipper* shipper() const { return shipper_.get(); }  // runs in place of the replica
     // `database_is_at_log_end`: see EngineOptions. `holds_epoch`: the engine may ship at once;
     // always true for a primary with manual failover.
-    Status start_engine(bool database_is_at_log_end, bool holds_epoch, Position furthest = {});
+    Status start_engine(bool database_is_at_log_end, bool holds_epoch,
+                        const Furthest& furthest = {});
     // `log_is_whole`: records that the log lacks do not count any more.
     Status start_replica(bool log_is_whole);
     Status start_shipper();

@@ -2,6 +2,7 @@
 // status names.
 #include <doctest/doctest.h>
 
+#include "replicator/config/primary_synced.h"
 #include "tests/support/electorate.h"
 #include "tests/support/trio.h"
 
@@ -94,6 +95,53 @@ struct Snapshot : Snapshots {
         }));
         a.daemon.kill();
     }
+};
+
+// The primary's disk has the first of four commits. Its replicas have all, and are stopped. They
+// never heard of a sync, so nothing tells this from a power cut.
+struct LostEnd : Snapshots {
+    explicit LostEnd(const std::string& ack) {
+        OpenOptions options;
+        options.extension = kExtension;
+        options.parameters = "vfs=tanist&ack=" + ack;
+        Application application(a.db, options);
+        for (int i = 0; i < 4; ++i) {
+            REQUIRE(application.run("INSERT INTO t VALUES(1)") == "ok");
+            REQUIRE(equal_soon(a, {&b, &c}));
+            if (i == 0) snapshot_while_paused();
+        }
+        a.daemon.kill();
+        application.kill();
+        for (TrioNode* node : {&b, &c}) forget_syncs(*node);
+    }
+    void snapshot_while_paused() {
+        a.pause();
+        take_snapshot();
+        a.go_on();
+    }
+    static void forget_syncs(TrioNode& node) {
+        node.daemon.stop();
+        Position note = read_primary_synced(Layout(node.db));
+        note.lsn.value &= kCommitsWait;
+        REQUIRE(keep_primary_synced(Layout(node.db), note).ok());
+    }
+    void write_before_the_engine() const {
+        std::filesystem::remove(dir.path("then/a.db-shm"));
+        Application stock(dir.path("then/a.db"), {});
+        REQUIRE(stock.run("INSERT INTO t VALUES(2)") == "ok");
+        stock.kill();
+    }
+    void start_replicas() {
+        for (TrioNode* node : {&b, &c}) node->start(dir);
+    }
+    bool all_have(const std::string& rows) const {
+        return eventually([&] {
+            return std::ranges::all_of(std::array{&a, &b, &c}, [&](const TrioNode* node) {
+                return node->ask("SELECT count(*) FROM t") == rows;
+            });
+        });
+    }
+    size_t saved() const { return json("diverged list b.db")["diverged"].size(); }
 };
 
 }  // namespace
@@ -228,25 +276,47 @@ TEST_CASE_FIXTURE(Snapshot, "way on: a machine that was set back to a snapshot a
     CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "1"; }));
 }
 
-TEST_CASE_FIXTURE(Snapshots, "way on: a snapshot that lacks a burst of confirmed commits asks") {
-    OpenOptions options;
-    options.extension = kExtension;
-    options.parameters = "vfs=tanist&ack=durable:2";
-    {
-        Application application(a.db, options);
-        // The first commit of a connection syncs the log anyway.
-        REQUIRE(application.run("INSERT INTO t VALUES(1)") == "ok");
-        a.pause();
-        take_snapshot();
-        a.go_on();
-        for (int i = 1; i < 300; ++i) REQUIRE(application.run("INSERT INTO t VALUES(1)") == "ok");
-        a.daemon.kill();
-        application.kill();
+TEST_CASE("way on: a primary takes the records back that a power cut took from its log") {
+    for (const char* ack : {"async", "durable:2", "durable:2&commit_mode=pipelined"}) {
+        LostEnd nodes(ack);
+        nodes.start_replicas();
+        nodes.boot_snapshot();
+        REQUIRE_MESSAGE(nodes.a.writes(), nodes.a.daemon.said());
+        CHECK_MESSAGE(nodes.all_have("5"), nodes.a.daemon.said());
+        CHECK(nodes.saved() == 0);
     }
-    boot_snapshot();
-    REQUIRE_FALSE(a.writes());
-    must(advice(*this, a.db, "promote") + " --yes");
-    CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "300"; }));
+}
+
+TEST_CASE("way on: a primary whose WAL has more than its replicas takes their records, too") {
+    LostEnd nodes("async");
+    REQUIRE(shell(nodes.dir, "cp a.db a.db-wal then").code == 0);
+    nodes.write_before_the_engine();
+    nodes.start_replicas();
+    nodes.boot_snapshot();
+    CHECK(nodes.all_have("5"));
+    CHECK_MESSAGE(nodes.saved() == 0, nodes.a.daemon.said());
+}
+
+TEST_CASE("way on: a primary asks if it cannot take records for which commits waited") {
+    LostEnd nodes("durable:2");
+    nodes.boot_snapshot();
+    SUBCASE("in the first run of its engine") {}
+    SUBCASE("in a later run") {
+        nodes.a.daemon.kill();
+        nodes.a.start(nodes.dir);
+    }
+    nodes.start_replicas();
+    nodes.must(advice(nodes, nodes.a.db, "promote") + " --yes");
+    CHECK(nodes.all_have("4"));
+}
+
+TEST_CASE("way on: a database that took another commit after the boot takes no records") {
+    LostEnd nodes("async");
+    nodes.write_before_the_engine();
+    nodes.start_replicas();
+    nodes.boot_snapshot();
+    CHECK(nodes.all_have("2"));
+    CHECK(nodes.saved() == 1);
 }
 
 TEST_CASE_FIXTURE(Snapshot, "way on: a snapshot asks when a replica comes back after its start") {
@@ -282,17 +352,14 @@ TEST_CASE_FIXTURE(Snapshot,
     CHECK(json("diverged list a.db")["diverged"].size() == 1);
 }
 
-TEST_CASE_FIXTURE(Snapshot, "way on: a primary that lacks only what it had not synced goes on") {
-    for (TrioNode* node : {&b, &c}) {
-        node->daemon.kill();
-        std::filesystem::remove(Layout(node->db).primary_synced());
-        node->start(dir);
-    }
-    boot_snapshot();
-    CHECK(equal_soon(a, {&b, &c}));
-    CHECK(json("diverged list b.db")["diverged"].size() == 1);
-    CHECK(run("status a.db").says("if this machine was restored"));
-    CHECK(a.writes());
+TEST_CASE("way on: a primary goes on without unsynced records for which no commit waited") {
+    LostEnd nodes("async");
+    nodes.boot_snapshot();
+    nodes.start_replicas();
+    CHECK(nodes.all_have("1"));
+    CHECK(nodes.saved() == 1);
+    CHECK(nodes.run("status a.db").says("if this machine was restored"));
+    CHECK(nodes.a.writes());
 }
 
 TEST_CASE_FIXTURE(Trio, "way on: a primary that lost only its log goes on in a new epoch") {

@@ -23,9 +23,9 @@ bool may(const Caller& caller, MessageType type, const AuthorityPolicy& policy) 
 }
 
 constexpr MessageType kStream[] = {
-    MessageType::hello,      MessageType::data,     MessageType::heartbeat,
-    MessageType::sync_begin, MessageType::sync_ask, MessageType::sync_pages,
-    MessageType::sync_end,   MessageType::refuse,   MessageType::voters};
+    MessageType::hello,    MessageType::data,       MessageType::heartbeat, MessageType::sync_begin,
+    MessageType::sync_ask, MessageType::sync_pages, MessageType::sync_end,  MessageType::refuse,
+    MessageType::voters,   MessageType::records_ask};
 
 }  // namespace
 
@@ -52,7 +52,7 @@ TEST_CASE("authority: another user of this machine may be root's primary, and no
               {.runs_as_root = true}));  // a plain node takes no keys from it
     CHECK_FALSE(may(other, MessageType::members, {.keyed = true, .runs_as_root = true}));
     for (MessageType type : {MessageType::status_ask, MessageType::vote, MessageType::voters,
-                             MessageType::join, MessageType::command}) {
+                             MessageType::join, MessageType::command, MessageType::records_ask}) {
         CAPTURE(to_string(type));
         CHECK_FALSE(
             may(other, type, {.inviting = true, .status_strangers = true, .runs_as_root = true}));
