@@ -6,6 +6,7 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/peer/local/diverged_tail.h"
 #include "replicator/sync/own_database.h"
 #include "replicator/sync/page_hashes.h"
 #include "replicator/sync/record_check.h"
@@ -66,8 +67,10 @@ Status ApplyLoop::open(std::string* sync_reason) {
     *sync_reason = !not_ours_.empty() ? not_ours_
                    : last->syncing    ? "an earlier sync was interrupted"
                                       : why_log_does_not_fit(applier_->applied());
-    log_was_short_ =
-        shared_.log_was_cut || applier_->applied().position.lsn > shared_.log->end().position.lsn;
+    const LogPoint end = shared_.log->end();
+    // Records that a later primary lacks were never confirmed, so a log may end before them.
+    log_was_short_ = (shared_.log_was_cut || applier_->applied().position.lsn > end.position.lsn) &&
+                     !is_saved_after(shared_.layout, end);
     if (sync_reason->empty()) open_files();
     return ok_status();
 }

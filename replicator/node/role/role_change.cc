@@ -32,7 +32,7 @@ Error replica_has_no_fence(const Layout& layout) {
 // -- the start
 
 Status RoleChange::start() {
-    if (role_.file().role == Role::replica) return role_.start_replica(false);
+    if (role_.file().role == Role::replica) return role_.start_replica();
     if (role_.file().role == Role::witness) return role_.start_witness();
     Furthest furthest;
     // If this node votes, the elections decide whether it leads. Else another node may have been
@@ -308,7 +308,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     next.behind = false;
     TANIST_TRY(role_.write(next));
     role_.show(Role::replica);
-    return role_.start_replica(false);
+    return role_.start_replica();
 }
 
 // -- to a primary
@@ -321,14 +321,14 @@ Status RoleChange::ship_barrier(Epoch next_epoch) {
     if (done) done = role_.write(next);
     if (done) done = role_.start_shipper();
     if (done) return done;
-    if (auto served = role_.start_replica(false); !served) role_.end_daemon(served.error());
+    if (auto served = role_.start_replica(); !served) role_.end_daemon(served.error());
     return done;
 }
 
 void RoleChange::end_shipping_barrier() {
     if (!role_.shipper()) return;
     role_.stop(Nanos(0));
-    if (auto served = role_.start_replica(false); !served) role_.end_daemon(served.error());
+    if (auto served = role_.start_replica(); !served) role_.end_daemon(served.error());
 }
 
 // No process may write between the end of apply and the start of capture. The database stays marked
@@ -341,7 +341,7 @@ Status RoleChange::become_primary(Epoch next) {
     if (done || role_.engine()) return done;
     // Serve the role in the node file: normally still replica.
     const bool is_replica = role_.file().role == Role::replica;
-    Status served = is_replica ? role_.start_replica(false) : finish_opening();
+    Status served = is_replica ? role_.start_replica() : finish_opening();
     if (!served) role_.end_daemon(served.error());
     return served && role_.file().role == Role::primary ? served : done;
 }
@@ -398,9 +398,7 @@ Status RoleChange::remain_primary(Epoch next_epoch) {
 void RoleChange::save_diverged(const Divergence& found) {
     if (!role_.replica()) return;
     const auto saved = save_tail(found);
-    // A log that was cut back to a proved common record lacks no acknowledged record that still
-    // counts. Without such a record it may.
-    auto started = role_.start_replica(saved && found.proved);
+    auto started = role_.start_replica();
     if (!started) role_.end_daemon_without_role(started.error());
     if (saved) return;
     note(NoteLevel::error, "diverged commits are not saved, so nothing is replaced",
@@ -413,7 +411,8 @@ Result<std::unique_ptr<Log>> RoleChange::open_log() const {
     return Log::open(site_.layout.log(), role_.file().group, wanted);
 }
 
-// The log keeps the records until they are saved. The reset prevents a second save after a crash.
+// The log keeps the records until they are saved. Without a proved common record it keeps them
+// until the sync is installed: some may be confirmed commits, which this node's vote must protect.
 Status RoleChange::save_tail(const Divergence& found) {
     role_.stop(Nanos(0));
     auto log = TANIST_TRY(open_log());
@@ -422,9 +421,13 @@ Status RoleChange::save_tail(const Divergence& found) {
     tail.proved = found.proved;
     tail.primary_epoch = found.primary_epoch;
     tail.primary = found.primary;
+    const bool has_files = site_.layout.is_group() && check_pack(site_.api, site_.layout.db);
+    // Without a cut, the saved tail alone marks the end of this work. So the files come first.
+    if (has_files && !found.proved)
+        TANIST_TRY(save_changed_files(site_.api, site_.layout, INT64_MAX));
     auto saved = TANIST_TRY(
         save_diverged_tail(site_.api, site_.layout, site_.settings, *log, std::move(tail)));
-    if (site_.layout.is_group() && check_pack(site_.api, site_.layout.db)) {
+    if (has_files && found.proved) {
         TANIST_TRY(save_changed_files(site_.api, site_.layout,
                                       saved.has_all_commits ? saved.commits : INT64_MAX));
     }
@@ -441,7 +444,7 @@ Status RoleChange::save_tail(const Divergence& found) {
                     "two promotions did not know of each other, and that of " + found.primary +
                         " counts; see: tanist diverged list");
     }
-    return log->reset(found.common);
+    return found.proved ? log->reset(found.common) : ok_status();
 }
 
 }  // namespace tanist

@@ -68,7 +68,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     return ok_status();
 }
 
-Status RunningRole::start_replica(bool log_is_whole) {
+Status RunningRole::start_replica() {
     finished_log_.reset();
     ReplicaOptions start;
     start.db_path = site_.layout.db;
@@ -78,7 +78,7 @@ Status RunningRole::start_replica(bool log_is_whole) {
     auto started = TANIST_TRY(Replica::start(site_.api, std::move(start)));
     std::lock_guard lock(mutex_);
     replica_ = std::move(started);
-    log_was_short_ = log_was_short_ || (!log_is_whole && replica_->log_was_short());
+    log_was_short_ = log_was_short_ || replica_->log_was_short();
     role_.store(Role::replica);
     return ok_status();
 }

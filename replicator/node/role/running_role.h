@@ -49,8 +49,7 @@ class RunningRole {
     // always true for a primary with manual failover.
     Status start_engine(bool database_is_at_log_end, bool holds_epoch,
                         const Furthest& furthest = {});
-    // `log_is_whole`: records that the log lacks do not count any more.
-    Status start_replica(bool log_is_whole);
+    Status start_replica();
     Status start_shipper();
     Status start_witness();
     // Applies all records and ends the replica.

@@ -124,16 +124,26 @@ std::string common_lines(const LogPoint& common, bool proved) {
            "\ncommon_proved = " + (proved ? "true" : "false") + "\n";
 }
 
+std::string end_lines(const LogPoint& end) {
+    return "end = " + toml_quote(to_string(end.position)) +
+           "\nend_chain = " + toml_quote(to_string(end.chain)) + "\n";
+}
+
 // The lines of `facts` that tell one tail from another.
 std::string range_lines(const DivergedTail& tail) {
-    return common_lines(tail.common, tail.proved) +
-           "end = " + toml_quote(to_string(tail.end.position)) +
-           "\nend_chain = " + toml_quote(to_string(tail.end.chain)) + "\n";
+    return common_lines(tail.common, tail.proved) + end_lines(tail.end);
 }
 
 bool facts_have(const Layout& layout, const std::string& name, const std::string& lines) {
     const Result<Bytes> facts = read_file(facts_path(layout, name), kFactsBytesMax);
     return facts && std::string(facts->begin(), facts->end()).find(lines) != std::string::npos;
+}
+
+bool any_facts_have(const Layout& layout, const std::string& lines) {
+    const Result<std::vector<std::string>> names = list_directory(layout.diverged());
+    return names && std::any_of(names->begin(), names->end(), [&](const std::string& name) {
+               return facts_have(layout, name, lines);
+           });
 }
 
 // Two histories may end at the same position, and a history may be cut twice.
@@ -191,11 +201,12 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
     return tail;
 }
 
-bool is_database_saved(const Layout& layout, const LogPoint& base) {
-    const Result<std::vector<std::string>> names = list_directory(layout.diverged());
-    return names && std::any_of(names->begin(), names->end(), [&](const std::string& name) {
-               return facts_have(layout, name, common_lines(base, false));
-           });
+bool is_database_saved(const Layout& layout, const LogPoint& end) {
+    return any_facts_have(layout, "common_proved = false\n" + end_lines(end));
+}
+
+bool is_saved_after(const Layout& layout, const LogPoint& common) {
+    return any_facts_have(layout, common_lines(common, true));
 }
 
 }  // namespace tanist

@@ -34,8 +34,10 @@ struct DivergedTail {
 // unchanged.
 Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layout,
                                         const Settings& settings, Log& log, DivergedTail tail);
-// Whether the whole database was saved when its log was cut back to `base`.
-bool is_database_saved(const Layout& layout, const LogPoint& base);
+// Whether the whole database was saved when its log ended at `end`.
+bool is_database_saved(const Layout& layout, const LogPoint& end);
+// Whether `common` was proved to be a primary's last record of this log, and the rest was saved.
+bool is_saved_after(const Layout& layout, const LogPoint& common);
 std::string facts_text(const DivergedTail& tail);
 
 }  // namespace tanist

@@ -1,0 +1,56 @@
+// A voter is suspect only if its log may lack what it acknowledged. Saving commits loses none.
+#include <doctest/doctest.h>
+
+#include "replicator/config/state/hold.h"
+#include "tests/support/electorate.h"
+
+using namespace tanist;
+using namespace tanist::testing;
+
+namespace {
+
+// `a` has died as the primary, with a commit that no other node has.
+struct Deposed : Electorate {
+    Voter* leader = nullptr;
+    Voter* other = nullptr;
+
+    Deposed() {
+        REQUIRE(writes_soon(a, "kept"));
+        REQUIRE(equal_soon(a, {&b, &c}));
+        a.daemon.kill();
+        REQUIRE_FALSE(a.ask("INSERT INTO t VALUES('lost')").starts_with("error"));
+        leader = elected({&b, &c}) == &b ? &b : &c;
+        other = leader == &b ? &c : &b;
+        REQUIRE(writes_soon(*leader, "later"));
+    }
+    // The hold keeps its sync from being installed.
+    nlohmann::json saves_and_restarts() {
+        REQUIRE(keep_held(Layout(a.db), true).ok());
+        start(a);
+        REQUIRE_MESSAGE(eventually([&] { return a.daemon.says("holds this replica"); }), story());
+        a.daemon.kill();
+        start(a);
+        REQUIRE(eventually([&] { return votes(a) && a.daemon.says("holds this replica"); }));
+        return nlohmann::json::parse(run("diverged list a.db --json").text)["diverged"];
+    }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(Deposed, "suspect: not a voter that restarts between its cut and its sync") {
+    REQUIRE(saves_and_restarts().at(0)["common_proved"] == true);
+    CHECK(failover(a)["suspect"] == false);
+}
+
+TEST_CASE_FIXTURE(Deposed, "suspect: not a voter whose log shares no record with its primary's") {
+    other->daemon.stop();
+    std::filesystem::remove(other->db);
+    start(*other);
+    REQUIRE(eventually([&] { return other->daemon.says("done at") && is_ready(*other); }));
+    REQUIRE(eventually([&] { return run("switchover " + leader->db).code == 0; }));
+    const nlohmann::json saved = saves_and_restarts();
+    REQUIRE(saved.size() == 1);
+    REQUIRE(saved[0]["common_proved"] == false);
+    CHECK(failover(a)["suspect"] == false);
+    CHECK(status(a)["position"] == saved[0]["end"]);
+}
