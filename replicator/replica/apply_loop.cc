@@ -48,6 +48,13 @@ Status ApplyLoop::open(std::string* sync_reason) {
     }
     intent_ = TANIST_TRY(IntentFile::open(shared_.layout.intent()));
     const std::optional<Intent> last = intent_.read();
+    if (shared_.log) {
+        // Only durable records are applied. Those that a later primary lacks were never confirmed.
+        const LogPoint end = shared_.log->end();
+        const bool is_cut =
+            shared_.log_was_cut || (last && last->done.position.lsn > end.position.lsn);
+        log_was_short_ = is_cut && !is_saved_after(shared_.layout, end);
+    }
     if (!last) return ok_status();  // no database yet
     // The first sync was interrupted just before its copy became the database.
     if (last->syncing && !path_exists(shared_.layout.db)) return ok_status();
@@ -67,10 +74,6 @@ Status ApplyLoop::open(std::string* sync_reason) {
     *sync_reason = !not_ours_.empty() ? not_ours_
                    : last->syncing    ? "an earlier sync was interrupted"
                                       : why_log_does_not_fit(applier_->applied());
-    const LogPoint end = shared_.log->end();
-    // Records that a later primary lacks were never confirmed, so a log may end before them.
-    log_was_short_ = (shared_.log_was_cut || applier_->applied().position.lsn > end.position.lsn) &&
-                     !is_saved_after(shared_.layout, end);
     if (sync_reason->empty()) open_files();
     return ok_status();
 }

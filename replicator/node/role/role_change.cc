@@ -421,13 +421,15 @@ Status RoleChange::save_tail(const Divergence& found) {
     tail.proved = found.proved;
     tail.primary_epoch = found.primary_epoch;
     tail.primary = found.primary;
+    // All logs share the point before the first record, so that point says nothing about later
+    // ones.
+    const bool cuts = found.proved && found.common != LogPoint{};
     const bool has_files = site_.layout.is_group() && check_pack(site_.api, site_.layout.db);
     // Without a cut, the saved tail alone marks the end of this work. So the files come first.
-    if (has_files && !found.proved)
-        TANIST_TRY(save_changed_files(site_.api, site_.layout, INT64_MAX));
+    if (has_files && !cuts) TANIST_TRY(save_changed_files(site_.api, site_.layout, INT64_MAX));
     auto saved = TANIST_TRY(
         save_diverged_tail(site_.api, site_.layout, site_.settings, *log, std::move(tail)));
-    if (has_files && found.proved) {
+    if (has_files && cuts) {
         TANIST_TRY(save_changed_files(site_.api, site_.layout,
                                       saved.has_all_commits ? saved.commits : INT64_MAX));
     }
@@ -444,7 +446,7 @@ Status RoleChange::save_tail(const Divergence& found) {
                     "two promotions did not know of each other, and that of " + found.primary +
                         " counts; see: tanist diverged list");
     }
-    return found.proved ? log->reset(found.common) : ok_status();
+    return cuts ? log->reset(found.common) : ok_status();
 }
 
 }  // namespace tanist

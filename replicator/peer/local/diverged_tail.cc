@@ -202,11 +202,12 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
 }
 
 bool is_database_saved(const Layout& layout, const LogPoint& end) {
-    return any_facts_have(layout, "common_proved = false\n" + end_lines(end));
+    return any_facts_have(layout, "common_proved = false\n" + end_lines(end)) ||
+           any_facts_have(layout, common_lines({}, true) + end_lines(end));
 }
 
 bool is_saved_after(const Layout& layout, const LogPoint& common) {
-    return any_facts_have(layout, common_lines(common, true));
+    return common != LogPoint{} && any_facts_have(layout, common_lines(common, true));
 }
 
 }  // namespace tanist

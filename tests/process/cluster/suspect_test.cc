@@ -37,6 +37,14 @@ struct Deposed : Electorate {
 
 }  // namespace
 
+TEST_CASE_FIXTURE(Electorate, "suspect: a voter that has lost its database with its log") {
+    for (Voter* node : {&a, &b, &c}) node->daemon.kill();
+    std::filesystem::remove(b.db);
+    std::filesystem::remove_all(Layout(b.db).log());
+    start(b);
+    CHECK(eventually([&] { return failover(b)["suspect"] == true; }));
+}
+
 TEST_CASE_FIXTURE(Deposed, "suspect: not a voter that restarts between its cut and its sync") {
     REQUIRE(saves_and_restarts().at(0)["common_proved"] == true);
     CHECK(failover(a)["suspect"] == false);
@@ -50,7 +58,7 @@ TEST_CASE_FIXTURE(Deposed, "suspect: not a voter whose log shares no record with
     REQUIRE(eventually([&] { return run("switchover " + leader->db).code == 0; }));
     const nlohmann::json saved = saves_and_restarts();
     REQUIRE(saved.size() == 1);
-    REQUIRE(saved[0]["common_proved"] == false);
+    REQUIRE(saved[0]["common"] == "0:0");
     CHECK(failover(a)["suspect"] == false);
     CHECK(status(a)["position"] == saved[0]["end"]);
 }
