@@ -111,6 +111,12 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
                 wal.after->salt2 == record.wal.salt2) {
                 return OwnPlace{};
             }
+            // Or the note says that it follows none: a last close had removed the one before.
+            const bool is_unlogged = record.wal.salt1 - wal.salt1 > kRestartsMax;
+            if (is_unlogged && !wal.header_is_torn && wal.after && wal.after->salt1 == 0 &&
+                wal.after->salt2 == 0) {
+                return OwnPlace{};
+            }
             // The same may hold if the next WAL has no header yet, and after a TRUNCATE checkpoint.
             if (wal.salt1 == 0 && wal.salt2 == 0 && record.kind == RecordKind::commit) {
                 if (TANIST_TRY(shows(record))) return OwnPlace{};

@@ -113,6 +113,18 @@ TEST_CASE("own_tail: of a WAL without a header, the newest commit's pages tell")
     CHECK(tail.kind(0, 0) == OwnPlace::Kind::covered);
 }
 
+// Found by tests/crash: a last close had removed the WAL, and the power went in the next commit.
+TEST_CASE("own_tail: a WAL that is noted to follow none lacks only its own commits") {
+    Tail tail;
+    tail.add(RecordKind::commit, 5, 1);
+    tail.after = WalMoment{1, 0, 0, 0};
+    CHECK(tail.kind(7000, 0) == OwnPlace::Kind::covered);
+    CHECK(tail.kind(7000, 2) == OwnPlace::Kind::covered);
+    tail.add(RecordKind::commit, 7000, 2);
+    tail.add(RecordKind::commit, 7001, 1);
+    CHECK(tail.kind(7000, 2) == OwnPlace::Kind::behind);
+}
+
 // Written over, it would lose what was committed after the log.
 TEST_CASE("own_tail: a database that is ahead of the log is left alone") {
     Tail tail;
