@@ -86,8 +86,10 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
         return way(why + ", begin a new cluster with a copy", best, "backup", " new.db");
     }
     if (best.said.held) return way(why + ", first", best, "hold --release", "");
-    const bool safe = (answering.size() + authority_elects) * 2 > all && data >= data_needed &&
-                      knows_members(best, answering) &&
+    const bool is_longest = std::ranges::none_of(
+        answering, [&](const Asked& node) { return node.said.log_end > best.said.log_end; });
+    const bool safe = is_longest && (answering.size() + authority_elects) * 2 > all &&
+                      data >= data_needed && knows_members(best, answering) &&
                       best.said.primary_end <= best.said.log_end.lsn;
     if (safe) return best.said.leads ? Json() : way(why, best, "promote", "");
     return way(why + ", at the risk of losing commits", best, "promote",

@@ -107,6 +107,13 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
         if (!answer.reached) continue;
+        // Such a voter grants no vote, and nobody could be promoted instead.
+        if (!config.manual() && answer.log_end > end &&
+            !(answer.whole && elections_.list().may_lead(members[i].key))) {
+            highest = std::max(highest, answer.epoch);
+            plan.unsafe.push_back(answer.endpoint + " has more of the history, and cannot lead");
+            continue;
+        }
         if (config.manual() && answer.key.empty()) {
             plan.json["members"][i]["role"] =
                 answer.role + " of an earlier version, without a vote";

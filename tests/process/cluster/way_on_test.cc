@@ -260,6 +260,34 @@ TEST_CASE_FIXTURE(Voters, "way on: a lost ballot is replaced if the third voter 
     CHECK(goes_on(*next));
 }
 
+TEST_CASE_FIXTURE(Voters, "way on: the sound voter beside two suspect ones is forced") {
+    for (Voter* node : {&a, &b, &c}) node->daemon.kill();
+    for (Voter* node : {&b, &c}) std::filesystem::remove_all(Layout(node->db).log());
+    for (Voter* node : {&a, &b, &c}) start(*node);
+    must(advice(*this, b.db, "promote " + a.db + " --force") + " --yes");
+    CHECK_MESSAGE(goes_on(a), story());
+    CHECK(eventually([&] { return is_ready(b) && is_ready(c); }));
+}
+
+TEST_CASE_FIXTURE(Voters, "way on: if all voters are suspect, the former primary is forced") {
+    for (Voter* node : {&a, &b, &c}) node->daemon.kill();
+    for (Voter* node : {&a, &b, &c}) std::filesystem::remove_all(Layout(node->db).log());
+    for (Voter* node : {&a, &b, &c}) start(*node);
+    must(advice(*this, b.db, "promote " + a.db + " --force") + " --yes");
+    CHECK_MESSAGE(goes_on(a), story());
+}
+
+TEST_CASE_FIXTURE(Voters, "way on: a node is forced past a longer log that has no database") {
+    c.daemon.kill();
+    REQUIRE(writes_soon(a, "only in the log of b"));
+    for (Voter* node : {&a, &b}) node->daemon.kill();
+    std::filesystem::remove(b.db);
+    for (Voter* node : {&b, &c}) start(*node);
+    must(advice(*this, b.db, "promote " + c.db) + " --yes");
+    CHECK_MESSAGE(goes_on(c), story());
+    CHECK(eventually([&] { return b.daemon.says("diverged commits were saved"); }));
+}
+
 TEST_CASE("way on: a degraded primary beside a witness is elected again after its restart") {
     Electorate group(true);
     group.b.daemon.kill();
