@@ -127,7 +127,8 @@ TEST_CASE("message: a body of another length is refused, whatever the hash says"
         static const std::set<MessageType> kOpenEnded = {
             MessageType::data,    MessageType::status,  MessageType::join,
             MessageType::members, MessageType::command, MessageType::command_result,
-            MessageType::roster,  MessageType::vote,    MessageType::voters};
+            MessageType::roster,  MessageType::vote,    MessageType::voters,
+            MessageType::records};
         if (kOpenEnded.contains(type)) {
             continue;
         }
