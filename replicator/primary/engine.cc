@@ -114,8 +114,11 @@ Status Engine::State::enter(const SqliteApi& api) {
     // session. The databases of a group do not follow their pack, so a group takes none.
     const bool booted = !node.moved && node.boot != to_string(boot_id());
     const Furthest& furthest = options.furthest;
-    const bool behind = compares && (booted ? furthest.synced : furthest.end) > log->end().position;
-    if (booted && !behind && !node.behind && furthest.end > log->end().position &&
+    const bool is_own = furthest.end.epoch == node.epoch;
+    const bool was_restored = (booted ? furthest.synced : furthest.end) > log->end().position;
+    const bool behind = compares && was_restored;
+    log_was_cut = is_own && was_restored;
+    if (booted && is_own && !was_restored && !node.behind && furthest.end > log->end().position &&
         !layout.is_group() && may_lack_own_commits())
         TANIST_TRY(take_lost_records(api, layout, furthest, *log));
     const Lsn end = log->end().position.lsn;
@@ -180,7 +183,7 @@ Status Engine::State::open(const SqliteApi& api) {
               {"reason", log->recovery().torn_reason}});
     TANIST_TRY(enter(api));
     control->epoch.store(node.epoch.value);
-    log_was_cut = Lsn(control->durable_lsn.load()) > log->end().position.lsn;
+    log_was_cut |= Lsn(control->durable_lsn.load()) > log->end().position.lsn;
     begin_acks();
     return ok_status();
 }

@@ -57,7 +57,7 @@ void ReplicaLoop::run() {
 
 // After a failed write the file has an older position, which only detects fewer restores.
 void ReplicaLoop::keep_synced(Position synced) {
-    if (std::exchange(synced_, synced) == synced || shared_.host->epoch_guard().votes()) return;
+    if (std::exchange(synced_, synced) == synced) return;
     static_cast<void>(keep_primary_synced(shared_.layout, synced));
 }
 

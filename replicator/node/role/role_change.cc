@@ -35,13 +35,11 @@ Status RoleChange::start() {
     if (role_.file().role == Role::replica) return role_.start_replica();
     if (role_.file().role == Role::witness) return role_.start_witness();
     Furthest furthest;
-    // If this node votes, the elections decide whether it leads. Else another node may have been
-    // promoted meanwhile.
-    if (!site_.host.epoch_guard().votes() && role_.file().superseded_by.value == 0 &&
-        !role_.file().boot.empty()) {
+    if (role_.file().superseded_by.value == 0 && !role_.file().boot.empty()) {
         auto news =
             TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file(), &furthest));
-        if (news) return demote(*news);
+        // If this node votes, a higher epoch takes effect only with its token.
+        if (news && !site_.host.epoch_guard().votes()) return demote(*news);
     }
     if (role_.file().superseded_by.value != 0) {
         TANIST_TRY(become_replica(std::nullopt));

@@ -288,6 +288,26 @@ TEST_CASE_FIXTURE(Voters, "way on: a node is forced past a longer log that has n
     CHECK(eventually([&] { return b.daemon.says("diverged commits were saved"); }));
 }
 
+TEST_CASE_FIXTURE(Voters, "way on: a lagging voter does not elect a primary that was set back") {
+    c.daemon.kill();
+    REQUIRE(shell(dir, "sh -c 'mkdir then; cp -a a.db* then'").code == 0);
+    SUBCASE("in the same boot") {}
+    SUBCASE("in a new boot") {
+        std::filesystem::remove(dir.path("then/a.db-tanist/control"));
+        REQUIRE(shell(dir, "sed -i '/^boot/y/0123456789/1234567890/' then/*/node").code == 0);
+    }
+    REQUIRE(writes_soon(a, "confirmed"));
+    REQUIRE(eventually([&] {
+        return read_primary_synced(Layout(b.db)).lsn.value ==
+               (kCommitsWait | status(a)["log"]["end"].get<uint64_t>());
+    }));
+    a.daemon.kill();
+    REQUIRE(shell(dir, "sh -c 'rm -rf a.db-tanist/* a.db-???; cp -a then/* .'").code == 0);
+    for (Voter* node : {&a, &c}) start(*node);
+    REQUIRE_MESSAGE(all_go_on(), story());
+    CHECK(b.ask("SELECT count(*) FROM t WHERE x = 'confirmed'") == "1");
+}
+
 TEST_CASE("way on: a degraded primary beside a witness is elected again after its restart") {
     Electorate group(true);
     group.b.daemon.kill();
