@@ -128,7 +128,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         highest = std::max(highest, answer.epoch);
         // With automatic failover a node may have the primary's role and hold no epoch, for example
         // after a pause.
-        if (answer.votes ? answer.leads : answer.role == "primary") {
+        if (answer.votes ? answer.leads : answer.open) {
             plan.impossible = answer.endpoint +
                               " is a living primary; fence it there first (tanist fence), or stop "
                               "its daemon and its applications";

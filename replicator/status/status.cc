@@ -444,6 +444,9 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     const Json elections = parse_json(control.failover());
     json["failover"] = failover_json(elections, now);
     json["lease"] = Json(at(json["failover"], "lease_seconds"));
+    // A voter publishes nothing between two lists of voters, or without a list.
+    const bool is_closed = role == Role::primary && lease_gate(*control, now) != LeaseGate::open;
+    if (is_closed && json["lease"].is_null()) json["lease"] = 0.0;
     if (role == Role::fenced && !json.contains("set_back")) {
         add_problem(json, "fenced",
                     "fenced: every write is refused; `tanist unfence " + layout.named() +

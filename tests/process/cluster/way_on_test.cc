@@ -308,6 +308,14 @@ TEST_CASE_FIXTURE(Voters, "way on: a lagging voter does not elect a primary that
     CHECK(b.ask("SELECT count(*) FROM t WHERE x = 'confirmed'") == "1");
 }
 
+TEST_CASE_FIXTURE(Voters, "way on: a former primary without its list is no living primary") {
+    for (Voter* node : {&a, &b, &c}) node->daemon.kill();
+    std::filesystem::remove(Layout(a.db).members());
+    start(a);
+    CHECK(status(a)["lease"] == 0);
+    CHECK(status(a)["way_on"].is_null());
+}
+
 TEST_CASE("way on: a degraded primary beside a witness is elected again after its restart") {
     Electorate group(true);
     group.b.daemon.kill();
