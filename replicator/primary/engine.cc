@@ -15,12 +15,12 @@
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/log_options.h"
 #include "replicator/peer/local/ship_lock.h"
+#include "replicator/peer/lost_records.h"
 #include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture/clean_stop.h"
 #include "replicator/primary/capture_loop.h"
 #include "replicator/primary/engine_archive.h"
 #include "replicator/primary/local_log.h"
-#include "replicator/primary/lost_records.h"
 #include "replicator/primary/ship_loop.h"
 #include "replicator/primary/verifier.h"
 #include "replicator/process/daemonize.h"
@@ -119,8 +119,10 @@ Status Engine::State::enter(const SqliteApi& api) {
     const bool behind = compares && was_restored;
     log_was_cut = is_own && was_restored;
     if (booted && is_own && !was_restored && !node.behind && furthest.end > log->end().position &&
-        !layout.is_group() && may_lack_own_commits())
-        TANIST_TRY(take_lost_records(api, layout, furthest, *log));
+        !layout.is_group() && may_lack_own_commits()) {
+        const auto fits = [&](auto records) { return can_catch_up(api, layout.db, *log, records); };
+        TANIST_TRY(take_lost_records(layout, furthest, *log, fits));
+    }
     const Lsn end = log->end().position.lsn;
     if (behind || node.moved) {
         node.moved = false;

@@ -31,10 +31,7 @@ inline bool names_a_sync(const Body& body) {
 inline std::vector<Message> wire_samples() {
     static const Bytes chunk = counted(300);
     static const Bytes images = counted(3 * 512);
-    Envelope envelope;
-    envelope.session = 0x1122334455667788;
-    envelope.epoch = Epoch(7);
-    envelope.lsn = Lsn(104512);
+    const Envelope envelope{.session = 0x1122334455667788, .epoch = Epoch(7), .lsn = Lsn(104512)};
     Position end{Epoch(7), Lsn(104512)};
 
     Hello hello{.capabilities = 5,

@@ -1,10 +1,9 @@
-#include "replicator/primary/lost_records.h"
+#include "replicator/peer/lost_records.h"
 
 #include "replicator/base/hash.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/call.h"
 #include "replicator/peer/status_poll.h"
-#include "replicator/primary/local_log.h"
 
 namespace tanist {
 namespace {
@@ -44,11 +43,10 @@ Result<LostRecords> fetch_records(const Layout& layout, const Furthest& from, Lo
 
 }  // namespace
 
-Status take_lost_records(const SqliteApi& api, const Layout& layout, const Furthest& from,
-                         Log& log) {
+Status take_lost_records(const Layout& layout, const Furthest& from, Log& log,
+                         const CanCatchUp& can_catch_up) {
     const Result<LostRecords> lost = fetch_records(layout, from, log.end());
-    const Result<bool> fits =
-        lost ? can_catch_up(api, layout.db, log, lost->headers) : lost.error();
+    const Result<bool> fits = lost ? can_catch_up(lost->headers) : lost.error();
     if (!fits || !*fits) {
         note(
             NoteLevel::warning, "records that the log has lost are not taken from a replica",
