@@ -144,7 +144,7 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
     const bool votes = flag(authority, "votes");
     Json chosen = choose_way(answering, missing, votes, votes && flag(authority, "would_elect"));
     // A primary that does not listen cannot be asked.
-    if (chosen.is_object() && !self.said.votes && missing.empty()) {
+    if (chosen.is_object() && self.said.role == "replica" && !self.said.votes && missing.empty()) {
         chosen["why"] = "the primary is not heard; start it, or if it is lost";
     }
     return chosen;
