@@ -9,10 +9,6 @@
 
 namespace tanist {
 
-// Added to the LSN once a commit has waited for replicas. The sum exceeds every LSN, because the
-// primary then must not drop unsynced records either.
-constexpr uint64_t kCommitsWait = uint64_t{1} << 63;
-
 inline Position read_primary_synced(const Layout& layout) {
     const Result<Bytes> bytes = read_file(layout.primary_synced(), 16);
     if (!bytes || bytes->size() != 16) return {};

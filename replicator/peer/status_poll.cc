@@ -4,7 +4,6 @@
 #include <array>
 
 #include "replicator/base/text/json_text.h"
-#include "replicator/config/primary_synced.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/endpoint_probe.h"
 #include "replicator/wire/link.h"
@@ -127,8 +126,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
                  (json.contains("data") ? text(json, "data") == "whole" : !json.contains("sync"));
     into.open = into.role == "primary" && at(json, "lease") != 0;
     into.primary_end = Lsn(number(json, "primary_end"));
-    if (const auto at = parse_position(text(json, "primary_synced")))
-        into.primary_synced = {at->epoch, Lsn(at->lsn.value & ~kCommitsWait)};
+    if (const auto at = parse_position(text(json, "primary_synced"))) into.primary_synced = *at;
     into.key = text(json, "key");
     const Json& list = at(json, "member_list");
     into.list = {Epoch(number(list, "epoch")), number(list, "version")};

@@ -44,8 +44,8 @@ constexpr Nanos kMaintainEvery = 100ms;
 constexpr Nanos kSyncEvery = 1s;
 constexpr Nanos kSyncEveryUnderLoad = 5s;
 constexpr Nanos kQuietFor = 200ms;
-// While commits wait for replicas. If a power cut takes such a record, and no replica hands it back
-// at the next start, the primary needs an operator.
+// While commits wait for replicas. A primary that was set back is known by the synced records that
+// it lacks (config/primary_synced.h).
 constexpr Nanos kSyncEveryWhileWaited = 20ms;
 // If the last sync took less, the ship thread syncs by itself instead of waking another thread.
 constexpr Nanos kQuickSync = 3ms;

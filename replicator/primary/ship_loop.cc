@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "replicator/config/primary_synced.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 
@@ -226,7 +225,8 @@ LogView ShipLoop::log_view() {
             .committed = committed,
             .bytes = bytes,
             .news_waits_until = news_waits_until_,
-            .commits_wait = commits_wait()};
+            .synced = Lsn(control_->durable_lsn.load()),
+            .sends_synced = commits_wait() && control_->lease_deadline_ns.load() == 0};
 }
 
 void ShipLoop::receive_all() {
@@ -270,18 +270,18 @@ void ShipLoop::receive_all() {
     }
 }
 
-// True if the replica has a record that this node wrote and must not lose. A power cut ends the
-// epoch. It may lose the records after `owed`: unsynced ones, if no commit waited for replicas.
-bool ShipLoop::was_set_back(Peer& peer, const Welcome& welcome, Lsn owed) const {
+// True if the replica has a record that this node wrote and lost, other than by a power cut. A
+// power cut ends the epoch, and loses only records after `synced`.
+bool ShipLoop::was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const {
     if (!options_.began || !peer_auth_->may_lead(peer.server)) return false;
     if (welcome.end.epoch != options_.self.epoch)
-        return welcome.end.epoch == options_.began->epoch && owed > options_.began->lsn;
+        return welcome.end.epoch == options_.began->epoch && synced > options_.began->lsn;
     const Result<RecordHeader> own = peer.reader->header_of(welcome.end.lsn);
     return own ? own->chain != welcome.end_chain : welcome.end.lsn > log_.end().position.lsn;
 }
 
 // Unsynced records may be missing after a power cut, or in a snapshot of the machine. Nothing tells
-// the two apart.
+// the two apart, but in a snapshot they may be confirmed commits.
 void ShipLoop::notice_lost_records(const Peer& peer, const Welcome& welcome) {
     const bool lost = options_.began && welcome.end.epoch == options_.began->epoch &&
                       welcome.end.epoch != options_.self.epoch && welcome.end > *options_.began;
@@ -428,8 +428,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Send& action) {
     peer.session = action.message.envelope.session;
     if (auto* heartbeat = std::get_if<Heartbeat>(&action.message.body)) {
         heartbeat->sent_unix_ns = unix_now_ns();
-        action.message.envelope.offset =
-            control_->durable_lsn.load() | (commits_wait() ? kCommitsWait : 0);
+        action.message.envelope.offset = control_->durable_lsn.load();
     }
     if (!send_message(*link_, action.on_sync_socket ? peer.sync : peer.main, action.message))
         fail_link(peer);

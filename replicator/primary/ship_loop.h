@@ -97,7 +97,7 @@ class ShipLoop {
     void reload_members();
     void complete(MemberList& list) const;
     void ship_to(std::vector<Member> members);
-    bool was_set_back(Peer& peer, const Welcome& welcome, Lsn owed) const;
+    bool was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const;
     void notice_lost_records(const Peer& peer, const Welcome& welcome);
     void reached_by(Peer& peer, const NodeKey& node);
     void send_told();

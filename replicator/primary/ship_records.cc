@@ -41,8 +41,7 @@ void ShipLoop::ship_what_was_gathered() {
 
 bool ShipLoop::receipts_are_wanted() const { return is_wanted(control_->receipt_wanted_ns); }
 
-// Once a commit has waited, this holds for the rest of the boot.
-bool ShipLoop::commits_wait() const { return control_->gather.shipped_ns.load() != 0; }
+bool ShipLoop::commits_wait() const { return is_wanted(control_->gather.shipped_ns); }
 
 void ShipLoop::act(Peer& peer, replica_progress_action::SendRecords& action) {
     if (receipts_are_wanted() || is_wanted(control_->applied_wanted_ns))

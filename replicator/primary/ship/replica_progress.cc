@@ -15,6 +15,8 @@ constexpr uint64_t kBudgetMin = limits::kBodyBytesMax + kDataPrefixBytes;
 // If only the sync socket is lost before the replica answers, nothing else notices it.
 constexpr Nanos kSyncUnansweredAfter = std::chrono::seconds(10);
 
+constexpr Nanos kSendSyncedEvery = std::chrono::milliseconds(20);
+
 // splitmix64.
 uint64_t next_random(uint64_t& state) {
     uint64_t z = (state += 0x9e3779b97f4a7c15u);
@@ -56,8 +58,7 @@ struct ReplicaProgress::State {
     uint64_t next_offset = 0;  // the first byte of it to send
     bool sending = false;      // SendRecords is out, its Sent has not arrived
     bool log_grew = true;      // worth another SendRecords
-    Lsn end_seen, committed_told;
-    bool wait_told = false;
+    Lsn end_seen, committed_told, synced_told;
     LogPoint welcome_end;  // while checking
     Lsn sync_base, sync_end;
     uint64_t syncs = 0;  // begun in this session; also the number of the newest
@@ -206,12 +207,12 @@ void ReplicaProgress::State::beat() {
     heartbeat.log_bytes = log.bytes;
     last_beat = now;
     committed_told = log.committed;
-    wait_told = log.commits_wait;
+    synced_told = log.synced;
     send(heartbeat, false);
 }
 
 Instant ReplicaProgress::State::beat_at() const {
-    if (log.commits_wait && !wait_told) return now;
+    if (log.sends_synced && synced_told < log.end.position.lsn) return last_beat + kSendSyncedEvery;
     const bool idle = now - last_commit >= limits::kIdleAfter;
     return last_beat + (idle ? Nanos(limits::kHeartbeatIdleEvery) : Nanos(limits::kHeartbeatEvery));
 }

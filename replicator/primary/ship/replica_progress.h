@@ -34,7 +34,8 @@ struct LogView {
     uint64_t bytes = 0;  // running total of record bytes appended, for lag
     // Until this time, a new `committed` is sent only together with a record.
     Instant news_waits_until{0};
-    bool commits_wait = false;  // a heartbeat must say so before the next record
+    Lsn synced = {};            // each heartbeat tells it: see config/primary_synced.h
+    bool sends_synced = false;  // commits wait for replicas, so these must hear of each sync soon
 };
 
 namespace replica_progress_event {

@@ -121,9 +121,7 @@ struct LostEnd : Snapshots {
     }
     static void forget_syncs(TrioNode& node) {
         node.daemon.stop();
-        Position note = read_primary_synced(Layout(node.db));
-        note.lsn.value &= kCommitsWait;
-        REQUIRE(keep_primary_synced(Layout(node.db), note).ok());
+        std::filesystem::remove(Layout(node.db).primary_synced());
     }
     void write_before_the_engine() const {
         std::filesystem::remove(dir.path("then/a.db-shm"));
@@ -299,7 +297,7 @@ TEST_CASE_FIXTURE(Voters, "way on: a lagging voter does not elect a primary that
     REQUIRE(writes_soon(a, "confirmed"));
     REQUIRE(eventually([&] {
         return read_primary_synced(Layout(b.db)).lsn.value ==
-               (kCommitsWait | status(a)["log"]["end"].get<uint64_t>());
+               status(a)["log"]["end"].get<uint64_t>();
     }));
     a.daemon.kill();
     REQUIRE(shell(dir, "sh -c 'rm -rf a.db-tanist/* a.db-???; cp -a then/* .'").code == 0);
@@ -353,17 +351,33 @@ TEST_CASE("way on: a primary whose WAL has more than its replicas takes their re
     CHECK_MESSAGE(nodes.saved() == 0, nodes.a.daemon.said());
 }
 
-TEST_CASE("way on: a primary asks if it cannot take records for which commits waited") {
-    LostEnd nodes("durable:2");
-    nodes.boot_snapshot();
-    SUBCASE("in the first run of its engine") {}
-    SUBCASE("in a later run") {
-        nodes.a.daemon.kill();
-        nodes.a.start(nodes.dir);
+TEST_CASE_FIXTURE(Snapshots, "way on: a snapshot that lacks a burst of confirmed commits asks") {
+    OpenOptions options;
+    options.extension = kExtension;
+    options.parameters = "vfs=tanist&ack=durable:2";
+    {
+        Application application(a.db, options);
+        // The first commit of a connection syncs the log anyway.
+        REQUIRE(application.run("INSERT INTO t VALUES(1)") == "ok");
+        a.pause();
+        take_snapshot();
+        a.go_on();
+        for (int i = 1; i < 300; ++i) REQUIRE(application.run("INSERT INTO t VALUES(1)") == "ok");
+        a.daemon.kill();
+        application.kill();
     }
-    nodes.start_replicas();
-    nodes.must(advice(nodes, nodes.a.db, "promote") + " --yes");
-    CHECK(nodes.all_have("4"));
+    boot_snapshot();
+    REQUIRE_FALSE(a.writes());
+    must(advice(*this, a.db, "promote") + " --yes");
+    CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "300"; }));
+}
+
+TEST_CASE_FIXTURE(Snapshot, "way on: a snapshot asks also in a later run of its engine") {
+    for (TrioNode* node : {&b, &c}) node->daemon.kill();
+    boot_snapshot();
+    a.daemon.kill();
+    for (TrioNode* node : {&a, &b, &c}) node->start(dir);
+    CHECK_FALSE(advice(*this, a.db, "promote").empty());
 }
 
 TEST_CASE("way on: a database that took another commit after the boot takes no records") {
@@ -408,8 +422,8 @@ TEST_CASE_FIXTURE(Snapshot,
     CHECK(json("diverged list a.db")["diverged"].size() == 1);
 }
 
-TEST_CASE("way on: a primary goes on without unsynced records for which no commit waited") {
-    LostEnd nodes("async");
+TEST_CASE("way on: a primary goes on without unsynced records that it cannot take") {
+    LostEnd nodes("durable:2");
     nodes.boot_snapshot();
     nodes.start_replicas();
     CHECK(nodes.all_have("1"));

@@ -313,10 +313,12 @@ TEST_CASE_FIXTURE(ReplicaProgressFixture,
     CHECK(std::get<Heartbeat>(action<act::Send>()->message.body).committed == Lsn(11));
 }
 
-TEST_CASE_FIXTURE(ReplicaProgressFixture, "follower: it hears at once that commits wait") {
+TEST_CASE_FIXTURE(ReplicaProgressFixture, "follower: while commits wait, it hears of a sync soon") {
+    log.sends_synced = true;
     stream();
-    log.commits_wait = true;
-    wait(Nanos(0));
+    log.synced = Lsn(10);
+    REQUIRE(progress.deadline() == now + std::chrono::milliseconds(20));
+    wait(std::chrono::milliseconds(20));
     CHECK(action<act::Send>() != nullptr);
     CHECK(progress.deadline() == now + limits::kHeartbeatEvery);
 }
