@@ -301,11 +301,17 @@ void FailoverHost::publish(Instant now) {
     shape_ = shape;
     published_ = now;
     if (gate_.state != failover::GateState::open) show_gate(now);
-    control_.set_failover(failover_status({start_.list, link_, seen, self(), gate_,
-                                           log_.value_or(failover::LogState{}), start_.endpoint,
-                                           now - led_ > start_.list.config.timing.lease,
-                                           following(now), start_.settings.failover.authority,
-                                           authority_ ? authority_->report() : AuthorityReport{}}));
+    std::vector<NodeKey> held;
+    for (const failover::Member& voter : start_.list.config.members) {
+        const Member* address = start_.list.find(voter.node);
+        if (address != nullptr && control_.peer_at(address->endpoint).value_or(PeerReport{}).held)
+            held.push_back(voter.node);
+    }
+    control_.set_failover(failover_status(
+        {start_.list, link_, seen, self(), gate_, log_.value_or(failover::LogState{}),
+         start_.endpoint, now - led_ > start_.list.config.timing.lease, following(now),
+         start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
+         std::move(held)}));
 }
 
 }  // namespace tanist

@@ -70,12 +70,15 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
             missing += (missing.empty() ? "" : ", ") + address.name + " at " + address.endpoint;
         } else if (!member.witness) {
             ++data;
-            electable = electable || !member.nofailover;
+            electable = electable ||
+                        (!member.nofailover && std::ranges::count(facts.held, member.node) == 0);
         }
     }
     if (failover::is_majority(config, facts.following) && electable && data >= data_needed(facts))
         return "";
     if (!missing.empty()) return "it needs " + missing + "; start it, or correct its address";
+    if (!electable && !facts.held.empty())
+        return "every replica that may lead is held; run `tanist hold --release` on one";
     if (facts.view.policy.k < config.sync_k) return "commits are degraded";
     return "too few replicas would be left to confirm commits; add one";
 }

@@ -22,6 +22,7 @@ struct FailoverFacts {
     std::vector<NodeKey> following;  // leader: the voters that renew its lease and take its records
     std::string authority;           // this node's setting
     AuthorityReport authority_report;
+    std::vector<NodeKey> held = {};  // leader: the voters that an operator holds
 };
 
 std::string failover_status(const FailoverFacts& facts);

@@ -255,6 +255,7 @@ void ShipLoop::receive_all() {
                 continue;
             }
             notice_lost_records(peer, *welcome);
+            peer.is_held = (welcome->capabilities & kIsHeld) != 0;
             peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
             reached_by(peer, welcome->node);
             member_list_sender_->welcomed(*link_, member);

@@ -76,6 +76,7 @@ class ShipLoop {
         std::unique_ptr<LogReader> reader;
         RecordDeltas deltas;  // of the session on `main`
         bool takes_deltas = false;
+        bool is_held = false;
         LinkId main = 0;
         LinkId sync = 0;
         SyncJob job = 0;

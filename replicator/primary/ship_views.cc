@@ -35,7 +35,8 @@ void ShipLoop::publish_views() {
                               .lag_ns = static_cast<uint64_t>(lag.age.count()),
                               .heard_ns = view.heard.ns,
                               .endpoint = peers_[i]->member.endpoint,
-                              .reason = view.reason});
+                              .reason = view.reason,
+                              .held = peers_[i]->is_held});
     }
     control_->late_peers.store(late, std::memory_order_relaxed);
     publish_risk(now);

@@ -93,6 +93,7 @@ Status Replica::State::run() {
                         .durable = end.position.lsn,
                         .applied = shared.layout.is_group() ? Lsn(0) : apply.applied().position.lsn,
                         .late = shared.applies_late(),
+                        .held = shared.held.load(),
                         .is_group = shared.layout.is_group()};
     if (!sync_reason.empty()) start.state = ReplicaState::needs_sync;
     if (!apply.has_database()) start.state = ReplicaState::empty;
@@ -128,10 +129,9 @@ Replica::~Replica() { stop(); }
 Result<Lsn> Replica::hold(bool held) {
     ReplicaShared& shared = state_->shared;
     TANIST_TRY(keep_held(shared.layout, held));
-    const bool was_late = shared.applies_late();
-    shared.held.store(held);
+    const bool was_held = shared.held.exchange(held);
     shared.control->held.store(held ? 1 : 0);
-    if (shared.applies_late() != was_late) shared.to_net.put(receiver_event::Late{!was_late});
+    if (held != was_held) shared.to_net.put(receiver_event::Late{shared.applies_late(), held});
     shared.to_apply.put(apply_command::Apply{});
     for (const Instant give_up = boot_now() + kHoldPatience; shared.holding.load() != held;) {
         if (boot_now() >= give_up) {

@@ -413,6 +413,7 @@ void Control::set_peer(size_t index, const PeerReport& report) {
     put(entry.sync_total_bytes, report.sync_total_bytes);
     put_text(entry.endpoint, report.endpoint);
     put_text(entry.reason, report.reason);
+    put(block_->peer_is_held[index], uint8_t{report.held});
 }
 
 PeerReport Control::peer(size_t index) const {
@@ -430,6 +431,7 @@ PeerReport Control::peer(size_t index) const {
         report.sync_total_bytes = get(entry.sync_total_bytes);
         report.endpoint = get_text(entry.endpoint);
         report.reason = get_text(entry.reason);
+        report.held = get(block_->peer_is_held[index]) != 0;
     });
     return whole ? report : PeerReport{};
 }

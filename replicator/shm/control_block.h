@@ -360,6 +360,7 @@ struct ControlBlock {
     ControlReplicaFile replica_file;
     // Engine: above 0 while it writes the WAL back. A last close then waits for the disk.
     std::atomic<uint32_t> writes_back;
+    std::atomic<uint8_t> peer_is_held[limits::kMembersMax];  // guarded like the entries of `peer`
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);
@@ -432,6 +433,7 @@ struct PeerReport {
     uint64_t sync_total_bytes = 0;
     std::string endpoint;
     std::string reason;
+    bool held = false;  // by an operator
 };
 
 // The mapping of a control block. Every connection and every engine has its own, and nothing is

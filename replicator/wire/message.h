@@ -114,6 +114,7 @@ struct Hello {
 // lag.
 constexpr uint32_t kAppliesLate = 1;
 constexpr uint32_t kTakesDeltas = 2;  // the replica knows kDataDeltas
+constexpr uint32_t kIsHeld = 4;       // an operator holds it, so it is not elected
 
 enum class ReplicaState : uint16_t { empty = 1, following = 2, needs_sync = 3 };
 

@@ -180,7 +180,8 @@ void Receiver::State::welcome() {
     welcome.node = self.node;
     welcome.name = self.name;
     welcome.state = state;
-    welcome.capabilities = kTakesDeltas | (self.late ? kAppliesLate : 0);
+    welcome.capabilities =
+        kTakesDeltas | (self.late ? kAppliesLate : 0) | (self.held ? kIsHeld : 0);
     welcome.end = received.position;
     welcome.end_chain = received.chain;
     welcome.durable = durable;

@@ -33,6 +33,7 @@ struct ReceiverStart {
     Lsn durable;
     Lsn applied;
     bool late = false;  // applies late on purpose
+    bool held = false;
     bool is_group = false;
 };
 
@@ -118,6 +119,7 @@ struct Compared {
 // The replica has begun or ceased to apply late on purpose. A new session tells the primary.
 struct Late {
     bool late;
+    bool held = false;
 };
 struct ShuttingDown {};
 }  // namespace receiver_event

@@ -139,6 +139,7 @@ struct Receiver::State {
     void on(const receiver_event::Compared& event);
     void on(const receiver_event::Late& event) {
         self.late = event.late;
+        self.held = event.held;
         if (session) break_session(RefuseCode::unknown_session, "it was told when to apply");
     }
     void on(const receiver_event::ShuttingDown&) {

@@ -83,3 +83,10 @@ TEST_CASE("readiness: nobody knows the lag of a node that is not heard") {
     CHECK(seen()["heard_seconds_ago"].is_null());
     CHECK(seen()["lag"].is_null());
 }
+
+TEST_CASE_FIXTURE(Electorate, "readiness: replicas that are all held are a problem") {
+    for (const char* db : {"b.db", "c.db"}) must(std::string("hold ") + db);
+    CHECK(has_problem(*this, a, "tanist hold --release"));
+    must("hold c.db --release");
+    CHECK(eventually([&] { return status(a)["problem"] == ""; }));
+}
