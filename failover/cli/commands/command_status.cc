@@ -1,9 +1,11 @@
 #include <cstdio>
 #include <thread>
 
+#include <algorithm>
 #include "failover/cli/node_command.h"
 #include "failover/cli/status_screen.h"
 #include "failover/cli/way_on.h"
+
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/status/status.h"
@@ -74,10 +76,15 @@ std::string say_node(const Json& node) {
     return text(node, "name") + " at " + text(node, "endpoint");
 }
 
-std::string render_members(const Json& status) {
+// Leaves out the members that `voters` names.
+std::string render_members(const Json& status, const Json& voters = {}) {
     const Json& members = at(status, "members");
     std::string out;
     for (const Json& member : members.size() > 1 ? members : Json()) {
+        const auto is_it = [&](const Json& voter) {
+            return text(voter, "name") == text(member, "name");
+        };
+        if (std::any_of(voters.begin(), voters.end(), is_it)) continue;
         out += "  member     " +
                (text(member, "endpoint").empty() ? text(member, "name") : say_node(member)) +
                (text(member, "state") == "primary" ? " (primary)\n" : "\n");
@@ -131,7 +138,8 @@ std::string render_failover(const Json& status) {
     }
     // At other times the problem says the same.
     const bool unsaid = text(failover, "phase") == "starting" || flag(failover, "leaderless");
-    return out + "\n" + row("  note       ", unsaid ? text(failover, "note") : "");
+    return out + "\n" + render_members(status, at(failover, "voters")) +
+           row("  note       ", unsaid ? text(failover, "note") : "");
 }
 
 // The rule for commits, unless a connection chose otherwise. "": no engine has published it.
