@@ -28,6 +28,12 @@ ShipLoop::ShipLoop(const SqliteApi& api, ShipLoopOptions options, Log& log, Cont
 ShipLoop::~ShipLoop() { stop(Nanos(0)); }
 
 Status ShipLoop::start() {
+    // The last engine of this boot has left what no replica had. max_lag must go on counting it.
+    if (const Instant since{control_->unsafe_since_ns.load()}; since.ns != 0) {
+        earlier_bytes_ = control_->unsafe_bytes.load();
+        history_.note(Lsn(0), 0, since);
+        history_.note(log_.end().position.lsn, earlier_bytes_, since);
+    }
     if (options_.host != nullptr) {
         link_ = &options_.host->link();
         peer_auth_ = &options_.host->peer_auth();
@@ -217,7 +223,8 @@ void ShipLoop::maintain_keys() {
 LogView ShipLoop::log_view() {
     const Lsn committed{control_->committed_lsn.load(std::memory_order_acquire)};
     const LogStat stat = log_.stat();
-    const uint64_t bytes = capture_.view().log_bytes.load(std::memory_order_relaxed);
+    const uint64_t bytes =
+        earlier_bytes_ + capture_.view().log_bytes.load(std::memory_order_relaxed);
     history_.note(stat.end.position.lsn, bytes, boot_now());
     return {.base = stat.base,
             .first = stat.first,

@@ -165,6 +165,7 @@ class ShipLoop {
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions
     Rearm rearm_;
     Gathering gathering_;
+    uint64_t earlier_bytes_ = 0;  // of the log, from before this engine; see start()
     LagHistory history_;          // of the log
     uint32_t degraded_told_ = 0;  // ControlBlock::degraded as it was last noted
     std::atomic<bool> stopping_{false};

@@ -50,6 +50,20 @@ TEST_CASE("lag: data at risk is what was committed since the replica went away")
     CHECK(at_risk(app)["seconds"] > 0.97 * age);
 }
 
+TEST_CASE("lag: a new engine goes on counting what its replica lacks") {
+    SyncCluster cluster;
+    App app(cluster.uri());
+    REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
+    lose_replica(cluster, app);
+    REQUIRE(app.run("INSERT INTO t VALUES(randomblob(1000000))") == SQLITE_OK);
+    REQUIRE(eventually([&] { return at_risk(app)["bytes"] > 1e6 && at_risk(app)["seconds"] > 1; }));
+    cluster.kill_engine();
+    insert(app, 1);
+    REQUIRE(eventually(
+        [&] { return cluster.control()->engine_state == uint32_t(EngineState::running); }));
+    CHECK(eventually([&] { return at_risk(app)["bytes"] > 1.004e6; }));
+}
+
 TEST_CASE("lag: max_lag refuses at its bound and not before") {
     SyncCluster cluster;
     App app(cluster.uri("&max_lag=4MB"));
