@@ -22,13 +22,18 @@ std::optional<OutsideWrites::Seen> OutsideWrites::see(SqliteHandle& database) {
                 info->backfilled, info->backfill_attempted};
 }
 
-// If the WAL that was left is gone, a reader's last close has written it into the file.
+// If the WAL that was left is gone, a reader's last close has written it into the file. A new
+// wal-index counts checkpoints from zero.
 bool OutsideWrites::found_at_start(SqliteHandle& database, Lsn at) {
     ControlReplicaFile& kept = control_->replica_file;
     const int64_t modified_ns = kept.modified_ns.exchange(0);
     const std::optional<Seen> now = see(database);
     if (modified_ns == 0 || kept.lsn != at.value || !now) return false;
-    return now->file.modified_ns != modified_ns && (kept.salts == 0 || kept.salts == now->salts);
+    const bool may_have_checkpointed = now->backfilled == now->frames ||
+                                       now->backfilled > kept.backfilled ||
+                                       others_checkpoint(database);
+    return now->file.modified_ns != modified_ns &&
+           (kept.salts == 0 || (kept.salts == now->salts && !may_have_checkpointed));
 }
 
 void OutsideWrites::follow(const SharedLock& file) {
@@ -53,6 +58,7 @@ void OutsideWrites::end_turn(SqliteHandle& database, bool may_have_written, std:
     if (!now || !at) return;
     ControlReplicaFile& kept = control_->replica_file;
     kept.lsn.store(at->value);
+    kept.backfilled.store(now->backfilled);
     kept.salts.store(now->frames == 0 ? 0 : now->salts);
     kept.modified_ns.store(seen_->file.modified_ns);
 }

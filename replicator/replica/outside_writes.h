@@ -2,8 +2,8 @@
 //
 // SQLite writes that file only in a checkpoint, which the wal-index shows. So a file that changes
 // without a checkpoint was written from outside. Unlike a comparison with the log
-// (sync/own_database.h), this does not depend on which pages differ. A wrong suspicion costs only a
-// delta sync.
+// (sync/own_database.h), this does not depend on which pages differ. A wrong suspicion costs a
+// delta sync, and until then the replica cannot be promoted.
 //
 // The apply thread works in turns. Between two turns the control block has the file's time, so the
 // next daemon of this boot can check it, too. One thread at a time.

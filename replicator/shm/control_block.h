@@ -171,6 +171,7 @@ struct ControlReplicaFile {
     std::atomic<int64_t> modified_ns;  // 0: unknown; set last
     std::atomic<uint64_t> salts;       // of the WAL; 0: it is empty
     std::atomic<uint64_t> lsn;
+    std::atomic<uint64_t> backfilled;
 };
 
 // A LateFiles, under a sequence word.

@@ -454,3 +454,16 @@ TEST_CASE("replica file: another program's checkpoints cause no sync") {
     REQUIRE(pair.replica_daemon.stop() == 0);
     CHECK_FALSE(pair.told("makes the replica anew"));
 }
+
+TEST_CASE("replica file: a reader's checkpoint causes no sync while the daemon is down") {
+    WithBackup pair;
+    const std::string endpoint = pair.replica_daemon.endpoint();
+    StockSqlite reader(pair.replica);
+    reader.must("BEGIN; SELECT count(*) FROM t");
+    pair.touch_one_row();
+    REQUIRE(eventually([&] { return pair.ask_replica("SELECT x FROM t WHERE id = 7") == "new"; }));
+    REQUIRE(pair.replica_daemon.stop() == 0);
+    reader.must("COMMIT; PRAGMA wal_checkpoint");
+    pair.start_replica(endpoint);
+    CHECK_FALSE(pair.told("makes the replica anew"));
+}
