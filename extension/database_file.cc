@@ -182,7 +182,7 @@ void record_given_name(const char* name) { std::snprintf(last_given_name, PATH_M
 
 void log_line(DatabaseFile& file, const std::string& sentence) {
     sqlite3_log(SQLITE_NOTICE, "tanist: %s", sentence.c_str());
-    if (std::exchange(file.told, sentence) == sentence) return;
+    if (std::exchange(file.last_logged, sentence) == sentence) return;
     const ActingAsOwner owner(file.layout.db);
     write_engine_log(file.layout, kSaidByApplication + sentence);
 }

@@ -72,8 +72,8 @@ struct DatabaseFile {
     // argument. Null: not known.
     void** busy_handler = nullptr;
     std::string last_error;
-    std::string told;     // last sentence written to the engine's log
-    std::string refusal;  // not "": the reason why the open is refused
+    std::string last_logged;  // last sentence written to the engine's log
+    std::string refusal;      // not "": the reason why the open is refused
 
     // The role that the gate obeys: from the control block if it has one, else from the node file.
     Role role() const;

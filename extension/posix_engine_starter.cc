@@ -252,9 +252,9 @@ Status StartingDaemon::start(const Layout& layout, const std::string& own_archiv
 bool StartingDaemon::wait() {
     if (output_ < 0) return true;
     pollfd closed{.fd = output_, .events = POLLIN, .revents = 0};
-    const bool told = ::poll(&closed, 1, kBeginsWithinMillis) > 0;
+    const bool has_closed = ::poll(&closed, 1, kBeginsWithinMillis) > 0;
     ::close(std::exchange(output_, -1));
-    return told;
+    return has_closed;
 }
 
 Status start_engine(const Layout& layout, ShipHost ship, const std::string& own_archive) {

@@ -23,7 +23,7 @@ namespace {
 const sqlite3_api_routines* host_api = nullptr;
 sqlite3_mutex* (*allocate_mutex)(int) = nullptr;
 int (*end_mutexes)() = nullptr;
-std::atomic<bool> looked = false;  // since SQLite was last started
+std::atomic<bool> has_started = false;  // since SQLite was last started
 
 int take_api(sqlite3*, char**, const sqlite3_api_routines* api) noexcept {
     host_api = api;
@@ -35,7 +35,7 @@ int take_api(sqlite3*, char**, const sqlite3_api_routines* api) noexcept {
 // start_in_process() first runs the initialisation to its end; the outer sqlite3_initialize then
 // finds it done.
 sqlite3_mutex* allocate_mutex_and_start(int id) noexcept {
-    if (id == SQLITE_MUTEX_STATIC_MASTER && !looked.exchange(true)) {
+    if (id == SQLITE_MUTEX_STATIC_MASTER && !has_started.exchange(true)) {
         try {
             start_in_process(host_api);
         } catch (...) {  // the program goes on without replication
@@ -45,7 +45,7 @@ sqlite3_mutex* allocate_mutex_and_start(int id) noexcept {
 }
 
 int end_mutexes_and_forget() noexcept {
-    looked = false;
+    has_started = false;
     return end_mutexes();
 }
 

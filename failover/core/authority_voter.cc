@@ -224,7 +224,7 @@ void AuthorityVoter::on_answer(const AuthorityAnswer& answer) {
     on_read(answer.read);
     if (request.promise_ask) {
         replies_.push_back(
-            PromiseTold{request.promise_ask->nonce, newest_.promised, newest_.policy, is_lost()});
+            PromiseAnswer{request.promise_ask->nonce, newest_.promised, newest_.policy, is_lost()});
     }
 }
 

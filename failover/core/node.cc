@@ -253,12 +253,12 @@ void Node::receive(const NodeKey& from, const Message& message) {
         [&](const PolicyStored& m) { leader_.on_policy_stored(from, m); },
         [&](const Release& m) { on_release(from, m.cert); },
         [&](const PromiseAsk& m) { voter_.on_promise_ask(from, m); },
-        [&](const PromiseTold& m) { voter_.on_promise_told(from, m); },
+        [&](const PromiseAnswer& m) { voter_.on_promise_answer(from, m); },
         [&](const EndAsk& m) {
             if (leader_.active() && m.epoch == leader_.epoch())
-                send(from, EndTold{m.epoch, m.nonce, log_.end.position.lsn});
+                send(from, EndAnswer{m.epoch, m.nonce, log_.end.position.lsn});
         },
-        [&](const EndTold& m) { voter_.on_end_told(from, m); }};
+        [&](const EndAnswer& m) { voter_.on_end_answer(from, m); }};
     const auto take_plausible = [&](const auto& m) {
         if constexpr (requires { m.promised; }) {
             if (!voter_.is_plausible(m.promised)) return;

@@ -55,8 +55,8 @@ class Voter : NodePart {
     void on_policy_store(const NodeKey& from, const PolicyStore& store);
     void on_release(const ReleaseCert& cert);
     void on_promise_ask(const NodeKey& from, const PromiseAsk& ask);
-    void on_promise_told(const NodeKey& from, const PromiseTold& told);
-    void on_end_told(const NodeKey& from, const EndTold& told);
+    void on_promise_answer(const NodeKey& from, const PromiseAnswer& reply);
+    void on_end_answer(const NodeKey& from, const EndAnswer& reply);
     void on_greeted(Epoch epoch, const NodeKey& leader);  // see event::Greeted
     void on_persisted(uint64_t serial) { durable_serial_ = std::max(durable_serial_, serial); }
     // Gives a new leader time for its first renewal. No other node gets a pre-vote meanwhile.
@@ -162,8 +162,8 @@ class Voter : NodePart {
     Instant released_at_{0};
     Instant heard_leader_{0};
     Position leader_end_;
-    Position told_end_;             // suspect: end of the leader's log, told after this start
-    std::map<NodeKey, bool> told_;  // lost hard state: who answered; true: it lost its own, too
+    Position wanted_end_;              // suspect: end of the leader's log, told after this start
+    std::map<NodeKey, bool> answers_;  // lost hard state: who answered; true: it lost its own, too
     uint64_t ask_nonce_ = 0;
     Instant ask_again_{0};
 };

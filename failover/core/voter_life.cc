@@ -88,7 +88,7 @@ void Voter::on_tick() {
 
 void Voter::on_promise_ask(const NodeKey& from, const PromiseAsk& ask) {
     reply(std::max(promised_serial_, policy_serial_), from,
-          PromiseTold{ask.nonce, hard_state_.promised, hard_state_.policy, hard_state_.lost});
+          PromiseAnswer{ask.nonce, hard_state_.promised, hard_state_.policy, hard_state_.lost});
 }
 
 // A candidate promises an epoch itself before it asks for votes. So the promises of all other
@@ -98,28 +98,28 @@ void Voter::on_promise_ask(const NodeKey& from, const PromiseAsk& ask) {
 // Then every existing token has a grant of a voter that answered, and earlier vote requests of the
 // missing ones can no longer lead to a token. For that the answers must be newer than the last
 // loss, so each newly reported loss restarts the questions.
-void Voter::on_promise_told(const NodeKey& from, const PromiseTold& told) {
-    if (!hard_state_.lost || told.nonce != ask_nonce_) return;
-    if (told_.contains(from) && told_[from] == told.lost) return;
-    told_[from] = told.lost;
-    if (told.lost) {
+void Voter::on_promise_answer(const NodeKey& from, const PromiseAnswer& reply) {
+    if (!hard_state_.lost || reply.nonce != ask_nonce_) return;
+    if (answers_.contains(from) && answers_[from] == reply.lost) return;
+    answers_[from] = reply.lost;
+    if (reply.lost) {
         ++ask_nonce_;
-        std::erase_if(told_, [](const auto& answer) { return !answer.second; });
+        std::erase_if(answers_, [](const auto& answer) { return !answer.second; });
         ask_again_ = now_;
         return;
     }
-    hard_state_.promised = std::max(hard_state_.promised, told.promised);
-    if (told.policy.id > hard_state_.policy.id) hard_state_.policy = told.policy;
+    hard_state_.promised = std::max(hard_state_.promised, reply.promised);
+    if (reply.policy.id > hard_state_.policy.id) hard_state_.policy = reply.policy;
     if (has_learned()) replace_lost_hard_state("what the other voters told");
 }
 
 bool Voter::has_learned() const {
     std::vector<NodeKey> missing = {self()};
-    for (const auto& [voter, lost] : told_) {
+    for (const auto& [voter, lost] : answers_) {
         if (lost) missing.push_back(voter);
     }
-    const bool all_told = told_.size() + config_.votes(self()) == config_.members.size();
-    return all_told && (missing.size() == 1 || !is_majority(config_, missing));
+    const bool all_answered = answers_.size() + config_.votes(self()) == config_.members.size();
+    return all_answered && (missing.size() == 1 || !is_majority(config_, missing));
 }
 
 void Voter::replace_lost_hard_state(const char* by) {
@@ -165,22 +165,23 @@ void Voter::ask_for_end() {
 // The leader's own log is the history of its epoch.
 void Voter::on_own_barrier(Position barrier) {
     if (!token_ || token_->leader() != self()) return;
-    told_end_ = {token_->epoch(), barrier.lsn};
+    wanted_end_ = {token_->epoch(), barrier.lsn};
     clear_suspect();
 }
 
-void Voter::on_end_told(const NodeKey& from, const EndTold& told) {
-    if (told.nonce != ask_nonce_ || !token_ || token_->leader() != from) return;
-    if (told.epoch != token_->epoch()) return;
-    told_end_ = {told.epoch, told.end};
+void Voter::on_end_answer(const NodeKey& from, const EndAnswer& reply) {
+    if (reply.nonce != ask_nonce_ || !token_ || token_->leader() != from) return;
+    if (reply.epoch != token_->epoch()) return;
+    wanted_end_ = {reply.epoch, reply.end};
     clear_suspect();
 }
 
 // This log ends in the leader's epoch, so it is a prefix of the leader's log. It is synced as far
 // as the leader's log went after this voter's start, so it again has all records lost in a reboot.
 void Voter::clear_suspect() {
-    const bool whole = told_end_.epoch == hard_state_.promised && told_end_.epoch > Epoch(0) &&
-                       log_.end.position.epoch == told_end_.epoch && log_.durable >= told_end_.lsn;
+    const bool whole = wanted_end_.epoch == hard_state_.promised && wanted_end_.epoch > Epoch(0) &&
+                       log_.end.position.epoch == wanted_end_.epoch &&
+                       log_.durable >= wanted_end_.lsn;
     const bool nothing_to_lose = is_witness();
     if (!hard_state_.suspect || hard_state_.lost || !(whole || nothing_to_lose)) return;
     hard_state_.suspect = false;

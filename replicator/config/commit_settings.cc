@@ -34,10 +34,10 @@ Status apply_rule(const std::string& path, Names names, Settings& settings) {
 }
 
 Status keep_differences(const std::string& path, Names names, const Settings& file,
-                        const Settings& told, const std::string& last_line) {
+                        const Settings& given, const std::string& last_line) {
     std::string text;
     for (const char* name : names) {
-        const std::string value = setting_text(told, name);
+        const std::string value = setting_text(given, name);
         if (value == setting_text(file, name)) continue;
         text += std::string(name) + " = " + toml_quote(value) + "\n";
     }

@@ -115,7 +115,7 @@ void FailoverHost::run() {
 // Voters that a forced promotion left out may return together, as a majority of their old list.
 // They must not elect a second primary while they can reach the first.
 void FailoverHost::decide_whether_to_stand(Instant now) {
-    const bool asks = now < asks_until_ && !link_.all_told_their_lists();
+    const bool asks = now < asks_until_ && !link_.all_sent_their_lists();
     const bool stands = !asks && !link_.is_outranked(Instant{now.ns - kListCountsFor.count()});
     if (std::exchange(stands_, stands) != stands) step(failover::event::MayStand{stands});
 }

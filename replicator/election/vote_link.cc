@@ -109,9 +109,9 @@ bool VoteLink::may_lead(const Peer& peer) const {
     return !peer.witness && peer_auth_.may_lead(peer.address.key);
 }
 
-bool VoteLink::all_told_their_lists() const {
+bool VoteLink::all_sent_their_lists() const {
     return std::all_of(peers_.begin(), peers_.end(), [this](const auto& entry) {
-        return entry.second.told || !may_lead(entry.second);
+        return entry.second.sent_list || !may_lead(entry.second);
     });
 }
 
@@ -164,7 +164,7 @@ void VoteLink::receive_all(Instant now) {
         for (auto& [node, peer] : peers_) {
             if (peer.link != incoming->from || have.node != node) continue;
             peer.has = {have.epoch, have.version};
-            peer.told = true;
+            peer.sent_list = true;
             heard(node, now);
         }
     }

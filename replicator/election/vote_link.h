@@ -32,7 +32,7 @@ class VoteLink {
     // When this voter was last heard; zero: never.
     Instant heard_at(const NodeKey& voter) const;
     // Whether every voter that may lead has told which list it has.
-    bool all_told_their_lists() const;
+    bool all_sent_their_lists() const;
     // Whether such a voter, heard since `since`, has a list from a later forced promotion.
     bool is_outranked(Instant since) const;
     void wait(const std::vector<int>& wake, Nanos timeout) { link_->wait(wake, timeout); }
@@ -53,8 +53,8 @@ class VoteLink {
         bool used = false;  // something was sent or queued on `link`
         NodeKey speaks_as;  // the key of the voter's last message; its endpoint uses the same
         failover::ConfigId has;
-        bool told = false;  // `has` is its answer
-        Instant handed{0};  // when the list was last sent or asked for
+        bool sent_list = false;  // `has` is its answer
+        Instant handed{0};       // when the list was last sent or asked for
     };
     bool may_lead(const Peer& peer) const;
     void reopen(Peer& peer, Instant now);

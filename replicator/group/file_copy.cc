@@ -171,13 +171,13 @@ Status FileCopy::check_unknown_file() const {
 // Returns whether the file has the mark. It gets the mark only after it was saved, so that a crash
 // in between does not end the doubt.
 Result<bool> FileCopy::refresh(FileView& view) {
-    Status looked = view.refresh();
-    if (looked && is_write_protected(path_)) {
+    Status viewed = view.refresh();
+    if (viewed && is_write_protected(path_)) {
         let_owner_write(path_);
-        looked = view.refresh();
+        viewed = view.refresh();
     }
-    if (!looked) looked = view.hold();
-    const Result<bool> marked = looked ? view.is_marked() : looked.error();
+    if (!viewed) viewed = view.hold();
+    const Result<bool> marked = viewed ? view.is_marked() : viewed.error();
     if (!marked || *marked) return marked;
     doubted_ = true;
     TANIST_TRY(view.hold());
@@ -186,14 +186,14 @@ Result<bool> FileCopy::refresh(FileView& view) {
 
 Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t bytes_max) {
     FileView view(api_, path_);
-    const Result<bool> looked = refresh(view);
-    if (!looked || view.page_bytes() != packed.page_bytes) {
-        const bool is_absent = !looked && looked.error().code == Errc::not_found;
-        if (!looked && !is_absent && !is_no_database(looked.error())) return looked.error();
+    const Result<bool> viewed = refresh(view);
+    if (!viewed || view.page_bytes() != packed.page_bytes) {
+        const bool is_absent = !viewed && viewed.error().code == Errc::not_found;
+        if (!viewed && !is_absent && !is_no_database(viewed.error())) return viewed.error();
         if (packed.pages > bytes_max / packed.page_bytes) return false;
         view.close();
         const bool was_ours =
-            !doubted_ && (looked || (known_.tag != 0 && looked.error().code == Errc::corrupt));
+            !doubted_ && (viewed || (known_.tag != 0 && viewed.error().code == Errc::corrupt));
         if (!is_absent)
             TANIST_TRY(set_aside(was_ours ? layout_.removed() : layout_.diverged_files()));
         TANIST_TRY(create(pack, packed));
@@ -214,7 +214,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     }
     known_.life = packed.life;
     FilePlace place = view.place();
-    if (!*looked) TANIST_TRY(view.set_mark(true, place));
+    if (!*viewed) TANIST_TRY(view.set_mark(true, place));
     if (is_equal) {
         known_ = {packed.tag, place, true, packed.life};
         return true;

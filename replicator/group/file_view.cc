@@ -146,12 +146,12 @@ Status FileView::refresh() {
 }
 
 Status FileView::refresh_steadily() {
-    Status looked = refresh();
+    Status viewed = refresh();
     if (is_left_over_) {
         TANIST_TRY(keep());
-        looked = refresh();
+        viewed = refresh();
     }
-    if (!is_open_ || (!looked && looked.error().code != Errc::busy)) return looked;
+    if (!is_open_ || (!viewed && viewed.error().code != Errc::busy)) return viewed;
     TANIST_TRY(pin());
     return refresh();
 }

@@ -111,8 +111,8 @@ struct Move {
 
 Status Move::copy_newest(const std::function<Status(PageList)>& write) {
     for (int tries = 1;; ++tries, pause_for(1ms)) {
-        const Status looked = view.refresh_steadily();
-        auto pages = looked ? view.changed_since(copied) : looked.error();
+        const Status viewed = view.refresh_steadily();
+        auto pages = viewed ? view.changed_since(copied) : viewed.error();
         if (pages && !*pages) add_range(pages->emplace(), 0, view.pages());
         const Status done = pages ? write(std::move(**pages)) : pages.error();
         if (done && view.is_moved()) return invalid(from.path + " was moved already; remove it");

@@ -31,9 +31,9 @@ Instant next_poll(Instant since) {
 Status Packer::advance(const std::string& name, Work& work) {
     if (behind_.contains(name)) TANIST_TRY(catch_up(name));
     if (!work.job) {
-        const Status looked = refresh(name, work);
-        if (!looked && looked.error().code == Errc::not_found) return forget(name, work);
-        TANIST_TRY(looked);
+        const Status viewed = refresh(name, work);
+        if (!viewed && viewed.error().code == Errc::not_found) return forget(name, work);
+        TANIST_TRY(viewed);
         TANIST_TRY(begin_job(name, work));
         if (!work.job || work.job->is_long()) return ok_status();
     }
@@ -235,13 +235,13 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
     const std::string path = layout_.path_of(name);
     if (known.marked == marked && is_at_rest(path, known.place)) return ok_status();
     if (!refuse_own_node(path) || is_write_protected(path)) return ok_status();
-    Status looked = view.refresh();
-    if (!looked && (marked || known.marked)) looked = view.hold();
-    if (!looked) {
-        const Errc code = looked.error().code;
+    Status viewed = view.refresh();
+    if (!viewed && (marked || known.marked)) viewed = view.hold();
+    if (!viewed) {
+        const Errc code = viewed.error().code;
         const bool is_database =
             code != Errc::not_found && code != Errc::invalid && code != Errc::corrupt;
-        return is_database ? looked : ok_status();
+        return is_database ? viewed : ok_status();
     }
     const bool is_marked = TANIST_TRY(view.is_marked());
     if (is_marked != marked && !view.is_moved()) TANIST_TRY(view.set_mark(marked, known.place));

@@ -82,8 +82,8 @@ Status Packer::take_backlog() {
         return one.second.due <= now && !one.second.job;
     });
     jobs = std::min(jobs, kBacklogJobs - 1);
-    for (size_t looks = 0; looks < kBacklogPolls && jobs < kBacklogJobs && !backlog_.empty();
-         ++looks, backlog_.pop_front()) {
+    for (size_t polls = 0; polls < kBacklogPolls && jobs < kBacklogJobs && !backlog_.empty();
+         ++polls, backlog_.pop_front()) {
         const std::string& name = backlog_.front();
         const KnownFile known = ledger_.get(name);
         const auto packed = pack_->find(name);

@@ -76,7 +76,7 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
         if (!check_name(name) || !refuse_own_node(layout.path_of(name))) continue;
         FileView view(api, layout.path_of(name));
         // The packer goes on trying, and reports the file.
-        for (int looks = 0; looks < kFilePolls; ++looks, pause_for(kBetweenPolls)) {
+        for (int polls = 0; polls < kFilePolls; ++polls, pause_for(kBetweenPolls)) {
             const Result<KnownFile> known = pack_file(pack, view, name, committed);
             if (pack.failed()) return known.error();
             if (known) ledger.set(name, *known);
@@ -111,9 +111,9 @@ Status narrow(const SqliteApi& api, const Layout& layout, Pack& pack, const std:
               Difference& difference) {
     const auto packed = TANIST_TRY(pack.find(name));
     FileView view(api, layout.path_of(name));
-    Status looked = view.refresh();
-    if (looked && view.bytes() >= limits::kLargeFileBytes) looked = view.refresh_steadily();
-    if (!looked) return looked.error().code == Errc::not_found && !packed ? ok_status() : looked;
+    Status viewed = view.refresh();
+    if (viewed && view.bytes() >= limits::kLargeFileBytes) viewed = view.refresh_steadily();
+    if (!viewed) return viewed.error().code == Errc::not_found && !packed ? ok_status() : viewed;
     if (!packed || packed->page_bytes != view.page_bytes())
         return corrupt("the pack does not have this database");
     PageList pages = difference.pages;

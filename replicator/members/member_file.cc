@@ -101,17 +101,17 @@ std::string old_keys_path(const Layout& layout) { return layout.directory + "/me
 std::string old_voters_path(const Layout& layout) { return layout.directory + "/voters"; }
 
 // The files may disagree. A node whose key was removed stays removed.
-void merge_old(MemberList& list, Member told) {
-    Member* node = list.node_of(told.key);
-    if (node == nullptr && !told.plain && list.version != 0) return;
-    if (node == nullptr) node = list.named(told.endpoint);
+void merge_old(MemberList& list, Member old) {
+    Member* node = list.node_of(old.key);
+    if (node == nullptr && !old.plain && list.version != 0) return;
+    if (node == nullptr) node = list.named(old.endpoint);
     if (node == nullptr) {
-        if (told.name.empty() || list.named(told.name) != nullptr) told.name = told.endpoint;
-        return list.nodes.push_back(std::move(told));
+        if (old.name.empty() || list.named(old.name) != nullptr) old.name = old.endpoint;
+        return list.nodes.push_back(std::move(old));
     }
-    if (node->key.is_zero()) node->key = told.key;
-    node->endpoint = told.endpoint;
-    node->witness |= told.witness;
+    if (node->key.is_zero()) node->key = old.key;
+    node->endpoint = old.endpoint;
+    node->witness |= old.witness;
 }
 
 bool take_old_keys(ByteView bytes, MemberList& list) {
@@ -144,14 +144,14 @@ bool take_old_voters(ByteView bytes, MemberList& list) {
     const ByteView config = bytes.first(bytes.size() - in.left()).subspan(kPrefix);
     list.voters.assign(config.begin(), config.end());
     for (size_t count = in.u8(); count > 0 && in.ok(); --count) {
-        Member told;
-        in.into(told.key.bytes);
-        told.plain = in.u8() == 0;
-        told.name = in.text(UINT8_MAX);
-        told.endpoint = in.text(UINT8_MAX);
+        Member old;
+        in.into(old.key.bytes);
+        old.plain = in.u8() == 0;
+        old.name = in.text(UINT8_MAX);
+        old.endpoint = in.text(UINT8_MAX);
         voters.raw(kVoter - 1);
-        told.witness = (voters.u8() & 1) != 0;
-        merge_old(list, std::move(told));
+        old.witness = (voters.u8() & 1) != 0;
+        merge_old(list, std::move(old));
     }
     in.checksum();
     return in.ok();
@@ -166,11 +166,11 @@ Status take_old_file(const std::string& path, bool (*take)(ByteView, MemberList&
 }
 
 Result<MemberList> read_old_list(const Layout& layout, ByteView members) {
-    const MemberList told = TANIST_TRY(parse_list(layout.members(), members));
-    if (!told.signer.is_zero()) return toml_error(layout.members(), 1, "the format is missing");
+    const MemberList old = TANIST_TRY(parse_list(layout.members(), members));
+    if (!old.signer.is_zero()) return toml_error(layout.members(), 1, "the format is missing");
     MemberList list;
     TANIST_TRY(take_old_file(old_keys_path(layout), take_old_keys, list));
-    for (const Member& node : told.nodes) {
+    for (const Member& node : old.nodes) {
         if (node.endpoint.empty()) return invalid(layout.members() + ": a member has no endpoint");
         merge_old(list,
                   {node.name, node.endpoint, node.key, {}, {}, node.key.is_zero(), node.witness});

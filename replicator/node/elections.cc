@@ -72,8 +72,8 @@ const MemberList& Elections::list() {
     return list_;
 }
 
-void Elections::adopt(const MemberList& told) {
-    const failover::Config config = *config_of(told);
+void Elections::adopt(const MemberList& received) {
+    const failover::Config config = *config_of(received);
     list();
     if (role_.file().role == Role::witness && role_.file().cluster.is_zero()) {
         if (list_.has_keys() && list_.cluster != config.cluster) return;
@@ -87,7 +87,7 @@ void Elections::adopt(const MemberList& told) {
     // itself, it follows without a token.
     if (manual() && !config.votes(self_)) return;
     // Only the primary changes keys and rights. From another node's list, take only the voters.
-    MemberList next = told;
+    MemberList next = received;
     const NodeKey leader = site_.host.epoch_guard().leader();
     const Member* primary = list_.node_of(leader.is_zero() ? list_.author : leader);
     const bool of_primary = primary != nullptr && primary->holds(next.signer) &&
@@ -96,11 +96,11 @@ void Elections::adopt(const MemberList& told) {
         const Result<Identity> identity = Identity::load(site_.layout.identity());
         if (!identity) return;
         next = list_;
-        next.voters = told.voters;
+        next.voters = received.voters;
         sign_copy(next, *identity);
     }
     // The sender may only pass the list on. Its author is the one that stands for election.
-    if (auto adopted = adopt(config, told.author, &next); !adopted) {
+    if (auto adopted = adopt(config, received.author, &next); !adopted) {
         note(NoteLevel::error, "list of voters not adopted", {{"reason", adopted.error().message}});
     }
 }
@@ -134,18 +134,18 @@ void Elections::stop_for_new_list() {
 // Writes the voter's own files before the list that makes this node a voter. After a crash in
 // between, the node does not vote yet.
 Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
-                        const MemberList* told) {
+                        const MemberList* received) {
     if (config.id <= list_id_ || config.id < at_least_) return ok_status();
     const bool was_manual = manual();
     site_.host.epoch_guard().begin();
     stop_for_new_list();
     if (was_manual) TANIST_TRY(remove_hard_state(site_.layout));
     if (!path_exists(site_.layout.directory + "/ballot")) TANIST_TRY(begin_voting(config, founder));
-    if (told == nullptr) {
+    if (received == nullptr) {
         TANIST_TRY(store_voters(site_.layout, config));
     } else {
         const File lock = TANIST_TRY(lock_directory(site_.layout.directory));
-        TANIST_TRY(write_member_list(site_.layout, *told));
+        TANIST_TRY(write_member_list(site_.layout, *received));
     }
     {
         std::lock_guard lock(mutex_);

@@ -49,7 +49,7 @@ class Elections {
     FailoverHost* host() const { return host_.get(); }  // null: this node does not vote just now
     // Why a node that has voted has no list of voters; "": it has one, or never voted.
     const std::string& missing() const { return missing_; }
-    void adopt(const MemberList& told);
+    void adopt(const MemberList& received);
     // Makes a list of epoch `forced` with this node and the `answering` members only.
     Status force_voters(Epoch forced, const std::vector<Member>& answering);
     // Notes on this node that a member has another address. No quorum is needed: a voter counts by
@@ -74,7 +74,7 @@ class Elections {
     Status begin_voting(const failover::Config& list, const NodeKey& founder);
     // `told`: the member list that has these voters; null: this node makes it.
     Status adopt(const failover::Config& voters, const NodeKey& founder,
-                 const MemberList* told = nullptr);
+                 const MemberList* received = nullptr);
     void follow_addresses();
     void stop_for_new_list();
     void revive();
@@ -110,7 +110,7 @@ class Elections {
     std::atomic<bool> seeks_voters_{false};
     const Instant began_ = boot_now();
     Instant tried_{0};                  // last attempt to change the list
-    std::string told_;                  // why that failed
+    std::string last_outcome_;          // why that failed
     Instant needed_{0};                 // when a manual host was last needed
     std::vector<Member> started_with_;  // the members of that host
     std::atomic<int> votes_queued_{0};

@@ -69,7 +69,7 @@ struct Node::Parts final : RoleHost {
     }
     void handle(node_order::Leave& order) { handover.carry_out(order); }
     void handle(failover::event::Received& vote) { elections.take(vote); }
-    void handle(MemberList& told) { elections.adopt(told); }
+    void handle(MemberList& given) { elections.adopt(given); }
     void handle(failover::Action& order) { handover.carry_out(order); }
     void handle(MemberSaid& said) { elections.take(said); }
     void handle(Superseded& news) { change.supersede(news); }
@@ -249,13 +249,13 @@ Node::Node(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Node::~Node() { stop(Nanos(0)); }
 
 void Node::hand_over(Nanos patience) {
-    const bool told_to = parts_->options.settings.failover.hand_over_on_stop != false &&
-                         !endpoints().empty() && !parts_->options.leave_when_idle;
-    if (!(parts_->votes.votes() || told_to) || role() != Role::primary) return;
+    const bool is_asked_to = parts_->options.settings.failover.hand_over_on_stop != false &&
+                             !endpoints().empty() && !parts_->options.leave_when_idle;
+    if (!(parts_->votes.votes() || is_asked_to) || role() != Role::primary) return;
     for (const Instant give_up = boot_now() + patience; boot_now() < give_up;) {
-        const auto told = std::make_shared<std::promise<bool>>();
-        std::future<bool> again = told->get_future();
-        parts_->orders.put(node_order::Leave{[told](bool soon) { told->set_value(soon); }});
+        const auto given = std::make_shared<std::promise<bool>>();
+        std::future<bool> again = given->get_future();
+        parts_->orders.put(node_order::Leave{[given](bool soon) { given->set_value(soon); }});
         if (again.wait_for(give_up - boot_now()) != std::future_status::ready || !again.get())
             return;
         pause_for(kPollEvery);

@@ -35,12 +35,12 @@ Result<std::unique_ptr<Node>> start_when_disk_allows(const SqliteApi& api,
                                                      const NodeOptions& options, bool served_before,
                                                      int stop_fd) {
     const Layout layout(options.db_path);
-    std::string told;
+    std::string logged;
     for (;;) {
         auto node = Node::start(api, options);
         if (node || !may_pass(node.error(), served_before)) return node;
         const std::string why = "the daemon cannot begin yet: " + node.error().message;
-        if (std::exchange(told, why) != why) {
+        if (std::exchange(logged, why) != why) {
             note(NoteLevel::error, "waits", {{"database", layout.db}, {"reason", why}});
         }
         const Result<ShipLock> shown = show_problem(layout, why);

@@ -23,7 +23,7 @@ constexpr Nanos kVoterChangePoll = 1ms;
 
 void Elections::publish_outcome(const std::string& problem, const Status& done) {
     const std::string why = done ? "" : problem + ": " + done.error().message;
-    if (std::exchange(told_, why) == why) return;
+    if (std::exchange(last_outcome_, why) == why) return;
     if (!manual()) {
         site_.control.set_notice(why);
     } else {

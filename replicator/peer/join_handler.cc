@@ -34,8 +34,9 @@ Result<std::vector<std::string>> JoinHandler::invite(Link& link,
     TANIST_TRY(write_invitation(peer_auth_.layout().invitation(), invitation));
     invitation_ = invitation;
     peer_auth_.set_inviting(link, true);
-    const std::string& told = peer_auth_.advertised();
-    for (const std::string& endpoint : told.starts_with("tcp://") ? std::vector{told} : endpoints) {
+    const std::string& advertised = peer_auth_.advertised();
+    for (const std::string& endpoint :
+         advertised.starts_with("tcp://") ? std::vector{advertised} : endpoints) {
         if (!endpoint.starts_with("tcp://")) continue;
         addresses.push_back(
             to_string(NodeAddress{peer_auth_.identity().key(), reachable(endpoint), secret}));

@@ -167,8 +167,8 @@ bool PeerAuth::is_genuine(Link& link, const Incoming& incoming, const Envelope& 
 // A member that sends a forbidden message raises an alarm. A stranger causes only a note.
 void PeerAuth::report_denied(const Caller& caller, MessageType type, const char* why) {
     const Instant now = boot_now();
-    if (told_.ns != 0 && now - told_ < kReportEvery) return;
-    told_ = now;
+    if (reported_at_.ns != 0 && now - reported_at_ < kReportEvery) return;
+    reported_at_ = now;
     if (caller.kind == Caller::Kind::member) {
         raise_alarm(layout_, who(caller),
                     std::string("refused ") + to_string(type) + " of " + who(caller) + ": " + why);
@@ -180,8 +180,8 @@ void PeerAuth::report_denied(const Caller& caller, MessageType type, const char*
 
 void PeerAuth::report_refused(const std::string& what, const std::string& why) {
     const Instant now = boot_now();
-    if (told_.ns != 0 && now - told_ < kReportEvery) return;
-    told_ = now;
+    if (reported_at_.ns != 0 && now - reported_at_ < kReportEvery) return;
+    reported_at_ = now;
     note(NoteLevel::warning, what + " refused", {{"reason", why}});
 }
 

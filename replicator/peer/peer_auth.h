@@ -105,7 +105,7 @@ class PeerAuth {
     AuthorityPolicy policy_;
     std::map<NodeKey, NodeKey> first_keys_;  // of nodes that rotated since open()
     bool secured_ = false;
-    Instant told_{0};
+    Instant reported_at_{0};
 };
 
 }  // namespace tanist

@@ -255,7 +255,7 @@ void CaptureLoop::keep_open(bool keeps) {
 std::optional<Lsn> CaptureLoop::capture_now() {
     const std::lock_guard lock(poll_mutex_);
     // A restart of the WAL during the first look needs a second one.
-    for (int looks = 0; looks < 2 && capturer_ && !view_.lost_sync.load(); ++looks) {
+    for (int polls = 0; polls < 2 && capturer_ && !view_.lost_sync.load(); ++polls) {
         poll_and_notify();
         if (capturer_->took_all()) return capturer_->committed();
     }

@@ -157,7 +157,7 @@ void CaptureLoop::publish_attached() {
 
 // Unknown: for example, another thread here reads the database, or a program has just opened it.
 CaptureLoop::Use CaptureLoop::release(bool program_closes) {
-    const EngineWritesBack told(control_);
+    const EngineWritesBack shown(control_);
     const FileChange change = capturer_->check_file(program_closes);
     if (change == FileChange::restored) return drop_wal();
     auto stop = capturer_->close_cleanly(program_closes);

@@ -111,7 +111,7 @@ void ShipLoop::open_wake_pipe() {
 void ShipLoop::run() {
     give_way(kShippingGivesWay);
     std::vector<int> fds = {wake_pipe_.fd(), capture_.watch().fd(), wake_.fd(), syncs_->fd(),
-                            told_.fd()};
+                            posted_.fd()};
     if (options_.host != nullptr) fds.push_back(options_.host->answers_fd());
     while (!stopping_.load()) {
         const uint64_t readable = link_->wait(fds, until_next_deadline());
@@ -126,7 +126,7 @@ void ShipLoop::run() {
         end_settled();
         for (auto& peer : peers_) tick(*peer);
         publish_views();
-        send_told();
+        send_posted();
         if (options_.host != nullptr) options_.host->send_answers();
     }
 }
@@ -150,8 +150,8 @@ Nanos ShipLoop::until_next_deadline() const {
     return wait;
 }
 
-void ShipLoop::send_told() {
-    for (auto& [endpoint, message] : told_.take()) {
+void ShipLoop::send_posted() {
+    for (auto& [endpoint, message] : posted_.take()) {
         for (auto& peer : peers_) {
             if (peer->member.endpoint != endpoint || peer->main == 0) continue;
             if (const auto* order = std::get_if<NeedSync>(&message))

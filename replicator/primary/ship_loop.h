@@ -61,7 +61,7 @@ class ShipLoop {
     // Sends a message within the session with a member. If there is no session, the message is
     // lost. NeedSync is not sent: it begins a delta sync. Any thread.
     void send_to(const std::string& endpoint, Body message) {
-        told_.put({endpoint, std::move(message)});
+        posted_.put({endpoint, std::move(message)});
     }
     // The newest version of the signed member list that every member with a key has stored.
     uint64_t members_kept() const { return members_kept_.load(); }
@@ -101,7 +101,7 @@ class ShipLoop {
     bool was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const;
     void notice_lost_records(const Peer& peer, const Welcome& welcome);
     void reached_by(Peer& peer, const NodeKey& node);
-    void send_told();
+    void send_posted();
     void send_apart(Peer& peer, Body message);
     void maintain_keys();
     bool may_take_list();
@@ -141,7 +141,7 @@ class ShipLoop {
     CaptureLoop& capture_;
     Event wake_;
     WakePipe wake_pipe_;
-    Mailbox<std::pair<std::string, Body>> told_;  // endpoint, message
+    Mailbox<std::pair<std::string, Body>> posted_;  // endpoint, message
     std::unique_ptr<Link> own_link_;
     Link* link_ = nullptr;  // ours, or the host's
     std::unique_ptr<PeerAuth> own_peer_auth_;
@@ -165,9 +165,9 @@ class ShipLoop {
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions
     Rearm rearm_;
     Gathering gathering_;
-    uint64_t earlier_bytes_ = 0;  // of the log, from before this engine; see start()
-    LagHistory history_;          // of the log
-    uint32_t degraded_told_ = 0;  // ControlBlock::degraded as it was last noted
+    uint64_t earlier_bytes_ = 0;    // of the log, from before this engine; see start()
+    LagHistory history_;            // of the log
+    uint32_t degraded_logged_ = 0;  // ControlBlock::degraded as it was last noted
     std::atomic<bool> stopping_{false};
     // Every member has applied the log up to here. Zero: some member lacks something. Callers
     // compare the value with the log's present end, so that newer records count.

@@ -59,11 +59,11 @@ void ShipLoop::publish_risk(Instant now) {
 // log's end.
 void ShipLoop::rearm_when_caught_up() {
     const uint32_t word = control_->degraded.load(std::memory_order_acquire);
-    if (word != degraded_told_ && word != 0) {
+    if (word != degraded_logged_ && word != 0) {
         note(NoteLevel::warning, "degraded: commits are no longer confirmed by replicas",
              {{"database", options_.layout.db}, {"rule", to_string(unpack_ack_rule(word))}});
     }
-    degraded_told_ = word;
+    degraded_logged_ = word;
     if (word == 0) return rearm_.idle();
     const AckPoints acks = control_.acks();
     const auto members = static_cast<uint32_t>(peers_.size());
@@ -71,7 +71,7 @@ void ShipLoop::rearm_when_caught_up() {
     if (!rearm_.step(reached, log_.end().position.lsn, boot_now())) return;
     uint32_t expected = word;
     if (!control_->degraded.compare_exchange_strong(expected, 0)) return;
-    degraded_told_ = 0;
+    degraded_logged_ = 0;
     note(NoteLevel::info, "enough replicas have caught up: commits are confirmed again",
          {{"database", options_.layout.db},
           {"unconfirmed", std::to_string(control_->degraded_commits.load())}});

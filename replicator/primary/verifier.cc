@@ -223,7 +223,7 @@ Status Verifier::compare_range(Work& work, uint32_t first, uint32_t count) {
     for (Copy& copy : work.copies) {
         if (copy.why_not.empty()) asked.push_back(&copy);
     }
-    for (int looks = 0; looks < kComparisonsMax && !asked.empty(); ++looks) {
+    for (int tries = 0; tries < kComparisonsMax && !asked.empty(); ++tries) {
         asked = TANIST_TRY(compare_once(work, first, count, asked));
     }
     for (Copy* copy : asked) ++copy->changing;

@@ -243,7 +243,7 @@ void ApplyLoop::run() {
         const Nanos for_files = unpacker_ && !syncing_ ? unpacker_->until_due() : kIdle;
         const Nanos next =
             std::clamp(std::min(delay_.next() - boot_now(), for_files), Nanos(1ms), kIdle);
-        const uint64_t told = publications_;
+        const uint64_t published = publications_;
         const Instant ready = boot_now();
         std::deque<ApplyCommand> commands = shared_.to_apply.wait(retry_ ? kRetry : next);
         quick_turns = boot_now() - ready < kQuickTurn ? std::min(quick_turns + 1, kQuickTurns) : 0;
@@ -254,7 +254,7 @@ void ApplyLoop::run() {
             try_install();
         else
             apply_what_is_due();
-        if (unpacker_ && applier_ && !syncing_ && told == publications_) publish_applied();
+        if (unpacker_ && applier_ && !syncing_ && published == publications_) publish_applied();
         const bool idle = commands.empty() && for_files >= kIdle / 2;
         maintain_former_readers();
         if (applier_ && !syncing_) maintain_database(idle);

@@ -93,7 +93,7 @@ void LogWriter::pause_under_load() {
 
 void LogWriter::fail(const Error& error) {
     failed_ = true;
-    problem_told_ = true;
+    problem_published_ = true;
     shared_.appended_to().abandon();  // harmless if no record was begun
     // After a failed fdatasync the log must be opened again. Until then sync() returns an error.
     if (!shared_.appended_to().sync()) shared_.lost_sync.store(true);
@@ -130,7 +130,7 @@ void LogWriter::handle(receiver_action::AppendFinish& command) {
     appended_ = true;
     taken_bytes_ = 0;
     unsynced_bytes_ += command.header.record_bytes();
-    if (std::exchange(problem_told_, false)) shared_.control.set_problem("");
+    if (std::exchange(problem_published_, false)) shared_.control.set_problem("");
     to_net_.push_back(receiver_event::Appended{command.header.lsn, command.header.record_bytes(),
                                                command.header.chain});
 }
@@ -186,12 +186,12 @@ void LogWriter::keep_sync_log() {
 void LogWriter::handle(receiver_action::Adopt& command) {
     Status opened = shared_.log ? ok_status() : shared_.open_log(command.group);
     if (!opened) {
-        problem_told_ = true;
+        problem_published_ = true;
         shared_.control.set_problem("the replication log cannot begin: " + opened.error().message);
         to_net_.push_back(receiver_event::NotAdopted{opened.error().message});
         return;
     }
-    if (std::exchange(problem_told_, false)) shared_.control.set_problem("");
+    if (std::exchange(problem_published_, false)) shared_.control.set_problem("");
     to_net_.push_back(receiver_event::Adopted{});
 }
 
@@ -205,7 +205,7 @@ void LogWriter::publish_durable() {
 // A held-back commit alone causes no wake-up: the net thread sends one when it is settled.
 void LogWriter::applies_now() {
     const Lsn durable{shared_.durable_lsn.load()}, committed{shared_.committed_lsn.load()};
-    const Lsn before = durable_told_.exchange(durable);
+    const Lsn before = durable_published_.exchange(durable);
     if (durable != before.next() || committed != before)
         shared_.to_apply.put(apply_command::Apply{});
 }

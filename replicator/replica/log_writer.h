@@ -57,20 +57,20 @@ class LogWriter {
     // Numbers of commands handed over and handled. They are equal if the thread has nothing to do.
     uint64_t handed_over_ = 0;  // net thread
     std::atomic<uint64_t> handled_{0};
-    std::mutex working_;           // guards the log's writing end and the members below
-    Nanos sync_took_{0};           // duration of the last sync
-    bool problem_told_ = false;    // until a record is stored again
-    bool failed_ = false;          // everything is ignored until the receiver abandons
-    bool open_ = false;            // a record is between begin and finish
-    bool appended_ = false;        // some records are not yet durable
-    bool keep_is_due_ = false;     // keep_sync_log() failed and will be tried again
-    uint64_t taken_bytes_ = 0;     // of the record being appended, not yet reported
-    uint64_t unsynced_bytes_ = 0;  // of the records appended since the last sync
-    uint64_t batch_bytes_ = 0;     // of the records that the last sync covered
+    std::mutex working_;              // guards the log's writing end and the members below
+    Nanos sync_took_{0};              // duration of the last sync
+    bool problem_published_ = false;  // until a record is stored again
+    bool failed_ = false;             // everything is ignored until the receiver abandons
+    bool open_ = false;               // a record is between begin and finish
+    bool appended_ = false;           // some records are not yet durable
+    bool keep_is_due_ = false;        // keep_sync_log() failed and will be tried again
+    uint64_t taken_bytes_ = 0;        // of the record being appended, not yet reported
+    uint64_t unsynced_bytes_ = 0;     // of the records appended since the last sync
+    uint64_t batch_bytes_ = 0;        // of the records that the last sync covered
     Instant synced_{0};
     Instant retained_{0};
-    std::deque<ReceiverEvent> to_net_;  // reported together, before and after each sync
-    std::atomic<Lsn> durable_told_{};   // to the apply thread
+    std::deque<ReceiverEvent> to_net_;      // reported together, before and after each sync
+    std::atomic<Lsn> durable_published_{};  // to the apply thread
     std::thread thread_;
 };
 

@@ -37,13 +37,13 @@ void ReplicaLoop::stop() {
 
 void ReplicaLoop::run() {
     give_way(shared_.gives_way);
-    for (Instant looked;;) {
+    for (Instant polled;;) {
         Instant due = receiver_->deadline();
-        if (looked < promised_poll_) due = std::min(due, promised_poll_);
+        if (polled < promised_poll_) due = std::min(due, promised_poll_);
         const Nanos left = due - boot_now();
         link_->wait({shared_.to_net.fd(), shared_.host->answers_fd()},
                     std::clamp(left, Nanos(0), kNetWait));
-        looked = boot_now();
+        polled = boot_now();
         hear_others();
         if (stopping_.load()) return;
         receive_all();
@@ -327,8 +327,8 @@ void ReplicaLoop::publish_view() {
     }
     block.engine_beat_ns.store(now.ns, std::memory_order_relaxed);
     shared_.control.set_captured({.position = view.end.position});
-    if (view.refusal != told_refusal_) shared_.control.set_notice(view.refusal);
-    told_refusal_ = view.refusal;
+    if (view.refusal != published_refusal_) shared_.control.set_notice(view.refusal);
+    published_refusal_ = view.refusal;
     using enum ReplicaCondition::Link;
     ReplicaCondition condition{view.connected ? connected : view.primary_rests ? at_rest : waiting};
     if (view.state == ReplicaState::empty) condition.data = ReplicaCondition::Data::empty;

@@ -63,7 +63,7 @@ class ReplicaLoop {
     std::deque<StoreCommand> to_store_;     // from the event being handled
     Frame frame_;                           // keeps the bytes of the message being handled
     LagHistory history_;                    // of the primary's log
-    std::string told_refusal_;
+    std::string published_refusal_;
     Position synced_;  // see primary_synced.h
     Instant promised_poll_;
     std::thread thread_;

@@ -53,9 +53,9 @@ Json lag(uint64_t end, uint64_t reached, uint64_t bytes, uint64_t ns) {
 Json peer_json(const PeerReport& peer, bool late, uint64_t end, Instant now, bool live) {
     const Lsn reached = late ? peer.durable : peer.applied;
     // A member that has only sent refusals has reported no position.
-    const bool told = peer.received.value != 0 || peer.state == PeerState::streaming ||
-                      peer.state == PeerState::syncing;
-    const bool known = live && told;
+    const bool has_reported = peer.received.value != 0 || peer.state == PeerState::streaming ||
+                              peer.state == PeerState::syncing;
+    const bool known = live && has_reported;
     Json json{{"endpoint", peer.endpoint},
               {"state", live ? to_string(peer.state) : "unknown"},
               {"reason", live ? peer.reason : ""},

@@ -11,7 +11,7 @@ constexpr Nanos kWaitSlack = 20ms;
 Result<Json> switch_over(Options options) {
     TANIST_TRY(expand_member_name(options, options.to));
     const Instant give_up = boot_now() + kSwitchoverPatience;
-    for (bool told = options.json;; told = true) {
+    for (bool printed = options.json;; printed = true) {
         Json answer;
         Result<Json> result =
             command_node(options, Kind::switchover, give_up - boot_now(), &answer);
@@ -19,7 +19,7 @@ Result<Json> switch_over(Options options) {
         const double wait = real(answer, "wait_seconds").value_or(0);
         const Nanos delay = Nanos(static_cast<int64_t>(wait * 1e9)) + kWaitSlack;
         if (result || options.dry_run || wait <= 0 || boot_now() + delay >= give_up) return result;
-        if (!told) print_line("Waiting: " + result.error().message);
+        if (!printed) print_line("Waiting: " + result.error().message);
         pause_for(delay);
     }
 }

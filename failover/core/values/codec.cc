@@ -168,9 +168,9 @@ void fields(Coder& c, PolicyStore& m) { c(m.epoch, m.policy); }
 void fields(Coder& c, PolicyStored& m) { c(m.epoch, m.id); }
 void fields(Coder& c, Release& m) { c(m.cert); }
 void fields(Coder& c, PromiseAsk& m) { c(m.nonce); }
-void fields(Coder& c, PromiseTold& m) { c(m.nonce, m.promised, m.policy, m.lost); }
+void fields(Coder& c, PromiseAnswer& m) { c(m.nonce, m.promised, m.policy, m.lost); }
 void fields(Coder& c, EndAsk& m) { c(m.epoch, m.nonce); }
-void fields(Coder& c, EndTold& m) { c(m.epoch, m.nonce, m.end); }
+void fields(Coder& c, EndAnswer& m) { c(m.epoch, m.nonce, m.end); }
 template <class... Kinds>
 void fields(Coder& c, std::variant<Kinds...>& message) {
     auto type = static_cast<uint16_t>(message.index() + 1);

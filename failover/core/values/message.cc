@@ -41,8 +41,8 @@ bool is_consistent(const Message& message) {
     if (const auto* m = std::get_if<VoteGrant>(&message))
         return m->grant.policy.id.epoch <= m->epoch;
     if (const auto* m = std::get_if<PolicyStore>(&message)) return m->policy.id.epoch <= m->epoch;
-    const auto* told = std::get_if<PromiseTold>(&message);
-    return told == nullptr || told->policy.id.epoch <= told->promised;
+    const auto* reply = std::get_if<PromiseAnswer>(&message);
+    return reply == nullptr || reply->policy.id.epoch <= reply->promised;
 }
 
 }  // namespace tanist::failover

@@ -104,12 +104,12 @@ struct PromiseAsk {
     uint64_t nonce = 0;
     bool operator==(const PromiseAsk&) const = default;
 };
-struct PromiseTold {
+struct PromiseAnswer {
     uint64_t nonce = 0;
     Epoch promised;
     Policy policy;
     bool lost = false;  // the answering voter lost its hard state, too
-    bool operator==(const PromiseTold&) const = default;
+    bool operator==(const PromiseAnswer&) const = default;
 };
 
 // A suspect voter -> the leader, and back: where does the leader's log end now? The nonce belongs
@@ -119,17 +119,17 @@ struct EndAsk {
     uint64_t nonce = 0;
     bool operator==(const EndAsk&) const = default;
 };
-struct EndTold {
+struct EndAnswer {
     Epoch epoch;
     uint64_t nonce = 0;
     Lsn end;
-    bool operator==(const EndTold&) const = default;
+    bool operator==(const EndAnswer&) const = default;
 };
 
 // The encoded type is the index plus one, so new messages go to the end.
 using Message =
     std::variant<Renew, RenewAck, VoteAsk, PreGrant, VoteGrant, Refuse, Announce, PolicyStore,
-                 PolicyStored, Release, PromiseAsk, PromiseTold, EndAsk, EndTold>;
+                 PolicyStored, Release, PromiseAsk, PromiseAnswer, EndAsk, EndAnswer>;
 const char* name_of(const Message& message);
 
 // False if the message has a position or a policy of an epoch after its own. Its receiver would

@@ -210,7 +210,7 @@ void RoleChange::give_way(const std::string& why, const std::string& successor) 
 }
 
 void RoleChange::cannot_follow(const std::string& why, const Error& error) {
-    if (std::exchange(demotion_told_, error.message) != error.message) {
+    if (std::exchange(demotion_logged_, error.message) != error.message) {
         note(NoteLevel::error, "cannot become a replica yet", {{"reason", error.message}});
     }
     site_.control.set_problem("it is to become a replica (" + why + "), but " + error.message);

@@ -77,7 +77,7 @@ class RoleChange {
     bool mark_pending_ = false;         // fenced, but stock processes are not blocked yet
     std::optional<WriteHold> drained_;  // blocks writers while the elections hand the epoch over
     bool demotion_due_ = false;
-    std::string demotion_told_;  // why the demotion is still due
+    std::string demotion_logged_;  // why the demotion is still due
 };
 
 }  // namespace tanist

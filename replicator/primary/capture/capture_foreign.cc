@@ -41,7 +41,7 @@ Status Capturer::State::judge_wal() {
     Result<WalBeyond> beyond = read_wal_beyond(handle, frames, *header);
     if (!beyond) return std::move(beyond).error();
     if (!beyond->nothing()) {
-        EngineWrites told(control);
+        EngineWrites shown(control);
         SlotLock write(handle);
         const bool locked = TANIST_TRY(write.take(kLockWrite, 1));
         // A writer that shares the wal-index is at work.

@@ -136,7 +136,7 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     TANIST_TRY(log.sync());
     CleanStop stop = TANIST_TRY(record_stop());
     // All syncs come before this lock, so a program that opens the database now waits for no disk.
-    EngineWrites told(control);
+    EngineWrites shown(control);
     PoliteWriteLock write(handle);
     if (!TANIST_TRY(write.take(pin.slot()))) return nothing;
     TANIST_TRY(capture_until_caught_up());

@@ -190,7 +190,7 @@ Result<bool> Capturer::State::end_prepared() {
 
 // False: WRITE is taken, or the wal-index does not settle.
 Result<bool> Capturer::State::refuse_granted() {
-    EngineWrites told(control);
+    EngineWrites shown(control);
     SlotLock write(handle);
     Result<bool> locked = write.take(kLockWrite, 1);
     if (!locked || !*locked) return locked;
@@ -256,7 +256,7 @@ Status Capturer::State::resolve_abandoned(Instant now) {
     if (phase != PreparePhase::posted && phase != PreparePhase::granted) return ok_status();
     if (now < resolve_not_before) return ok_status();
     resolve_not_before = now + kResolveEvery;
-    EngineWrites told(control);
+    EngineWrites shown(control);
     SlotLock write(handle);
     const bool locked = TANIST_TRY(write.take(kLockWrite, 1));
     return locked ? resolve_under_write_lock() : ok_status();

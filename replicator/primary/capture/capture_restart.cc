@@ -238,7 +238,7 @@ Result<bool> Capturer::State::restart(Nanos patience) {
 // Writers wait as long as the disk takes, within their busy timeout, as for any program's RESTART
 // checkpoint. Readers go on.
 Result<bool> Capturer::State::restart_under_write_lock(bool cut, Nanos patience) {
-    EngineWrites told(control);
+    EngineWrites shown(control);
     SlotLock write(handle);
     Result<bool> locked = write.take_before(boot_now() + patience, kLockWrite, 1);
     if (!locked || !*locked) return locked;
@@ -271,7 +271,7 @@ Result<bool> Capturer::State::write_back(uint32_t target) {
     const uint32_t before = read_checkpoint_info(index).backfilled;
     if (before >= target) return true;
     if (check_file(true) == FileChange::restored) return false;
-    const EngineWritesBack told(control);
+    const EngineWritesBack shown(control);
     const Instant begun = boot_now();
     Result<SqliteHandle::Checkpointed> done = checkpoints.checkpoint_passive();
     if (!done && done.error().code != Errc::busy) return std::move(done).error();
@@ -304,7 +304,7 @@ Result<bool> Capturer::State::restart_between_transactions(bool cut, Nanos patie
         locked = readers.hold_for(bearable, index, end, [&] { return write_back(end); });
         if (!locked || !*locked) return locked;
     }
-    EngineWrites told(control);
+    EngineWrites shown(control);
     SlotLock write(handle);
     locked = write.take_before(boot_now() + kLockPatience, kLockWrite, 1);
     if (!locked || !*locked) return locked;

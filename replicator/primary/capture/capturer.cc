@@ -101,7 +101,7 @@ bool Capturer::took_all() const {
 
 Status Capturer::State::resume() {
     std::optional<WalIndexHeader> now;
-    for (int looks = 0; !now && looks < kUnsettledPollsMax; ++looks) {
+    for (int polls = 0; !now && polls < kUnsettledPollsMax; ++polls) {
         now = read_wal_index_header(index);
         if (!now) TANIST_TRY(checkpoints.touch());
     }
@@ -123,11 +123,11 @@ Status Capturer::State::resume() {
         TANIST_TRY(resume_from_clean_stop(*now));
     }
     TANIST_TRY(append_epoch_if_newer());
-    Status looked = capture_until_caught_up();
+    Status captured = capture_until_caught_up();
     // Start even if the disk is full or a writer is busy: the pin keeps what the log does not have.
-    if (!looked.ok() && looked.error().code != Errc::no_space &&
-        looked.error().code != Errc::busy) {
-        return looked;
+    if (!captured.ok() && captured.error().code != Errc::no_space &&
+        captured.error().code != Errc::busy) {
+        return captured;
     }
     TANIST_TRY(mark_change_when_quiet(boot_now()));
     return announce();
@@ -370,7 +370,7 @@ Status Capturer::State::capture_once() {
 }
 
 Status Capturer::State::capture_until_caught_up() {
-    for (int looks = 0; looks < kUnsettledPollsMax; ++looks) {
+    for (int polls = 0; polls < kUnsettledPollsMax; ++polls) {
         if (nothing_new()) return ok_status();
         TANIST_TRY(capture_once());
     }

@@ -58,14 +58,14 @@ struct ReplicaProgress::State {
     uint64_t next_offset = 0;  // the first byte of it to send
     bool sending = false;      // SendRecords is out, its Sent has not arrived
     bool log_grew = true;      // worth another SendRecords
-    Lsn end_seen, committed_told, synced_told;
+    Lsn end_seen, committed_sent, synced_sent;
     LogPoint welcome_end;  // while checking
     Lsn sync_base, sync_end;
     uint64_t syncs = 0;  // begun in this session; also the number of the newest
     Instant now, heard, started, due, last_beat, last_commit, sync_begun;
     Nanos backoff = limits::kReconnectMin;
-    PeerState told = PeerState::none;
-    std::string told_reason;
+    PeerState reported = PeerState::none;
+    std::string reported_reason;
     LogView log;
     std::vector<ReplicaProgressAction> out;
 
@@ -131,10 +131,10 @@ struct ReplicaProgress::State {
 };
 
 void ReplicaProgress::State::report() {
-    if (state() == told && reason == told_reason) return;
-    told = state();
-    told_reason = reason;
-    emit(output::Report{told, told_reason});
+    if (state() == reported && reason == reported_reason) return;
+    reported = state();
+    reported_reason = reason;
+    emit(output::Report{reported, reported_reason});
 }
 
 void ReplicaProgress::State::connect() {
@@ -206,19 +206,19 @@ void ReplicaProgress::State::beat() {
     heartbeat.committed = log.committed;
     heartbeat.log_bytes = log.bytes;
     last_beat = now;
-    committed_told = log.committed;
-    synced_told = log.synced;
+    committed_sent = log.committed;
+    synced_sent = log.synced;
     send(heartbeat, false);
 }
 
 Instant ReplicaProgress::State::beat_at() const {
-    if (log.sends_synced && synced_told < log.end.position.lsn) return last_beat + kSendSyncedEvery;
+    if (log.sends_synced && synced_sent < log.end.position.lsn) return last_beat + kSendSyncedEvery;
     const bool idle = now - last_commit >= limits::kIdleAfter;
     return last_beat + (idle ? Nanos(limits::kHeartbeatIdleEvery) : Nanos(limits::kHeartbeatEvery));
 }
 
 bool ReplicaProgress::State::has_news() const {
-    return log.committed > committed_told && next > log.end.position.lsn;
+    return log.committed > committed_sent && next > log.end.position.lsn;
 }
 
 void ReplicaProgress::State::pump() {
@@ -231,7 +231,7 @@ void ReplicaProgress::State::pump() {
     if (next <= log.end.position.lsn && log_grew && credit - sent >= kBudgetMin) {
         sending = true;
         log_grew = false;
-        committed_told = log.committed;
+        committed_sent = log.committed;
         emit(output::SendRecords{next, next_offset, credit - sent, log.end.position.lsn,
                                  log.committed, envelope()});
         return;

@@ -48,8 +48,8 @@ bool Receiver::State::is_second_process(const ev::Received& event) {
         return false;
     if (now - heard > kKilledAfter) return false;
     if (second_since.ns == 0) second_since = now;
-    if (!second_told && now - second_since > limits::kPeerSilentAfter) {
-        second_told = true;
+    if (!second_reported && now - second_since > limits::kPeerSilentAfter) {
+        second_reported = true;
         emit(act::Alarm{"two programs act as the primary " + primary_name +
                         "; one is a copy: stop the copy, and remove its -tanist directory"});
     }
@@ -60,8 +60,8 @@ bool Receiver::State::is_second_process(const ev::Received& event) {
 bool Receiver::State::acceptable(const ev::Received& event, const Hello& hello) {
     auto no = [&](RefuseCode code, std::string text) {
         // A refused primary tries again and again, so each refusal is reported only once.
-        if (text != told_refusal) emit(act::Report{"refused " + hello.name + ": " + text});
-        told_refusal = text;
+        if (text != reported_refusal) emit(act::Report{"refused " + hello.name + ": " + text});
+        reported_refusal = text;
         if (hello.node != primary) refusal = {hello.name + " was refused: " + text, now};
         refuse(event.from, event.envelope, code, std::move(text));
         return false;
@@ -123,7 +123,7 @@ void Receiver::State::hello(const ev::Received& event, const Hello& hello) {
     heard = now;
     process = static_cast<uint32_t>(session->id >> 32);
     second_since = {};
-    second_told = false;
+    second_reported = false;
     epoch_seen = std::max(epoch_seen, session->epoch);
     primary = hello.node;
     primary_name = hello.name;
@@ -206,7 +206,7 @@ void Receiver::State::ack_after(Instant since) {
 void Receiver::State::ack() {
     ack_at.reset();
     last_ack = now;
-    session->credit_told = session->credit.consumed();
+    session->credit_sent = session->credit.consumed();
     Ack ack;
     ack.received = received.position.lsn;
     ack.durable = std::min(durable, ack.received);
@@ -276,7 +276,7 @@ void Receiver::State::publish_committed() {
     if (state != ReplicaState::following) return;
     const Lsn here = std::min(durable, received.position.lsn);
     committed_here = std::max(committed_here, appliable(here, committed));
-    publish_settled(std::max(committed_told, committed));
+    publish_settled(std::max(committed_published, committed));
 }
 
 void Receiver::State::on(const ev::Appended& event) {
@@ -391,7 +391,7 @@ void Receiver::State::on_time() {
     if (waiting && now - sync_heard >= kSyncStalledAfter) {
         return break_session(RefuseCode::unknown_session, "the sync connection went silent");
     }
-    bool credit_due = session->credit.consumed() - session->credit_told >= kAckEveryBytes;
+    bool credit_due = session->credit.consumed() - session->credit_sent >= kAckEveryBytes;
     if (credit_due || (ack_at && now >= *ack_at)) ack();
 }
 
@@ -403,7 +403,7 @@ void Receiver::State::check_invariants() const {
     assert(sync == SyncStep::none || session || sync >= SyncStep::installing);
     assert(!sync_has_log() || durable <= held.position.lsn);
     assert(sync == SyncStep::none || state != ReplicaState::following);
-    assert(committed_here <= committed_told);
+    assert(committed_here <= committed_published);
 }
 
 Receiver::Receiver(ReceiverStart start) : state_(new State) {

@@ -16,12 +16,12 @@ struct Receiver::State {
     ReceiverStart self;       // cluster, group, node, name
     Epoch epoch, epoch_seen;  // durable; the highest, >= epoch
     ReplicaState state = ReplicaState::empty;
-    std::string reason, primary_name, told_refusal;
+    std::string reason, primary_name, reported_refusal;
     std::optional<Session> session;
-    NodeKey primary;           // of epoch `epoch`, once heard
-    uint32_t process = 0;      // of that primary, from its session numbers
-    Instant second_since{0};   // since when another process has the primary's identity
-    bool second_told = false;  // the alarm was raised
+    NodeKey primary;               // of epoch `epoch`, once heard
+    uint32_t process = 0;          // of that primary, from its session numbers
+    Instant second_since{0};       // since when another process has the primary's identity
+    bool second_reported = false;  // the alarm was raised
     Position primary_end;
     Lsn primary_base;
     Lsn rests_at;  // the primary's end if it last said that nobody uses its database; else zero
@@ -37,7 +37,7 @@ struct Receiver::State {
     bool whole = false;     // the database can be brought to that log's end
     bool at_gap = false;    // a GAP comes next in this session
     bool adopting = false;  // Adopt has not succeeded yet
-    Lsn committed, committed_told, committed_here;
+    Lsn committed, committed_published, committed_here;
     SyncStep sync = SyncStep::none;
     SyncBegin sync_begin;
     SyncEnd sync_end;
@@ -99,7 +99,7 @@ struct Receiver::State {
     Status take_records(const Envelope& envelope, const Frame& frame);
     void publish_committed();
     void publish_settled(Lsn to) {
-        if (std::exchange(committed_told, to) != to) emit(receiver_action::CommittedUpTo{to});
+        if (std::exchange(committed_published, to) != to) emit(receiver_action::CommittedUpTo{to});
     }
     void heartbeat(const Heartbeat& beat);
     void sync_message(const receiver_event::Received& event);

@@ -36,9 +36,9 @@ inline std::vector<Message> message_samples() {
         PolicyStored{Epoch(6), policy.id},
         Release{release_of(config, 6, 0, 1)},
         PromiseAsk{13},
-        PromiseTold{13, Epoch(7), policy, true},
+        PromiseAnswer{13, Epoch(7), policy, true},
         EndAsk{Epoch(7), 14},
-        EndTold{Epoch(7), 14, Lsn(33)},
+        EndAnswer{Epoch(7), 14, Lsn(33)},
     };
 }
 

@@ -259,9 +259,9 @@ TEST_CASE_FIXTURE(VoterFixture,
     voter->on_tick();
     REQUIRE(find_message<EndAsk>(actions) != nullptr);
     const uint64_t nonce = find_message<EndAsk>(actions)->nonce;
-    voter->on_end_told(key_of(1), {Epoch(1), nonce + 1, Lsn(5)});
+    voter->on_end_answer(key_of(1), {Epoch(1), nonce + 1, Lsn(5)});
     CHECK(voter->hard_state().suspect);
-    voter->on_end_told(key_of(1), {Epoch(1), nonce, Lsn(6)});
+    voter->on_end_answer(key_of(1), {Epoch(1), nonce, Lsn(6)});
     CHECK(voter->hard_state().suspect);
     own_log(point(1, 6));
     voter->on_tick();
@@ -434,15 +434,15 @@ TEST_CASE_FIXTURE(VoterFixture,
     voter->on_tick();
     const auto nonce = [&] { return find_message<PromiseAsk>(actions)->nonce; };
     REQUIRE(find_message<PromiseAsk>(actions) != nullptr);
-    voter->on_promise_told(key_of(1), {nonce(), Epoch(4), {}, false});
+    voter->on_promise_answer(key_of(1), {nonce(), Epoch(4), {}, false});
     CHECK(voter->hard_state().lost);
-    voter->on_promise_told(key_of(2), {nonce(), Epoch(9), {}, true});  // knows no more
+    voter->on_promise_answer(key_of(2), {nonce(), Epoch(9), {}, true});  // knows no more
     CHECK(voter->hard_state().lost);
     actions.clear();
     voter->on_tick();
-    voter->on_promise_told(key_of(1), {nonce(), Epoch(4), {}, false});
+    voter->on_promise_answer(key_of(1), {nonce(), Epoch(4), {}, false});
     CHECK(voter->hard_state().lost);
-    voter->on_promise_told(key_of(2), {nonce(), Epoch(7), {}, false});
+    voter->on_promise_answer(key_of(2), {nonce(), Epoch(7), {}, false});
     persist();
     CHECK_FALSE(voter->hard_state().lost);
     CHECK(voter->promised() == Epoch(7));
@@ -476,11 +476,11 @@ struct Amnesiac : VoterFixture {
         nonce = question->nonce;
     }
     void tells(int from, uint64_t epoch) {
-        voter->on_promise_told(key_of(from), {nonce, Epoch(epoch), {}, false});
+        voter->on_promise_answer(key_of(from), {nonce, Epoch(epoch), {}, false});
         persist();
     }
     void lost_its_own(int from) {
-        voter->on_promise_told(key_of(from), {nonce, Epoch(0), {}, true});
+        voter->on_promise_answer(key_of(from), {nonce, Epoch(0), {}, true});
     }
     bool knows() const { return !voter->hard_state().lost; }
 };
