@@ -1,11 +1,10 @@
+#include <algorithm>
 #include <cstdio>
 #include <thread>
 
-#include <algorithm>
 #include "failover/cli/node_command.h"
 #include "failover/cli/status_screen.h"
 #include "failover/cli/way_on.h"
-
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/status/status.h"

@@ -7,7 +7,7 @@ using namespace tanist;
 namespace {
 
 // A log of `count` records; from `forked` on (1: from the first) they are another history's.
-struct Records {
+struct Chains {
     uint64_t count = 0;
     uint64_t forked = UINT64_MAX;
 
@@ -36,7 +36,7 @@ struct Searched {
     int questions = 0;
 };
 
-Searched search(const Records& ours, const Records& theirs, uint64_t our_base = 0,
+Searched search(const Chains& ours, const Chains& theirs, uint64_t our_base = 0,
                 uint64_t their_first = 1) {
     HistorySearch search(
         ours.at(our_base), ours.at(ours.count),
@@ -108,7 +108,7 @@ TEST_CASE("history_search: a primary that has forgotten everything proves nothin
 }
 
 TEST_CASE("history_search: an answer to another question changes nothing") {
-    Records ours{100};
+    Chains ours{100};
     HistorySearch search(ours.at(0), ours.at(100), {Epoch(1), Lsn(0), Lsn(100)});
     search.answer(ours.answer(Lsn(7)), ours.at(7));
     CHECK(search.next() == Lsn(100));
