@@ -2,7 +2,7 @@
 // a big node. Numbers for docs/benchmarks.md; see docs/testing.md, "failover".
 //
 //   failover_bench --build DIR [--runs N]
-//                  --part switchover|stop|promote|automatic|app_killed|disk_full|rejoin|busy
+//                  --part switchover|stop|promote|automatic|cut|app_killed|disk_full|rejoin|busy
 //                  [--ack RULE] [--settings 'failover_profile = "lan"'] [--votes 1] [--keep FILE]
 //
 // --votes: voters elect in `switchover`, `promote` and `rejoin`, too. The last needs --ack
@@ -169,6 +169,22 @@ struct Bench {
         whole.print("from the last acknowledgement to the first");
     }
 
+    // The primary lives and reaches nobody.
+    void cuts() {
+        Sample whole(kept);
+        for (int64_t run = 0; run < runs; ++run) {
+            const int old = begin_run();
+            const int64_t before = boot_ns() - static_cast<int64_t>(50 * kMs);
+            cluster.network().isolate(old);
+            must(soon([&] { return cluster.any_other_writes(old); }), "nobody took over");
+            cluster.stop_clients();
+            const Silence silence = silence_after(cluster.history(), Cluster::name(old), before);
+            whole.add(static_cast<double>(silence.ns()) / kMs);
+            cluster.network().heal();
+        }
+        whole.print("from the last acknowledgement to the first");
+    }
+
     // The machine and its daemon live; the application dies, or the disk takes nothing more.
     void unusable(bool full_disk) {
         Sample whole(kept);
@@ -311,8 +327,8 @@ int play(Arguments& arguments, const std::string& directory) {
     options.build = std::filesystem::absolute(arguments.text("build", "build"));
     const std::string part = arguments.text("part", "switchover");
     options.ack = arguments.text("ack", "async");
-    const bool elects =
-        part == "automatic" || part == "app_killed" || part == "disk_full" || part == "busy";
+    const bool elects = part == "automatic" || part == "cut" || part == "app_killed" ||
+                        part == "disk_full" || part == "busy";
     options.automatic = elects || arguments.number("votes", 0) != 0;
     const std::string kept = arguments.text("keep", "");
     options.settings = arguments.text("settings", "") + "\n";
@@ -332,6 +348,8 @@ int play(Arguments& arguments, const std::string& directory) {
         bench.switchovers(part == "stop");
     } else if (part == "promote" || part == "automatic") {
         bench.losses();
+    } else if (part == "cut") {
+        bench.cuts();
     } else if (part == "app_killed" || part == "disk_full") {
         bench.unusable(part == "disk_full");
     } else if (part == "rejoin") {
