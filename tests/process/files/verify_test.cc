@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "tests/support/application.h"
+#include "tests/support/cluster.h"
 #include "tests/support/daemons.h"
 
 using namespace tanist;
@@ -29,14 +30,18 @@ struct Verified : Pair {
         REQUIRE(eventually([&] { return run("status app.db").says(" streaming "); }));
     }
     Outcome run(const std::string& command) const { return shell(dir, kTanist + " " + command); }
-    // Changes one byte of a page that no commit has written since the first sync.
+    // Changes one byte of a page that no commit has written since the first sync. As with a failing
+    // disk, the file keeps its time. Otherwise the daemon would repair it by itself.
     std::string damage_replica() const {
         const std::string page = ask("SELECT max(pageno) FROM dbstat WHERE name = 'old'");
         // A page in the WAL would hide the file's.
         REQUIRE(eventually([&] { return std::filesystem::file_size(replica + "-wal") == 0; }));
-        std::fstream file(replica, std::ios::in | std::ios::out | std::ios::binary);
-        file.seekp((std::stol(page) - 1) * 4096 + 3000);
-        file << "!";
+        ::kill(replica_daemon.pid(), SIGSTOP);
+        REQUIRE(has_stopped(replica_daemon.pid()));
+        const auto modified = std::filesystem::last_write_time(replica);
+        std::fstream(replica).seekp((std::stol(page) - 1) * 4096 + 3000) << "!";
+        std::filesystem::last_write_time(replica, modified);
+        ::kill(replica_daemon.pid(), SIGCONT);
         return page;
     }
 };
