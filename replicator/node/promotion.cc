@@ -108,10 +108,12 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         const PolledStatus& answer = answers[i];
         if (!answer.reached) continue;
         // Such a voter grants no vote, and nobody could be promoted instead.
-        if (!config.manual() && answer.log_end > end &&
+        if (!config.manual() && answer.log_end > end && !answer.leads &&
             !(answer.whole && elections_.list().may_lead(members[i].key))) {
             highest = std::max(highest, answer.epoch);
-            plan.unsafe.push_back(answer.endpoint + " has more of the history, and cannot lead");
+            plan.unsafe.push_back(answer.endpoint +
+                                  " has more of the history, and cannot lead; it loses its vote if "
+                                  "the others are no majority");
             continue;
         }
         if (config.manual() && answer.key.empty()) {
