@@ -233,7 +233,6 @@ void Engine::State::begin_acks() {
     for (size_t i = 0; i < limits::kMembersMax; ++i) control.set_ack(i, {});
     control->durable_lsn.store(log->end().position.lsn.value);
     control->committed_lsn.store(0);
-    if (options.database_is_at_log_end) control->unsafe_since_ns.store(0);  // of an earlier role
     if (!log->recovery().created) return;
     for (ControlCommitLsn& entry : control->commit_lsn) entry.lsn.store(0);
 }
