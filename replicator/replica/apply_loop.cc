@@ -52,7 +52,8 @@ Status ApplyLoop::open(std::string* sync_reason) {
         // Only durable records are applied. Those that a later primary lacks were never confirmed.
         const LogPoint end = shared_.log->end();
         const bool is_cut =
-            shared_.log_was_cut || (last && last->done.position.lsn > end.position.lsn);
+            shared_.log_was_cut || (last && (shared_.log->recovery().created ||
+                                             last->done.position.lsn > end.position.lsn));
         log_was_short_ = is_cut && !is_saved_after(shared_.layout, end);
     }
     if (!last) return ok_status();  // no database yet
