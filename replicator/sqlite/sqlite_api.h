@@ -29,6 +29,7 @@ struct SqliteApi {
     decltype(&sqlite3_bind_blob) bind_blob;
     decltype(&sqlite3_column_blob) column_blob;
     decltype(&sqlite3_column_bytes) column_bytes;
+    decltype(&sqlite3_db_config) db_config;
 };
 
 const SqliteApi& linked_sqlite();  // libsqlite3; only for programs that link it

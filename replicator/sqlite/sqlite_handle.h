@@ -29,6 +29,7 @@ class SqliteHandle {
         bool create = false;         // create the database if it does not exist
         bool switch_to_wal = false;  // switch from rollback-journal mode to WAL
         int busy_timeout_ms = 2000;
+        bool checkpoints_at_close = true;  // as the last connection
     };
     // Opens `path` with the "unix" VFS, reads once (which recovers the WAL if needed) and maps
     // region 0. PERSIST_WAL is set, so closing this connection does not delete the -wal file.

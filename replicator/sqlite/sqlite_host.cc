@@ -27,7 +27,8 @@ SqliteApi host_sqlite(const sqlite3_api_routines* routines) {
             .bind_int64 = routines->bind_int64,
             .bind_blob = routines->bind_blob,
             .column_blob = routines->column_blob,
-            .column_bytes = routines->column_bytes};
+            .column_bytes = routines->column_bytes,
+            .db_config = routines->db_config};
 }
 
 }  // namespace tanist

@@ -24,6 +24,7 @@ const SqliteApi& linked_sqlite() {
         .bind_blob = sqlite3_bind_blob,
         .column_blob = sqlite3_column_blob,
         .column_bytes = sqlite3_column_bytes,
+        .db_config = sqlite3_db_config,
     };
     return api;
 }

@@ -11,7 +11,9 @@ Result<SyncPageSource*> PageAccess::open() {
 Status PageAccess::open_source() {
     file_ = TANIST_TRY(use_.admit_reader());
     const auto open = [&]() -> Status {
-        auto handle = TANIST_TRY(SqliteHandle::open(api_, db_path_, {}));
+        // Another file may have taken the path just now. It must not get the former file's WAL.
+        const SqliteHandle::Options options{.checkpoints_at_close = false};
+        auto handle = TANIST_TRY(SqliteHandle::open(api_, db_path_, options));
         source_ = TANIST_TRY(SyncPageSource::open(std::move(handle)));
         return ok_status();
     };
