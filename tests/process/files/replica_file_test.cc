@@ -428,7 +428,12 @@ struct WithUndoneCommits : Pair {
         app.must("PRAGMA synchronous=OFF; UPDATE t SET x = 'new'");
         for (int i = 0; i < 17000; ++i) app.must("UPDATE job SET n = 5 - n");
         REQUIRE(equal_soon());
-        REQUIRE(eventually([&] { return fs::file_size(replica + "-wal") == 0; }));
+        // A write beside the daemon's own checkpoint may stay hidden (docs/files.md).
+        const Control control = *Control::open(Layout(replica).control(), false, false);
+        const ControlReplicaFile& left = control->replica_file;
+        REQUIRE(eventually([&] {
+            return left.lsn == control->applied_lsn && left.salts == 0 && left.modified_ns != 0;
+        }));
     }
     void restore() const { shell(dir, "dd conv=notrunc if=backup.db of=replica.db"); }
 };
