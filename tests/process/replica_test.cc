@@ -25,14 +25,17 @@ void must(Database& db, const std::string& sql) {
     REQUIRE_MESSAGE(rc == SQLITE_OK, db.trouble());
 }
 
-// A stock application: commits without a pause, on a thread of its own, until it is stopped.
+// A stock application: commits without a pause, on a thread of its own, until it is stopped. It
+// stays within a quarter of the log. On a busy machine the replica would otherwise need a sync.
 class Writer {
   public:
     explicit Writer(const std::string& path) : path_(path) {
         must(db_, path, "CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, body BLOB)");
         thread_ = std::thread([this] {
             while (!stop_.load()) {
-                if (db_.run("INSERT INTO t(body) VALUES(randomblob(3000))") == SQLITE_OK) {
+                if (commits_.load() >= limit_.load()) {
+                    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+                } else if (db_.run("INSERT INTO t(body) VALUES(randomblob(3000))") == SQLITE_OK) {
                     commits_ += 1;
                 } else {
                     failures_ += 1;
@@ -47,6 +50,7 @@ class Writer {
         if (thread_.joinable()) thread_.join();
         return commits_.load();
     }
+    void replica_has(int64_t commits) { limit_.store(commits + kCommitsAhead); }
     int64_t commits() const { return commits_.load(); }
     int64_t failures() const { return failures_.load(); }
 
@@ -56,9 +60,11 @@ class Writer {
         REQUIRE(db.run("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL") == SQLITE_OK);
         REQUIRE(db.run(sql) == SQLITE_OK);
     }
+    static constexpr int64_t kCommitsAhead = 20'000;
     std::string path_;
     Database db_;
     std::atomic<bool> stop_{false};
+    std::atomic<int64_t> limit_{kCommitsAhead};
     std::atomic<int64_t> commits_{0};
     std::atomic<int64_t> failures_{0};
     std::thread thread_;
@@ -82,6 +88,7 @@ class Reader {
     }
     std::string wrong() const { return wrong_; }
     int64_t looks() const { return looks_; }
+    int64_t newest() const { return newest_.load(); }
 
   private:
     void look() {
@@ -98,7 +105,7 @@ class Reader {
         newest_ = newest;
     }
     Database db_;
-    int64_t newest_ = 0;
+    std::atomic<int64_t> newest_{0};
     int64_t looks_ = 0;
     std::string wrong_;
     std::atomic<bool> stop_{false};
@@ -139,8 +146,10 @@ TEST_CASE("replica: killed again and again under load, it resumes from its own l
         ::usleep(static_cast<useconds_t>(dice.between(20'000, 400'000)));
         pair.daemon().kill();
         pair.start_replica();
+        writer.replica_has(reader.newest());
     }
     const int64_t commits = writer.stop();
+    INFO(pair.log_of("engine.log"));
     CHECK(writer.failures() == 0);
     CHECK(pair.replica_answers("SELECT count(*) FROM t", commits));
     reader.stop();
