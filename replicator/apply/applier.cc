@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replicator/apply/log_pages.h"
+#include "replicator/base/hash.h"
 
 namespace tanist {
 namespace {
@@ -39,6 +40,28 @@ std::optional<RecordHeader> unsettled(LogReader& log, Lsn last, const Intent& in
     return settled ? std::nullopt : record;
 }
 
+// Passes the pages of a commit on, and keeps the hashes of the last ones.
+class HashedPages final : public PageSource {
+  public:
+    explicit HashedPages(PageSource& pages) : pages_(pages) {}
+    uint32_t page_count() const override { return pages_.page_count(); }
+    uint32_t page_bytes() const override { return pages_.page_bytes(); }
+    uint32_t db_pages() const override { return pages_.db_pages(); }
+    bool keeps_write_version() const override { return pages_.keeps_write_version(); }
+    Result<Pgno> page(uint32_t index, MutableBytes image) override {
+        const Pgno pgno = TANIST_TRY(pages_.page(index, image));
+        // Earlier pages need no hash: these displace every entry.
+        if (page_count() - index > RecentPages::kPagesMax) return pgno;
+        if (pgno.value == 1 && !keeps_write_version()) set_primary_page_1(image);
+        hashes.push_back({pgno.value, hash64(image)});
+        return pgno;
+    }
+    std::vector<PageHash> hashes;
+
+  private:
+    PageSource& pages_;
+};
+
 }  // namespace
 
 // The content of the next local commit.
@@ -59,13 +82,15 @@ std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end) {
 }
 
 Result<std::unique_ptr<Applier>> Applier::open(const SqliteApi& api, const std::string& db_path,
-                                               IntentFile& intent, LogReader& log) {
+                                               IntentFile& intent, LogReader& log,
+                                               RecentPages recent) {
     const std::optional<Intent> last = intent.read();
     if (!last) return Error{Errc::not_found, db_path + " was never synced by this node"};
     auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
     auto checkpoints = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
     std::unique_ptr<Applier> applier(
         new Applier(intent, std::move(handle), std::move(checkpoints)));
+    applier->recent_ = std::move(recent);
     TANIST_TRY(applier->recover(log, *last));
     return applier;
 }
@@ -146,12 +171,31 @@ Status Applier::gather(LogReader& log, Lsn up_to, Batch& batch) {
     return ok_status();
 }
 
+Status Applier::write(PageSource& pages, bool sync) {
+    if (pages.page_count() == 0) return ok_status();
+    HashedPages hashed(pages);
+    TANIST_TRY(writer_.commit(hashed, sync, kLockPatience));
+    recent_.record(hashed.hashes, pages.db_pages());
+    return ok_status();
+}
+
+// A checkpoint changes the file's time, which hides a restore. It also writes over some of the
+// restored pages. The comparison must come before the WAL restarts, which tells what these were.
+Status Applier::checkpoint_if_longer_than(uint32_t frames) {
+    const uint32_t before = TANIST_TRY(handle_->checkpoint_info()).backfilled;
+    TANIST_TRY(writer_.checkpoint_if_longer_than(frames));
+    if (TANIST_TRY(handle_->checkpoint_info()).backfilled == before) return ok_status();
+    const RecentPages::Verdict pages = TANIST_TRY(recent_.compare(*handle_, page_bytes_));
+    if (pages == RecentPages::Verdict::differs) file_differs_ = true;
+    return ok_status();
+}
+
 Status Applier::commit(Batch& batch) {
     if (batch.pages.page_count() > 0) {
         TANIST_TRY(intent_.write({.done = applied_, .target = batch.end, .durable = durable_},
                                  intent_.bounded()));
         cover_ = batch.end.position.lsn;
-        TANIST_TRY(writer_.commit(batch.pages, false, kLockPatience));
+        TANIST_TRY(write(batch.pages, false));
     }
     TANIST_TRY(intent_.write(Intent::at(batch.end, durable_), false));
     applied_ = batch.end;
@@ -169,7 +213,7 @@ Result<ApplyOutcome> Applier::apply(LogReader& log, Lsn up_to,
     // The database may be at `cover` already, after an interrupted commit. Readers must not see an
     // older state.
     const bool enough = up_to >= cover_;
-    while (enough && !outcome.needs_sync && applied_.position.lsn < up_to) {
+    while (enough && !outcome.needs_sync && !file_differs_ && applied_.position.lsn < up_to) {
         lend_memory(up_to);
         Batch batch(log, kept_);
         TANIST_TRY(gather(log, up_to, batch));
@@ -179,7 +223,7 @@ Result<ApplyOutcome> Applier::apply(LogReader& log, Lsn up_to,
         TANIST_TRY(commit(batch));
         if (applied_.position.lsn < up_to && goes_on && !goes_on()) break;
         // maintain() tries again and reports the error.
-        if (!writer_.checkpoint_if_longer_than(kCheckpointFramesBusy).ok()) break;
+        if (!checkpoint_if_longer_than(kCheckpointFramesBusy).ok()) break;
     }
     outcome.applied = applied_;
     return outcome;
@@ -197,8 +241,9 @@ Status Applier::set_bounded(bool bounded) {
 
 Status Applier::install(PageSource& pages, const LogPoint& point) {
     const bool was_syncing = std::exchange(syncing_, true);
+    recent_.clear();
     TANIST_TRY(intent_.write({.target = point, .syncing = true}, true));
-    if (Status written = writer_.commit(pages, true, kLockPatience); !written.ok()) {
+    if (Status written = write(pages, true); !written.ok()) {
         const bool nothing_written = written.error().code == Errc::busy;
         if (nothing_written && !was_syncing) TANIST_TRY(take_install_back());
         return written;
@@ -207,7 +252,9 @@ Status Applier::install(PageSource& pages, const LogPoint& point) {
     // make_durable().
     TANIST_TRY(handle_->sync_db());
     TANIST_TRY(intent_.write_at_rest(Intent::at(point, point), true));
+    recent_.save(point);
     syncing_ = false;
+    file_differs_ = false;
     applied_ = point;
     durable_ = point;
     cover_ = point.position.lsn;
@@ -231,6 +278,7 @@ Status Applier::make_durable() {
     TANIST_TRY(handle_->sync_db());
     TANIST_TRY(intent_.write(Intent::at(applied_, applied_), true));
     durable_ = applied_;
+    recent_.save(applied_);
     return ok_status();
 }
 
@@ -239,14 +287,14 @@ Status Applier::maintain(bool briefly) {
         if (kept_.size() > kKeptIdleBytesMax) Bytes().swap(kept_);
         TANIST_TRY(make_durable());
     }
-    return writer_.checkpoint_if_longer_than(kCheckpointFrames / (briefly ? 5 : 1));
+    return checkpoint_if_longer_than(kCheckpointFrames / (briefly ? 5 : 1));
 }
 
 // Syncs before the WAL is emptied: after a power failure the database must have what the intent
 // says.
 Status Applier::settle() {
     if (syncing_ || settled_ == applied_) return make_durable();
-    TANIST_TRY(writer_.checkpoint_if_longer_than(1));
+    TANIST_TRY(checkpoint_if_longer_than(1));
     TANIST_TRY(make_durable());
     const Status emptied = writer_.empty_wal(Nanos(0));
     if (!emptied && emptied.error().code != Errc::busy) return emptied;

@@ -14,6 +14,7 @@
 #include <string>
 
 #include "replicator/apply/intent.h"
+#include "replicator/apply/recent_pages.h"
 #include "replicator/apply/wal_writer.h"
 #include "replicator/log/log.h"
 
@@ -35,8 +36,10 @@ class Applier {
     // Opens the database (WAL mode) and completes an interrupted commit from the log. not_found:
     // there is no database, or the intent was never written; the first sync creates both. If the
     // log cannot complete the interrupted commit, open() succeeds and apply() returns needs_sync.
+    // `recent` describes the database as it is now.
     static Result<std::unique_ptr<Applier>> open(const SqliteApi& api, const std::string& db_path,
-                                                 IntentFile& intent, LogReader& log);
+                                                 IntentFile& intent, LogReader& log,
+                                                 RecentPages recent = {});
     // Applies (applied, up_to] in one or more local commits of about kMergedBytesMax of payload
     // each (a single record may be larger), with passive checkpoints between them. Returns
     // needs_sync before a GAP, a change of the page size, a record that was dropped, or one that
@@ -60,6 +63,10 @@ class Applier {
     // The point that survives a power failure. The log keeps its records from here on.
     LogPoint durable() const { return durable_; }
     SqliteHandle& handle() { return *handle_; }
+    RecentPages& recent_pages() { return recent_; }
+    // After a checkpoint, the file lacked a recent page: another program has written it. Nothing
+    // is applied from then on, until a sync is installed.
+    bool file_differs() const { return file_differs_; }
     SqliteHandle& checkpoints() { return *checkpoints_; }
     // Runs passive checkpoints, syncs the database and advances durable(). Call it after applying.
     // `briefly`: more and shorter checkpoints, for a database whose writes are scattered.
@@ -83,12 +90,16 @@ class Applier {
     Status gather(LogReader& log, Lsn up_to, Batch& batch);
     std::string why_not_next(const RecordHeader& record, const LogPoint& after) const;
     Status commit(Batch& batch);
+    Status write(PageSource& pages, bool sync);
+    Status checkpoint_if_longer_than(uint32_t frames);
     Status take_install_back();
 
     IntentFile& intent_;
     std::unique_ptr<SqliteHandle> handle_;
     std::unique_ptr<SqliteHandle> checkpoints_;
     WalWriter writer_;
+    RecentPages recent_;
+    bool file_differs_ = false;
     Bytes kept_;  // payloads of the batch
     uint32_t page_bytes_ = 0;
     LogPoint applied_;

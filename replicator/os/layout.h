@@ -91,6 +91,7 @@ struct Layout {
     std::string verified() const { return directory + "/verified"; }
     std::string hold() const { return directory + "/hold"; }
     std::string intent() const { return directory + "/intent"; }
+    std::string recent_pages() const { return directory + "/recent-pages"; }
     std::string diverged() const { return directory + "/diverged"; }
     std::string layer() const { return directory + "/layer"; }
     std::string waited() const { return directory + "/waited"; }

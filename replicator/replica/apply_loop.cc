@@ -23,8 +23,6 @@ constexpr Nanos kQuickTurn = 700us;
 constexpr int kQuickTurns = 3;
 constexpr Nanos kApplyTogether = 2ms;
 constexpr uint64_t kWorthAPause = 2;  // records
-// Records compared at each check. They are fewer than at a start, because commits wait meanwhile.
-constexpr uint64_t kRecordsPerPoll = 50;
 
 // A sync replaces a damaged file, such as a partial copy. It must not replace a file that only
 // lacks permissions.
@@ -66,9 +64,10 @@ Status ApplyLoop::open(std::string* sync_reason) {
                        shared_.layout.directory + " and the database to start anew");
     reader_ = shared_.log->reader();
     intent_.set_database(shared_.layout.db);
-    if (!last->syncing) TANIST_TRY(compare_with_note(*last));
+    RecentPages recent(shared_.layout.recent_pages());
+    if (!last->syncing) TANIST_TRY(compare_with_note(*last, &recent));
     if (!path_exists(shared_.layout.db)) return ok_status();
-    if (Status opened = open_applier(); !opened) {
+    if (Status opened = open_applier(std::move(recent)); !opened) {
         const bool syncs = last->syncing || !not_ours_.empty();
         return syncs && means_damaged_file(opened.error()) ? ok_status() : opened;
     }
@@ -92,7 +91,7 @@ int64_t ApplyLoop::intent_written_ns() const {
 
 // Runs before anything is written to the database: a write would put the log's newest pages into
 // it.
-Status ApplyLoop::compare_with_note(const Intent& last) {
+Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
     if (!path_exists(shared_.layout.db)) return begin_anew("was removed");
     auto database = SqliteHandle::open(shared_.api, shared_.layout.db, {.switch_to_wal = true});
     if (!database && means_damaged_file(database.error())) {
@@ -102,12 +101,11 @@ Status ApplyLoop::compare_with_note(const Intent& last) {
     if (!(*database)->switched_from().empty()) return begin_anew(kNotOurs);  // maybe a backup
     const bool was_written = outside_.found_at_start(**database, last.done.position.lsn);
     const bool same_boot = last.boot == boot_id();
-    const DatabaseNote note{
-        .inode = last.inode,
-        .written_ns = same_boot ? intent_written_ns() : 0,
-        .at = (same_boot ? last.done : last.durable).position.lsn,
-        .through = same_boot ? last.target.position.lsn : shared_.log->end().position.lsn};
-    std::string happened = TANIST_TRY(why_not_ours(**database, *reader_, note));
+    const Lsn through = same_boot ? last.target.position.lsn : shared_.log->end().position.lsn;
+    *recent = TANIST_TRY(RecentPages::load(shared_.layout.recent_pages(), *reader_,
+                                           same_boot ? last.done : last.durable, through));
+    const DatabaseNote note{.inode = last.inode, .written_ns = same_boot ? intent_written_ns() : 0};
+    std::string happened = TANIST_TRY(why_not_ours(**database, *recent, note));
     if (happened.empty() && was_written) happened = kNotOurs;
     return happened.empty() ? ok_status() : begin_anew(happened);
 }
@@ -133,11 +131,10 @@ void ApplyLoop::maintain_database(bool idle) {
     const Result<FileStat> found = stat_path(shared_.layout.db);
     const bool untouched =
         found && found->inode == database_.inode && found->modified_ns == database_.modified_ns;
-    const Lsn at = applier_->applied().position.lsn;
     Result<std::string> happened = std::string(outside_.take_truncation() ? kNotOurs : "");
     if (!untouched && happened->empty()) {
-        happened = why_not_ours(applier_->handle(), *reader_,
-                                {database_.inode, intent_written_ns(), at, at, kRecordsPerPoll});
+        happened = why_not_ours(applier_->handle(), applier_->recent_pages(),
+                                {database_.inode, intent_written_ns()});
     }
     if (happened.ok() && happened->empty()) {
         if (found) database_ = *found;
@@ -156,6 +153,7 @@ void ApplyLoop::begin_turn() {
 }
 
 void ApplyLoop::end_turn() {
+    if (applier_ && applier_->file_differs() && !stuck_ && !syncing_) give_up_database(kNotOurs);
     if (!applier_) return;
     const bool follows = !syncing_ && !stuck_ && !shared_.promoted.load();
     outside_.end_turn(applier_->handle(), retry_ || maintain_failed_,
@@ -210,8 +208,10 @@ std::string ApplyLoop::why_log_does_not_fit(const LogPoint& at) {
     return header->chain == at.chain ? "" : "the log is of another history than the database";
 }
 
-Status ApplyLoop::open_applier() {
-    applier_ = TANIST_TRY(Applier::open(shared_.api, shared_.layout.db, intent_, *reader_));
+Status ApplyLoop::open_applier(std::optional<RecentPages> recent) {
+    if (!recent) recent.emplace(shared_.layout.recent_pages());
+    applier_ = TANIST_TRY(
+        Applier::open(shared_.api, shared_.layout.db, intent_, *reader_, std::move(*recent)));
     has_database_.store(true);
     if (auto file = stat_path(shared_.layout.db)) database_ = *file;
     wal_inodes_ = wal_inodes(shared_.layout.db);

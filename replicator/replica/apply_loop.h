@@ -55,8 +55,8 @@ class ApplyLoop {
     void sync_failed(const Error& error);
     void end_sync();
     void need_sync(const std::string& reason);
-    Status open_applier();
-    Status compare_with_note(const Intent& last);
+    Status open_applier(std::optional<RecentPages> recent = {});
+    Status compare_with_note(const Intent& last, RecentPages* recent);
     void begin_turn();
     void end_turn();
     void maintain_database(bool idle);

@@ -38,8 +38,7 @@ class PageReader {
     Status freeze();
     // The newest commit that read() shows, as of the last refresh(), read() or freeze().
     const WalIndexHeader& shows() const { return seen_; }
-    // Whether read() takes the page from the WAL, as of the last refresh() or read().
-    bool is_in_wal(uint32_t pgno) const { return newest_frame_.contains(pgno); }
+    // As of the last refresh() or read().
     bool has_wal() const { return !newest_frame_.empty(); }
     // SQLite's lock-byte page, which never holds data.
     uint32_t lock_page() const { return 0x40000000u / page_bytes_ + 1; }

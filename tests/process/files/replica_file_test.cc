@@ -428,14 +428,14 @@ struct WithUndoneCommits : Pair {
         app.must("PRAGMA synchronous=OFF; UPDATE t SET x = 'new'");
         for (int i = 0; i < 17000; ++i) app.must("UPDATE job SET n = 5 - n");
         REQUIRE(equal_soon());
-        // A write beside the daemon's own checkpoint may stay hidden (docs/files.md).
-        const Control control = *Control::open(Layout(replica).control(), false, false);
-        const ControlReplicaFile& left = control->replica_file;
-        REQUIRE(eventually([&] {
-            return left.lsn == control->applied_lsn && left.salts == 0 && left.modified_ns != 0;
-        }));
     }
     void restore() const { shell(dir, "dd conv=notrunc if=backup.db of=replica.db"); }
+    // Neither the file's time nor the control block tells of it.
+    void restore_without_a_trace() const {
+        const auto time = fs::last_write_time(replica);
+        restore();
+        fs::last_write_time(replica, time);
+    }
 };
 
 TEST_CASE_FIXTURE(WithUndoneCommits, "replica file: a restore shows whichever pages differ") {
@@ -443,6 +443,11 @@ TEST_CASE_FIXTURE(WithUndoneCommits, "replica file: a restore shows whichever pa
     SUBCASE("while the daemon is stopped") {
         REQUIRE(replica_daemon.stop() == 0);
         restore();
+        start_replica(endpoint);
+    }
+    SUBCASE("while the daemon is down, if the file's time shows nothing") {
+        REQUIRE(replica_daemon.stop() == 0);
+        restore_without_a_trace();
         start_replica(endpoint);
     }
     CHECK(eventually([&] { return replica_daemon.says("was restored or written"); }));

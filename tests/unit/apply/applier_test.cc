@@ -30,7 +30,9 @@ struct Replica {
     }
     void open() {
         applier.reset();
-        applier = Applier::open(linked_sqlite(), path, intent, *reader).value();
+        applier =
+            Applier::open(linked_sqlite(), path, intent, *reader, RecentPages(dir.path("recent")))
+                .value();
     }
     void say(const LogPoint& done, const LogPoint& target) {
         Intent said;
@@ -335,4 +337,65 @@ TEST_CASE("applier: killed again and again, it shows only states of the primary,
     replica.open();
     CHECK(replica.apply().applied == replica.primary.end());
     CHECK(replica.image() == replica.primary.image());
+}
+
+namespace {
+
+// The backup lacks one write to the table `cold`. Later commits have changed only the table `t`.
+struct WithOlderBackup : Replica {
+    using enum RecentPages::Verdict;
+    Bytes backup;
+
+    WithOlderBackup() {
+        settle_after("CREATE TABLE cold AS SELECT 'old' x; INSERT INTO t VALUES(1, 'a')");
+        backup = read_unchecked_file(path, 1u << 20).value();
+        settle_after("UPDATE cold SET x = 'new'");
+        settle_after("UPDATE t SET rowid = 2");
+        primary.commit("UPDATE t SET rowid = 3");
+        apply();
+    }
+    void settle_after(const std::string& sql) {
+        primary.commit(sql);
+        apply();
+        REQUIRE(applier->settle().ok());
+    }
+    // The descriptor stays open: its close would end this process's locks on the database.
+    void restore() { REQUIRE(file.write_at(0, backup).ok()); }
+    RecentPages::Verdict verdict_at_next_start() {
+        const LogPoint at = applier->applied();
+        auto recent = RecentPages::load(dir.path("recent"), *reader, at, at.position.lsn).value();
+        return recent.compare(applier->handle(), primary.page_bytes()).value();
+    }
+    File file = File::open_unchecked(path, File::Mode::write).value();
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(WithOlderBackup, "recent pages: a checkpoint does not hide a restore") {
+    restore();
+    REQUIRE(applier->settle().ok());
+    CHECK(applier->file_differs());
+    const LogPoint before = applier->applied();
+    insert(9);
+    CHECK(apply().applied == before);
+}
+
+TEST_CASE_FIXTURE(WithOlderBackup, "recent pages: the next start notices a restore") {
+    SUBCASE("with their file") {}
+    SUBCASE("without their file") { std::filesystem::remove(dir.path("recent")); }
+    SUBCASE("with a torn file") { std::filesystem::resize_file(dir.path("recent"), 50); }
+    CHECK(verdict_at_next_start() == equal);
+    restore();
+    CHECK(verdict_at_next_start() == differs);
+}
+
+TEST_CASE_FIXTURE(WithOlderBackup, "recent pages: a database that shrinks and grows is its own") {
+    settle_after("INSERT INTO t VALUES(7, randomblob(90000))");
+    settle_after("DELETE FROM t");
+    primary.commit("VACUUM");
+    SUBCASE("in two local commits") { apply(); }
+    SUBCASE("in one local commit") {}
+    settle_after("INSERT INTO t VALUES(8, randomblob(50000))");
+    CHECK_FALSE(applier->file_differs());
+    CHECK(verdict_at_next_start() == equal);
 }

@@ -1,0 +1,185 @@
+#include "replicator/apply/recent_pages.h"
+
+#include <algorithm>
+#include <unordered_set>
+
+#include "replicator/apply/wal_writer.h"
+#include "replicator/base/hash.h"
+#include "replicator/os/file.h"
+
+namespace tanist {
+namespace {
+
+constexpr uint32_t kRecentMagic = 0x5052'4E54;  // "TNRP"
+constexpr uint16_t kRecentVersion = 1;
+constexpr uint64_t kRecentBytesMax = 64 + RecentPages::kPagesMax * 12;
+// Without a saved file, a start reads at most this many records.
+constexpr uint64_t kRecordsReadMax = 16'000;
+
+struct SavedPages {
+    LogPoint at;
+    std::vector<PageHash> pages;
+};
+
+// The file is overwritten in place, so bytes may follow the checksum.
+std::optional<SavedPages> read_saved_pages(const std::string& path) {
+    const Result<Bytes> bytes = read_file(path, kRecentBytesMax);
+    if (!bytes) return std::nullopt;
+    ByteReader in(*bytes);
+    if (in.u32() != kRecentMagic || in.u16() != kRecentVersion) return std::nullopt;
+    SavedPages saved;
+    saved.pages.resize(in.u16());
+    in.fields(saved.at);
+    for (PageHash& page : saved.pages) in.fields(page.pgno, page.hash);
+    in.checksum();
+    return in.ok() ? std::optional(std::move(saved)) : std::nullopt;
+}
+
+// Picks the first pages of a list, and ever fewer of the later ones.
+class Thinning {
+  public:
+    bool picks() {
+        if (seen_++ < next_) return false;
+        next_ = seen_ + seen_ / 2;
+        return true;
+    }
+
+  private:
+    size_t seen_ = 0;
+    size_t next_ = 0;
+};
+
+}  // namespace
+
+// Goes from the newest commit to older ones.
+class RecentPages::Loader {
+  public:
+    Loader(RecentPages& into, LogReader& log) : into_(into), log_(log) {}
+
+    // `is_certain`: the database has this commit. Otherwise its pages are left out.
+    Status add(const RecordHeader& record, bool is_certain) {
+        const std::vector<Pgno> pages = TANIST_TRY(log_.page_list(record));
+        db_pages_ = std::min(db_pages_, record.db_pages);
+        image_.resize(record.page_bytes);
+        for (uint32_t i = record.page_count; i-- > 0;) {
+            if (!is_last_write(pages[i].value) || !is_certain || is_full()) continue;
+            TANIST_TRY(log_.read_image(record, i, image_));
+            into_.add_oldest({pages[i].value, hash64(image_)});
+        }
+        return ok_status();
+    }
+    void add(const SavedPages& saved) {
+        for (const PageHash& page : saved.pages) {
+            if (is_last_write(page.pgno) && !is_full()) into_.add_oldest(page);
+        }
+    }
+    bool is_full() const { return into_.entries_.size() >= kPagesMax; }
+
+  private:
+    bool is_last_write(uint32_t pgno) {
+        return pgno != 0 && pgno <= db_pages_ && newer_.insert(pgno).second;
+    }
+
+    RecentPages& into_;
+    LogReader& log_;
+    Bytes image_;
+    std::unordered_set<uint32_t> newer_;
+    uint32_t db_pages_ = UINT32_MAX;
+};
+
+Result<RecentPages> RecentPages::load(const std::string& path, LogReader& log, const LogPoint& at,
+                                      Lsn through) {
+    RecentPages recent(path);
+    Loader loader(recent, log);
+    for (Lsn lsn = at.position.lsn.next(); lsn <= through; lsn = lsn.next()) {
+        const Result<RecordHeader> record = log.header_of(lsn);
+        if (!record) break;
+        if (record->kind == RecordKind::commit) TANIST_TRY(loader.add(*record, false));
+    }
+    const std::optional<SavedPages> saved = read_saved_pages(path);
+    auto chain = at.chain;
+    for (Lsn lsn = at.position.lsn; !loader.is_full(); lsn = Lsn(lsn.value - 1)) {
+        if (saved && saved->at.position.lsn == lsn && saved->at.chain == chain) {
+            loader.add(*saved);
+            break;
+        }
+        const bool leads_to_saved = saved && saved->at.position.lsn < lsn;
+        if (!leads_to_saved && at.position.lsn.value - lsn.value >= kRecordsReadMax) break;
+        const Result<RecordHeader> record = log.header_of(lsn);
+        if (!record || record->kind == RecordKind::gap) break;
+        if (TANIST_TRY(log.takes_effect(*record))) TANIST_TRY(loader.add(*record, true));
+        chain = record->previous;
+    }
+    return recent;
+}
+
+void RecentPages::save(const LogPoint& at) const {
+    if (path_.empty()) return;
+    Bytes bytes;
+    ByteWriter out(bytes);
+    out.fields(kRecentMagic, kRecentVersion, static_cast<uint16_t>(entries_.size()), at);
+    for (const Entry& entry : entries_) out.fields(entry.page.pgno, entry.page.hash);
+    out.checksum();
+    Result<File> file = File::open(path_, File::Mode::create);
+    if (file) static_cast<void>(file->write_at(0, bytes));
+}
+
+void RecentPages::add_oldest(const PageHash& page) {
+    by_pgno_[page.pgno] = entries_.insert(entries_.end(), {page});
+    highest_ = std::max(highest_, page.pgno);
+}
+
+void RecentPages::record(const std::vector<PageHash>& written, uint32_t db_pages) {
+    for (const PageHash& page : written) {
+        if (!by_pgno_.contains(page.pgno)) add_oldest(page);
+        const auto entry = by_pgno_[page.pgno];
+        entry->page = page;
+        entries_.splice(entries_.begin(), entries_, entry);
+        if (entries_.size() <= kPagesMax) continue;
+        by_pgno_.erase(entries_.back().page.pgno);
+        entries_.pop_back();
+    }
+    if (highest_ <= db_pages) return;
+    entries_.remove_if([&](const Entry& entry) {
+        return entry.page.pgno > db_pages && by_pgno_.erase(entry.page.pgno) != 0;
+    });
+    highest_ = db_pages;
+}
+
+void RecentPages::clear() { *this = RecentPages(path_); }
+
+// Returns whether the file has all pages of the WAL. Another program may write the WAL back and
+// restart it meanwhile. The marked pages are then only left out.
+Result<bool> RecentPages::mark_wal_pages(SqliteHandle& database) {
+    const std::optional<WalIndexHeader> header = TANIST_TRY(database.header());
+    if (!header) return Error{Errc::busy, database.path() + ": the wal-index does not settle"};
+    volatile void* memory = nullptr;
+    for (uint32_t frame = 1; frame <= header->max_frame; ++frame) {
+        if (frame == 1 || region_of_frame(frame) != region_of_frame(frame - 1)) {
+            memory = TANIST_TRY(database.region(region_of_frame(frame), false));
+        }
+        if (memory == nullptr) return Error{Errc::busy, database.path() + ": no wal-index"};
+        const auto found = by_pgno_.find(frame_page(memory, frame).value);
+        if (found != by_pgno_.end()) found->second->in_wal_at = comparisons_;
+    }
+    return TANIST_TRY(database.checkpoint_info()).backfilled == header->max_frame;
+}
+
+Result<RecentPages::Verdict> RecentPages::compare(SqliteHandle& database, uint32_t page_bytes) {
+    comparisons_ += 1;
+    const bool is_written_back = TANIST_TRY(mark_wal_pages(database));
+    Thinning inside, outside;
+    Bytes image(page_bytes);
+    Verdict verdict = Verdict::unknown;
+    for (const auto& [page, in_wal_at] : entries_) {
+        const bool is_in_wal = in_wal_at == comparisons_;
+        if (!(is_in_wal ? is_written_back && inside.picks() : outside.picks())) continue;
+        TANIST_TRY(database.read_db(uint64_t{page.pgno - 1} * page_bytes, image));
+        if (page.pgno == 1) set_primary_page_1(image);
+        if (hash64(image) != page.hash) return Verdict::differs;
+        verdict = Verdict::equal;
+    }
+    return verdict;
+}
+
+}  // namespace tanist

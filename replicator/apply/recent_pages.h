@@ -1,0 +1,68 @@
+// The hashes of the pages that a replica has written last. They show whether another program has
+// put an older state into the database file, whatever the file's times say.
+//
+// An older state lacks the last write to some page. That harms only if the WAL does not hide the
+// page. The newest page outside the WAL then differs too, so a few pages give the proof.
+//
+// Format of the file: docs/log-format.md, section "Recent pages". One thread at a time.
+#pragma once
+
+#include <list>
+#include <optional>
+#include <string>
+#include <unordered_map>
+
+#include "replicator/log/log.h"
+#include "replicator/sqlite/sqlite_handle.h"
+
+namespace tanist {
+
+struct PageHash {
+    uint32_t pgno = 0;
+    uint64_t hash = 0;  // hash64 of the primary's image
+};
+
+class RecentPages {
+  public:
+    // More than a WAL holds, unless a reader or one large commit keeps it long.
+    static constexpr size_t kPagesMax = 8192;
+    enum class Verdict { equal, differs, unknown };
+
+    RecentPages() = default;  // empty, and never saved
+    // Empty; save() writes to `path`.
+    explicit RecentPages(std::string path) : path_(std::move(path)) {}
+    RecentPages(RecentPages&&) = default;
+    RecentPages& operator=(RecentPages&&) = default;
+    // The pages of a database that has everything up to `at`, and perhaps up to `through`. They
+    // come from the file at `path`, and from the log after that file's point. A file that is
+    // missing, torn or of another history is left out.
+    static Result<RecentPages> load(const std::string& path, LogReader& log, const LogPoint& at,
+                                    Lsn through);
+    // Not durable. A failure is ignored: load() can go on from an older file, or without one.
+    void save(const LogPoint& at) const;
+
+    // A commit has become visible. It has left `db_pages` pages.
+    void record(const std::vector<PageHash>& written, uint32_t db_pages);
+    void clear();
+    // Compares about 20 pages outside the WAL with the file. If the whole WAL is written back, it
+    // also compares about 20 of its pages. unknown: there was no such page.
+    // Requires: nobody commits meanwhile.
+    Result<Verdict> compare(SqliteHandle& database, uint32_t page_bytes);
+
+  private:
+    struct Entry {
+        PageHash page;
+        uint64_t in_wal_at = 0;  // the last comparison that found the page in the WAL
+    };
+    class Loader;
+    void add_oldest(const PageHash& page);
+    Result<bool> mark_wal_pages(SqliteHandle& database);
+
+    std::string path_;
+    std::list<Entry> entries_;  // newest first
+    std::unordered_map<uint32_t, std::list<Entry>::iterator> by_pgno_;
+    uint32_t highest_ = 0;  // no entry has a higher page number
+    uint64_t comparisons_ = 0;
+};
+
+}  // namespace tanist
