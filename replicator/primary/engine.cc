@@ -233,6 +233,7 @@ void Engine::State::begin_acks() {
     for (size_t i = 0; i < limits::kMembersMax; ++i) control.set_ack(i, {});
     control->durable_lsn.store(log->end().position.lsn.value);
     control->committed_lsn.store(0);
+    if (log_was_cut || log->recovery().created) control.forget_risk();
     if (!log->recovery().created) return;
     for (ControlCommitLsn& entry : control->commit_lsn) entry.lsn.store(0);
 }

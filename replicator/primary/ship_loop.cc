@@ -28,12 +28,7 @@ ShipLoop::ShipLoop(const SqliteApi& api, ShipLoopOptions options, Log& log, Cont
 ShipLoop::~ShipLoop() { stop(Nanos(0)); }
 
 Status ShipLoop::start() {
-    // The last engine of this boot has left what no replica had. max_lag must go on counting it.
-    if (const Instant since{control_->unsafe_since_ns.load()}; since.ns != 0) {
-        earlier_bytes_ = control_->unsafe_bytes.load();
-        history_.note(Lsn(0), 0, since);
-        history_.note(log_.end().position.lsn, earlier_bytes_, since);
-    }
+    resume_risk();
     if (options_.host != nullptr) {
         link_ = &options_.host->link();
         peer_auth_ = &options_.host->peer_auth();
@@ -499,6 +494,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::StopSync&) {
 // A committer may wait for this acknowledgement.
 void ShipLoop::act(Peer& peer, replica_progress_action::Acknowledged& action) {
     if (!peer.same_as.empty()) return;
+    has_heard_replica_ = true;
     const AckPoint point{action.received, action.durable, action.applied};
     const auto count = [&] {
         const Lsn was_durable = control_.acks().point[peer.slot].durable;
@@ -512,7 +508,10 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Acknowledged& action) {
 
 void ShipLoop::act(Peer& peer, replica_progress_action::Report& action) {
     // The data that the replica holds is about to be replaced.
-    if (action.state == PeerState::syncing) control_.set_ack(peer.slot, {});
+    if (action.state == PeerState::syncing) {
+        control_.set_ack(peer.slot, {});
+        has_heard_replica_ = true;
+    }
     options_.reported(peer.member.endpoint, action.state);
     note(action.state == PeerState::refused ? NoteLevel::warning : NoteLevel::info, "replica",
          {{"endpoint", peer.member.endpoint},

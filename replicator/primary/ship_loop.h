@@ -127,6 +127,7 @@ class ShipLoop {
     void send_sync_pages();
     void end_settled();
     void publish_views();
+    void resume_risk();
     void publish_risk(Instant now);
     void rearm_when_caught_up();
     LogView log_view();
@@ -165,9 +166,10 @@ class ShipLoop {
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions
     Rearm rearm_;
     Gathering gathering_;
-    uint64_t earlier_bytes_ = 0;    // of the log, from before this engine; see start()
-    LagHistory history_;            // of the log
-    uint32_t degraded_logged_ = 0;  // ControlBlock::degraded as it was last noted
+    uint64_t earlier_bytes_ = 0;      // of the log, from before this engine; see resume_risk()
+    bool has_heard_replica_ = false;  // until then, ControlBlock::safe_lsn is an earlier engine's
+    LagHistory history_;              // of the log
+    uint32_t degraded_logged_ = 0;    // ControlBlock::degraded as it was last noted
     std::atomic<bool> stopping_{false};
     // Every member has applied the log up to here. Zero: some member lacks something. Callers
     // compare the value with the log's present end, so that newer records count.

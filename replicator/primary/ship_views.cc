@@ -47,9 +47,28 @@ void ShipLoop::publish_views() {
     present_served_to_.store(present_served ? end.value : 0);
 }
 
+// The last engine has left what no replica had, and max_lag must go on counting it. After a reboot
+// only the wall clock tells the age.
+void ShipLoop::resume_risk() {
+    const LogStat log = log_.stat();
+    if (control_->safe_lsn.load() > log.end.position.lsn.value) control_.forget_risk();
+    const Lsn safe{control_->safe_lsn.load()};
+    Instant since{control_->unsafe_since_ns.load()};
+    if (since.ns == 0 && (safe.value != 0 || control_->unsafe_bytes.load() != 0)) {
+        const auto oldest = log_.reader()->header_of(std::max(safe.next(), log.first));
+        const int64_t age_ns = oldest ? unix_now_ns() - oldest->commit_time_ns : 0;
+        if (oldest) since.ns = boot_now().ns - std::max<int64_t>(0, age_ns);
+    }
+    if (since.ns == 0) return;
+    earlier_bytes_ = control_->unsafe_bytes.load();
+    history_.note(safe, 0, since);
+    history_.note(log.end.position.lsn, earlier_bytes_, since);
+}
+
 // The replica with the most durable records decides what would be lost with this node.
 void ShipLoop::publish_risk(Instant now) {
-    const Lag unsafe = history_.behind(control_.acks().durable_somewhere(), now);
+    if (has_heard_replica_) control_->safe_lsn.store(control_.acks().durable_somewhere().value);
+    const Lag unsafe = history_.behind(Lsn(control_->safe_lsn.load()), now);
     control_->unsafe_bytes.store(unsafe.bytes, std::memory_order_relaxed);
     const int64_t since_ns = unsafe.age.count() > 0 ? now.ns - unsafe.age.count() : 0;
     control_->unsafe_since_ns.store(since_ns, std::memory_order_relaxed);

@@ -233,7 +233,8 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
         if (since_ns != 0) risk.age = std::max(risk.age, now - Instant{since_ns});
     };
     const CapturedPoint point = captured();
-    if (const Lsn safest = acks().durable_somewhere(); point.position.lsn > safest) {
+    const Lsn safest = std::max(acks().durable_somewhere(), Lsn(get(block_->safe_lsn)));
+    if (point.position.lsn > safest) {
         add(point.position.lsn.value - safest.value, get(block_->unsafe_bytes),
             get(block_->unsafe_since_ns));
     }
@@ -261,6 +262,12 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
             risk.age = std::max(Nanos(0), now - Instant{get(block_->engine_beat_ns)});
     }
     return risk;
+}
+
+void Control::forget_risk() {
+    put(block_->safe_lsn, uint64_t{0});
+    put(block_->unsafe_bytes, uint64_t{0});
+    put(block_->unsafe_since_ns, int64_t{0});
 }
 
 void Control::set_commit_lsn(const WalMoment& moment, Lsn lsn) {

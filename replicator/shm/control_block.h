@@ -362,6 +362,9 @@ struct ControlBlock {
     // Engine: above 0 while it writes the WAL back. A last close then waits for the disk.
     std::atomic<uint32_t> writes_back;
     std::atomic<uint8_t> peer_is_held[limits::kMembersMax];  // guarded like the entries of `peer`
+    // A replica had everything up to here durably. It stands in for the acknowledgements until a
+    // new engine has one. It outlasts a reboot, as unsafe_bytes does. 0: unknown.
+    std::atomic<uint64_t> safe_lsn;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);
@@ -496,6 +499,8 @@ class Control {
     // `wal`, the commits of that database count even if nothing captures them. Without it, only a
     // working engine knows of such commits.
     AtRisk at_risk(const std::optional<VisibleWal>& wal, Instant now) const;
+    // For a log whose records the earlier engines' counts do not describe.
+    void forget_risk();
     void set_commit_lsn(const WalMoment& moment, Lsn lsn);  // engine
     // Nothing: the commit is not captured yet, or its entry was overwritten.
     std::optional<Lsn> find_commit_lsn(const WalMoment& moment) const;

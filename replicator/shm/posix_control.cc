@@ -74,8 +74,13 @@ Fitness fitness(const ControlBlock& block, const Id128<struct BootTag>& boot) {
 }
 
 // Requires: MakerLock. The magic is cleared first and set last. If this process is killed in
-// between, the next one creates the block again.
+// between, the next one creates the block again. Only the data at risk is kept from an earlier
+// boot.
 void make_block(ControlBlock& block, const Id128<struct BootTag>& boot) {
+    const bool is_of_this_version =
+        block.magic.load() == kControlMagic && block.version.load() == kControlVersion;
+    const uint64_t safe_lsn = is_of_this_version ? block.safe_lsn.load() : 0;
+    const uint64_t unsafe_bytes = is_of_this_version ? block.unsafe_bytes.load() : 0;
     block.magic.store(0, std::memory_order_release);
     auto* bytes = reinterpret_cast<std::atomic<uint8_t>*>(&block);
     for (size_t i = sizeof(block.magic); i < sizeof(block); ++i) {
@@ -84,6 +89,8 @@ void make_block(ControlBlock& block, const Id128<struct BootTag>& boot) {
     for (size_t i = 0; i < boot.bytes.size(); ++i) {
         block.boot[i].store(boot.bytes[i], std::memory_order_relaxed);
     }
+    block.safe_lsn.store(safe_lsn, std::memory_order_relaxed);
+    block.unsafe_bytes.store(unsafe_bytes, std::memory_order_relaxed);
     block.version.store(kControlVersion, std::memory_order_relaxed);
     block.magic.store(kControlMagic, std::memory_order_release);
 }

@@ -64,6 +64,25 @@ TEST_CASE("lag: a new engine goes on counting what its replica lacks") {
     CHECK(eventually([&] { return at_risk(app)["bytes"] > 1.004e6; }));
 }
 
+TEST_CASE("lag: what a replica lacks still counts after a reboot") {
+    SyncCluster cluster;
+    {
+        App app(cluster.uri());
+        REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
+        insert(app, 50);
+        lose_replica(cluster, app);
+        REQUIRE(app.run("INSERT INTO t VALUES(randomblob(1000000))") == SQLITE_OK);
+        REQUIRE(eventually([&] { return at_risk(app)["seconds"] > 2; }));
+    }
+    cluster.kill_engine();
+    cluster.reboot();
+    App app(cluster.uri());
+    insert(app, 1);
+    REQUIRE(eventually([&] { return at_risk(app)["bytes"] > 1.004e6; }));
+    CHECK(at_risk(app)["seconds"] > 2);
+    CHECK(at_risk(app)["transactions"] < 10);
+}
+
 TEST_CASE("lag: max_lag refuses at its bound and not before") {
     SyncCluster cluster;
     App app(cluster.uri("&max_lag=4MB"));
