@@ -47,5 +47,5 @@ if(TARGET manual)
   # Three ways into a program: it loads the extension, LD_PRELOAD, and from outside.
   add_test(NAME script_hosts
            COMMAND ${CMAKE_SOURCE_DIR}/tests/compat/hosts/run ${CMAKE_BINARY_DIR} python php fossil)
-  set_tests_properties(script_hosts PROPERTIES LABELS script TIMEOUT 300 SKIP_RETURN_CODE 77)
+  set_tests_properties(script_hosts PROPERTIES LABELS example TIMEOUT 300 SKIP_RETURN_CODE 77)
 endif()
