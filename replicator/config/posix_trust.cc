@@ -90,10 +90,12 @@ DirectoryJudgement judge_directory(const std::string& db, const std::string& dir
     // A database that does not exist yet will belong to our user.
     const Result<FileStat> database = stat_path(db);
     const uint32_t owner = database ? database->owner : acting_user();
-    // Only in a shared parent can a third user have created the directory. Otherwise the database
-    // has changed its owner.
+    // Only in a shared parent can a third user have created the directory. Without the sticky bit,
+    // that user could also delete the database, so ignoring the directory would protect nothing.
+    // In all other cases the database may have changed its owner.
     const Result<FileStat> parent = stat_path(directory_of(directory));
-    const bool is_shared = parent && (parent->mode & kOthersWrite) != 0;
+    const bool is_shared =
+        parent && (parent->mode & kOthersWrite) != 0 && (parent->mode & S_ISVTX) != 0;
     for (const uint32_t maker : {maker_of(directory), directory_owner}) {
         if (!is_shared || is_trusted_user(maker) || maker == owner || maker == parent->owner)
             continue;

@@ -61,6 +61,13 @@ TEST_CASE_FIXTURE(Database, "trust: a third user's directory says nothing of our
     CHECK(judged() == DirectoryTrust::refused);
 }
 
+TEST_CASE_FIXTURE(Database, "trust: without the sticky bit, a new owner ends no replication") {
+    if (::geteuid() != 0) return;
+    fs::permissions(dir.root(), fs::perms(0777));
+    give_to_nobody(directory);
+    CHECK(judged() == DirectoryTrust::refused);
+}
+
 TEST_CASE_FIXTURE(Database,
                   "trust: a link to a directory is judged by the user who made the link") {
     if (::geteuid() != 0) return;
