@@ -146,6 +146,31 @@ Status apply_choices(DatabaseFile& file, const UriSource& uri) {
     return ok_status();
 }
 
+void take_rule(DatabaseFile& file, const CommitPolicy& commit, const LagBound& max_lag) {
+    file.settings.commit = commit;
+    file.settings.max_lag = max_lag;
+    // Each value was accepted when it was chosen.
+    for (const auto& [name, value] : file.chosen)
+        static_cast<void>(apply_setting(file.settings, name, value));
+}
+
+// The settings file may be newer than the control block's rule. Unless a service runs, the file
+// counts until an engine publishes another rule.
+void prefer_rule_of_files(DatabaseFile& file) {
+    const uint64_t commit = file.control->commit_policy.load();
+    const uint64_t lag = file.control->max_lag.load();
+    if (commit == 0 || (commit == pack(file.settings.commit) && lag == pack(file.settings.max_lag)))
+        return;
+    if (file.elects ||
+        (!file.control->rule_follows_files.load() && engine_lives(file.layout.ship_lock())))
+        return;
+    const Result<Settings> files = read_settings_with_rule(file.layout);
+    if (!files) return;
+    file.obeyed_commit = commit;
+    file.obeyed_lag = lag;
+    take_rule(file, files->commit, files->max_lag);
+}
+
 std::atomic<int> active_files{0};
 
 // SQLite takes no lock that its process seems to hold, and a child of fork() holds none. Another
@@ -180,11 +205,14 @@ Status refuse_directory_left_behind(const Layout& layout) {
 
 void record_given_name(const char* name) { std::snprintf(last_given_name, PATH_MAX, "%s", name); }
 
-void log_line(DatabaseFile& file, const std::string& sentence) {
-    sqlite3_log(SQLITE_NOTICE, "tanist: %s", sentence.c_str());
-    if (std::exchange(file.last_logged, sentence) == sentence) return;
+void write_to_engine_log(const DatabaseFile& file, const std::string& sentence) {
     const ActingAsOwner owner(file.layout.db);
     write_engine_log(file.layout, kSaidByApplication + sentence);
+}
+
+void log_line(DatabaseFile& file, const std::string& sentence) {
+    sqlite3_log(SQLITE_NOTICE, "tanist: %s", sentence.c_str());
+    if (std::exchange(file.last_logged, sentence) != sentence) write_to_engine_log(file, sentence);
 }
 
 DatabaseFile::~DatabaseFile() {
@@ -258,11 +286,7 @@ void DatabaseFile::obey_engine() {
     if (commit == 0 || (commit == obeyed_commit && lag == obeyed_lag)) return;
     obeyed_commit = commit;
     obeyed_lag = lag;
-    settings.commit = unpack_commit_policy(commit);
-    settings.max_lag = unpack_lag_bound(lag);
-    // Each value was accepted when it was chosen.
-    for (const auto& [name, value] : chosen)
-        static_cast<void>(apply_setting(settings, name, value));
+    take_rule(*this, unpack_commit_policy(commit), unpack_lag_bound(lag));
 }
 
 // A running engine knows its members. Without one, the members file counts.
@@ -507,6 +531,7 @@ Status activate_files(DatabaseFile& file) {
         log_line(file, file.last_error);
     }
     file.elects = has_voters(file.layout);
+    if (file.control) prefer_rule_of_files(file);
     file.active = true;
     active_files.fetch_add(1);
     if (file.node_role != Role::primary || start_daemon_at_open(file)) return ok_status();
@@ -524,6 +549,11 @@ Status activate(sqlite3* db, DatabaseFile& file) {
                          "archive=off or an archive of its own"};
     }
     if (!file.writable || file.active) return ok_status();
+    // The engine of a group restarts no WAL, so SQLite must cut one that has outgrown its bound.
+    const std::string limit = std::to_string(file.settings.wal_bytes_max);
+    if (file.in_group())
+        sqlite3_exec(db, ("PRAGMA main.journal_size_limit=" + limit).c_str(), nullptr, nullptr,
+                     nullptr);
     if (file.node_role != Role::replica) TANIST_TRY(open_wal(db, file));
     return activate_files(file);
 }

@@ -157,5 +157,7 @@ DatabaseFile* database_of(sqlite3* db, const char* schema);
 
 // Tells the operator: through sqlite3_log, and through the engine's log, which the status shows.
 void log_line(DatabaseFile& file, const std::string& sentence);
+// Only to engine.log, and so to the status. Does nothing without a trusted directory.
+void write_to_engine_log(const DatabaseFile& file, const std::string& sentence);
 
 }  // namespace tanist

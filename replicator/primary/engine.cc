@@ -76,7 +76,8 @@ struct Engine::State {
     bool log_was_cut = false;       // the log ends before a record that was synced
     std::optional<Position> began;  // see ShipLoopOptions
     Instant idle_since{0};
-    Instant in_line_since{0};  // since when another engine waits in line; 0: none
+    Instant in_line_since{0};          // since when another engine waits in line; 0: none
+    int64_t settings_changed_ns = -1;  // of tanist.toml, when it was last read
 
     Status open(const SqliteApi& api);
     Status enter(const SqliteApi& api);
@@ -84,6 +85,7 @@ struct Engine::State {
     Status start_packer(const SqliteApi& api);
     void begin_acks();
     void publish_rule();
+    void follow_settings_file();
     void open_archive_command();
     Status open_archiver(const SqliteApi& api);
     bool may_lack_own_commits() const;
@@ -261,12 +263,25 @@ Status Engine::State::open_archiver(const SqliteApi& api) {
 // Called before writes are allowed, so that no connection commits by an older rule. Settings of an
 // application concern its own connections, so only a service's settings are stored.
 void Engine::State::publish_rule() {
+    control->rule_follows_files.store(options.leave_when_idle);
     control.set_commit_rule(options.settings.commit, options.settings.max_lag);
     Status kept = keep_archive_rule(layout, options.settings);
     if (kept && !options.leave_when_idle) kept = keep_rule(layout, options.settings);
     if (kept) return;
     note(NoteLevel::warning, "engines that start without this one's settings will not know them",
          {{"reason", kept.error().message}});
+}
+
+// Nobody can restart an engine that an application has started, and it may outlive that program.
+void Engine::State::follow_settings_file() {
+    if (!options.leave_when_idle) return;
+    const Result<FileStat> file = stat_path(layout.settings());
+    const int64_t changed_ns = file ? file->changed_ns : 0;
+    if (std::exchange(settings_changed_ns, changed_ns) == changed_ns) return;
+    // A file that is not valid fails each open, with its line.
+    const Result<Settings> now = read_settings_with_rule(layout);
+    if (now && check_commit_mode(layout, now->commit))
+        control.set_commit_rule(now->commit, now->max_lag);
 }
 
 Status Engine::State::start_packer(const SqliteApi& api) {
@@ -433,6 +448,7 @@ bool Engine::finished(std::string* reason) const {
         *reason = state_->layout.directory + " was moved, replaced or deleted";
         return true;
     }
+    state_->follow_settings_file();
     if (state_->makes_way()) {
         *reason = "a service takes over";
         return true;

@@ -365,6 +365,9 @@ struct ControlBlock {
     // A replica had everything up to here durably. It stands in for the acknowledgements until a
     // new engine has one. It outlasts a reboot, as unsafe_bytes does. 0: unknown.
     std::atomic<uint64_t> safe_lsn;
+    // 1: an application has started the engine, so commit_policy and max_lag follow the settings
+    // files. Stored before them.
+    std::atomic<uint32_t> rule_follows_files;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -166,6 +166,21 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
            "; restart process " + std::to_string(control->engine_pid.load());
 }
 
+// "" if the rule in force is that of the settings files. Voters have their rule in their list.
+std::string why_rule_is_old(const Control& control, const Layout& layout, Role role) {
+    const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
+    if (role != Role::primary || !runs || control->rule_follows_files.load() != 0 ||
+        control->lease_deadline_ns.load() != 0)
+        return "";
+    const Result<Settings> wanted = read_settings_with_rule(layout);
+    if (!wanted || (pack(wanted->commit) == control->commit_policy.load() &&
+                    pack(wanted->max_lag) == control->max_lag.load()))
+        return "";
+    return "the settings for commits in " + layout.settings() +
+           " have changed, and are not in force; restart process " +
+           std::to_string(control->engine_pid.load());
+}
+
 // The rule that commits should wait for and do not; null: there is none. With manual failover a
 // writer gives the rule up. With automatic failover the voters store a smaller k.
 Json degraded_rule(const Control& control) {
@@ -453,6 +468,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
                         "` restores it, when this node is still the rightful primary");
     }
     add_problem(json, "archive", why_unarchived(control, layout, role));
+    add_problem(json, "settings", why_rule_is_old(control, layout, role));
     add_problem(json, "failover", text(elections, "problem"));
 }
 
