@@ -14,6 +14,7 @@ namespace {
 // Without a sync a checkpoint is cheap, and thousands of long WALs are not. Each file adds up to
 // as many again, so that files with the same load do not all checkpoint at once.
 constexpr uint32_t kWriteBackFrames = 16;
+constexpr uint64_t kWalKeptBytesMax = 4u << 20;
 constexpr size_t kExtractBytes = 1u << 20;
 
 class PackedPages final : public PageSource {
@@ -277,7 +278,12 @@ Status FileCopy::record_wal() {
 bool FileCopy::write_back() {
     FilePlace& place = known_.place;
     if (!handle_ || place.backfilled == place.wal.max_frame || !is_untouched()) return true;
-    if (!handle_->checkpoint_passive() || !record_wal()) return false;
+    if (!handle_->checkpoint_passive()) return false;
+    // SQLite overwrites a restarted WAL, and never shortens it.
+    if (const Result<FileStat> wal = stat_path(path_ + "-wal");
+        wal && wal->bytes > kWalKeptBytesMax)
+        static_cast<void>(WalWriter(*handle_, *handle_).empty_wal(Nanos(0)));
+    if (!record_wal()) return false;
     if (const Result<FileStamp> stamp = age(path_)) place.stamp = *stamp;
     return place.backfilled == place.wal.max_frame;
 }

@@ -196,7 +196,7 @@ Status FileView::read_file_state(LockKind users) {
     if (users == LockKind::exclusive) return changed();
     if (!is_open_ && is_wal_mode_ && users == LockKind::shared) {
         return refused(path_ +
-                       " was renamed while a program has it open; let that "
+                       " is open by another name, as after a rename or by a hard link; let that "
                        "program close the database");
     }
     if (!is_open_ && (is_hot(path_ + "-wal") || is_hot(path_ + "-journal"))) {
@@ -205,7 +205,9 @@ Status FileView::read_file_state(LockKind users) {
         const bool is_short = uint64_t{load_be32(header + 28)} * page_bytes_ > place_.stamp.bytes;
         if (is_being_written(path_ + "-wal") || is_being_written(path_ + "-journal") ||
             (is_short && is_open_for_writing(file_.fd())))
-            return refused(path_ + " is still being copied here");
+            return refused(path_ +
+                           " is still being copied here, or a program writes it without SQLite's "
+                           "-shm, as through a FUSE mount");
         is_left_over_ = true;
         return Error{Errc::busy, path_ + " has a WAL or journal that is not recovered yet"};
     }

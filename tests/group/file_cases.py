@@ -55,6 +55,19 @@ def a_removed_database_leaves_the_replica_after_keep_removed(lab):
 
 
 @case
+def wals_return_to_their_bound_after_a_large_commit(lab):
+    create('a/x.db')
+    lab.cluster(wal_bytes_max='4MiB')
+    shows('b/x.db')
+    with contextlib.closing(lab.connect('a/x.db')) as db, stock('b/x.db') as reader:
+        reader.execute('SELECT count(*) FROM t').fetchall()
+        db.execute('INSERT INTO ballast VALUES(randomblob(20000000))')
+        eventually(lambda: reader.execute('SELECT count(*) FROM ballast').fetchall() == [(1,)])
+        eventually(lambda: insert(db, 1) or
+                   all(os.path.getsize(node + '/x.db-wal') <= 4 << 20 for node in 'ab'))
+
+
+@case
 def a_file_is_complete_when_its_last_connection_has_closed(lab):
     create('a/small.db')
     create('a/large.db', megabytes=5)
