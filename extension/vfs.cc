@@ -18,6 +18,7 @@
 #include "replicator/members/setup.h"
 #include "replicator/os/owner.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/shared_lock.h"
 
 namespace tanist {
 namespace {
@@ -384,6 +385,12 @@ std::unique_ptr<DatabaseFile> database_for(const char* name, int flags) {
         if (value == nullptr) return std::nullopt;
         return std::string(value);
     });
+    const bool is_set_up = !found.ok() || (*found && (*found)->node_role != Role::unknown);
+    if (!is_set_up && (flags & SQLITE_OPEN_READWRITE) != 0 && is_served_by_another_name(name)) {
+        found = refused(std::string(name) +
+                        " is replicated under another name, and commits by this one would be "
+                        "lost; open that name, or mount the whole directory");
+    }
     if (found.ok() && *found == nullptr) return nullptr;
     std::string refusal;
     if (!found.ok()) {
@@ -421,6 +428,12 @@ std::string why_refused(const std::string& path, sqlite3_file* real) {
 
 int open_refused(sqlite3_file* file, std::unique_ptr<DatabaseFile> db) {
     sqlite3_log(SQLITE_CANTOPEN, "tanist: %s", db->refusal.c_str());
+    guarded(SQLITE_OK, [&] {
+        static std::atomic<size_t> last{0};  // a program may try again without a pause
+        const size_t hash = std::hash<std::string>()(db->refusal);
+        if (last.exchange(hash) != hash) write_to_engine_log(*db, db->refusal);
+        return SQLITE_OK;
+    });
     wrapped(file)->database = db.release();
     file->pMethods = &kRefusedMethods;
     return SQLITE_OK;

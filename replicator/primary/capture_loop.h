@@ -115,6 +115,8 @@ class CaptureLoop {
     void end_restore_notice();
     bool is_in_use();
     void publish_attached();
+    bool is_used_by_another_name();
+    Status refuse_another_name();
     void answer_last_close();
     void stay_at_rest();
     void attach_if_wanted();
@@ -170,6 +172,10 @@ class CaptureLoop {
     FileSample left_sample_;
     int64_t left_at_ns_ = 0;  // by the file system's clock; zero: the file has changed since
     std::shared_ptr<OverwriteWatch> overwrites_ = std::make_shared<OverwriteWatch>();
+    // What programs do that have the file open by another name, as far as is known.
+    enum class OtherName { unused, reads, writes } other_name_ = OtherName::unused;
+    std::string other_writers_;  // their names, if they write and can be seen
+    Instant other_name_seen_;
     bool left_in_use_ = false;  // a program has reopened that file, still unchanged
     FileStat changed_to_;       // a changed file, as last seen...
     Instant changed_at_;        // ...and when it last changed

@@ -20,6 +20,9 @@ constexpr Nanos kFileSettles = 200ms;
 constexpr Nanos kIndexPatience = 100ms;
 constexpr Nanos kReaderPatience = 2s;
 constexpr int kBusyTimeoutMs = 500;
+// From a connection's first lock on the file until it uses the wal-index.
+constexpr Nanos kOpeningTakesMost = 200ms;
+constexpr Nanos kBriefReader = 5s;
 
 bool same_file_state(const FileStat& a, const FileStat& b) {
     return a.inode == b.inode && a.bytes == b.bytes && a.modified_ns == b.modified_ns;
@@ -59,6 +62,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const Error replaced{Errc::busy, db + " was replaced just now"};
     if (file_use_.readers.load() != 0) return replaced;
     const bool existed = follow_path();
+    if (!options_.database_is_at_log_end) TANIST_TRY(refuse_another_name());
     const uint64_t inode = file_lock_.inode();
     const Result<FileStat> judged = stat_path(db);
     find_stale_wal_at_rest();
@@ -101,6 +105,42 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     return ok_status();
 }
 
+// A reader by the right name hides the other program. A brief one, such as `tanist doctor`, must
+// not bring the engine's lock back.
+bool CaptureLoop::is_used_by_another_name() {
+    const std::string& db = options_.layout.db;
+    const bool may_be = !options_.layout.is_group() && control_.nobody_present();
+    if (may_be && file_lock_.others_use_another_index(db)) {
+        other_name_seen_ = boot_now();
+        return true;
+    }
+    if (may_be && other_name_ == OtherName::writes && file_lock_.others() &&
+        boot_now() - other_name_seen_ < kBriefReader) {
+        const Result<FileStat> wal = stat_path(db + "-wal");
+        if (!wal || wal->bytes == 0) return true;
+    }
+    other_name_ = OtherName::unused;
+    return false;
+}
+
+// A program that writes by another name has a WAL of its own. Only its last close brings those
+// commits into the file, and any lock of the engine would prevent that. Requires: at rest.
+Status CaptureLoop::refuse_another_name() {
+    for (const Instant give_up = boot_now() + kOpeningTakesMost;
+         is_used_by_another_name() && other_name_ == OtherName::unused; pause_for(100us)) {
+        if (boot_now() < give_up) continue;
+        other_name_ = is_open_for_writing(file_lock_.fd()) ? OtherName::writes : OtherName::reads;
+        other_writers_ = find_foreign_writers(options_.layout.db, true);
+    }
+    if (other_name_ != OtherName::writes) return ok_status();
+    file_lock_.release();
+    return refused(
+        (other_writers_.empty() ? "a program" : other_writers_) +
+        " writes the database without its -shm, as by a hard link or a mount of the file "
+        "alone, so nothing is replicated until it closes the file; let it use the same "
+        "directory");
+}
+
 // SQLite itself leaves a file alone that was moved since it was opened. But it deletes the WAL by
 // name. If our WAL was removed, a file of that name may belong to other programs.
 void CaptureLoop::detach() {
@@ -118,7 +158,10 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
     leave_moved_file();
     if (leave_stale_wal() || !capturer_) return Use::unknown;
     const Instant now = boot_now();
-    if (keeps_open_.load() || is_in_use()) {
+    const auto needs_engine = [&] {
+        return is_in_use() && (!is_used_by_another_name() || other_name_ == OtherName::reads);
+    };
+    if (keeps_open_.load() || needs_engine()) {
         alone_since_ = {};
         return Use::others;
     }
@@ -130,7 +173,7 @@ CaptureLoop::Use CaptureLoop::come_to_rest(bool somebody_waits) {
     rest_not_before_ = now + kRestAgainAfter;
     // A program that opens the database from now on waits until this is settled.
     control_->at_rest.store(1, std::memory_order_seq_cst);
-    const Use found = is_in_use() ? Use::others : release(somebody_waits);
+    const Use found = needs_engine() ? Use::others : release(somebody_waits);
     if (found == Use::none) {
         rest_not_before_ = {};
     } else if (capturer_) {
@@ -325,7 +368,7 @@ bool CaptureLoop::is_wanted() {
     }
     if (!same_file_state(*found, left_stat_)) return has_settled(*found);
     changed_at_ = {};
-    return is_asked_for() || path_exists(db + "-wal");
+    return is_asked_for() || other_name_ == OtherName::writes || path_exists(db + "-wal");
 }
 
 bool CaptureLoop::is_asked_for() const {
@@ -363,6 +406,7 @@ bool CaptureLoop::follow_path() {
         if (!lock) return false;
         file_lock_.release();
         moved_lock_ = std::exchange(file_lock_, std::move(lock).value());
+        file_lock_.show_engine();
         overwrites_->follow(file_lock_);
     }
     control_->database_inode.store(file_lock_.inode());

@@ -1,7 +1,8 @@
 // Finds programs that write a database's WAL without sharing its wal-index with SQLite. Examples:
 // access through a FUSE mount, another SQLite implementation (WebAssembly, Turso), or EXCLUSIVE
-// locking mode. Neither side sees the other's commits or locks. So a checkpoint by one side
-// destroys the other side's commits.
+// locking mode. A program that opens the file by another name has even a WAL of its own. Neither
+// side sees the other's commits or locks. So a checkpoint by one side destroys the other side's
+// commits.
 #pragma once
 
 #include <string>
@@ -13,11 +14,12 @@ namespace tanist {
 // Checks every descriptor of every process that this user may inspect, in about 10 us each. Returns
 // "" or a text such as "process 123 (bindfs)". Programs on other machines, or that this user may
 // not inspect, are not found.
-std::string find_foreign_writers(const std::string& db);
+// `other_names`: also programs that write by another name.
+std::string find_foreign_writers(const std::string& db, bool other_names = false);
 
 // refused: there is such a program; the message has cause and remedy. Call this before SQLite opens
 // the database: the first connection creates a new wal-index, and the last one deletes the WAL.
-Status refuse_foreign_writers(const std::string& db);
+Status refuse_foreign_writers(const std::string& db, bool other_names = false);
 
 // Returns "process 123 (bindfs) writes app.db without ...", with the remedy.
 std::string describe_foreign_writers(const std::string& db, const std::string& writers);

@@ -41,7 +41,11 @@ bool is_open_for_writing(const fs::path& process, const std::string& descriptor)
     return false;
 }
 
-bool writes(const fs::path& process, const std::string& name, const FileId& file) {
+enum class WalUse { none, same_wal, other_wal };
+
+// Which WAL the process has open for writing: `wal`, or another one of the database `file`.
+WalUse wal_use(const fs::path& process, const std::optional<FileId>& file,
+               const std::optional<FileId>& wal) {
     std::error_code error;
     for (fs::directory_iterator at(process / "fd", error), end; !error && at != end;
          at.increment(error)) {
@@ -49,10 +53,17 @@ bool writes(const fs::path& process, const std::string& name, const FileId& file
         // is dead.
         std::error_code gone;
         const std::string target = fs::read_symlink(at->path(), gone).string();
-        if (gone || !target.ends_with(name) || id_of(at->path().string()) != file) continue;
-        if (is_open_for_writing(process, at->path().filename().string())) return true;
+        if (gone || !target.ends_with("-wal")) continue;
+        const std::optional<FileId> opened = id_of(at->path().string());
+        const std::string its_db = target.substr(0, target.rfind('-'));
+        const bool is_same = opened == wal;
+        const bool is_other =
+            !is_same && file && id_of(process.string() + "/root" + its_db) == file;
+        if (!opened || (!is_same && !is_other)) continue;
+        if (is_open_for_writing(process, at->path().filename().string()))
+            return is_same ? WalUse::same_wal : WalUse::other_wal;
     }
-    return false;
+    return WalUse::none;
 }
 
 // True also for a forked child that closed nothing: it inherits the parent's mapping.
@@ -72,12 +83,16 @@ std::string name_of_process(const fs::path& process) {
     return "process " + process.filename().string() + " (" + name + ")";
 }
 
-std::string scan_processes(const std::string& db, const FileId& wal) {
+std::string scan_processes(const std::string& db, bool other_names) {
+    const std::optional<FileId> wal = id_of(db + "-wal");
+    const std::optional<FileId> file = other_names ? id_of(db) : std::nullopt;
+    if (!wal && !file) return "";
     const std::string base = fs::path(db).filename().string();
     const std::string self = "/proc/" + std::to_string(::getpid());
     std::string found;
     for (const std::string& process : process_directories()) {
-        if (process == self || !writes(process, base + "-wal", wal) || maps(process, base + "-shm"))
+        const WalUse use = process == self ? WalUse::none : wal_use(process, file, wal);
+        if (use == WalUse::none || (use == WalUse::same_wal && maps(process, base + "-shm")))
             continue;
         found += (found.empty() ? "" : ", ") + name_of_process(process);
     }
@@ -86,23 +101,21 @@ std::string scan_processes(const std::string& db, const FileId& wal) {
 
 }  // namespace
 
-std::string find_foreign_writers(const std::string& db) {
-    const std::optional<FileId> wal = id_of(db + "-wal");
-    if (!wal || scan_processes(db, *wal).empty()) return "";
+std::string find_foreign_writers(const std::string& db, bool other_names) {
+    if (scan_processes(db, other_names).empty()) return "";
     pause_for(kOpeningTakes);
-    return scan_processes(db, *wal);
+    return scan_processes(db, other_names);
 }
 
 std::string describe_foreign_writers(const std::string& db, const std::string& writers) {
     return writers + " writes " + db +
-           " without the shared memory by which SQLite's connections know of each other: through "
-           "a FUSE mount, in locking_mode=EXCLUSIVE, or with a SQLite that has none. Commits made "
-           "so cannot be captured, and a checkpoint by others would destroy them. Let all programs "
-           "and tanistd open the database by the same path, with SQLite's own locks";
+           " without SQLite's shared memory, so its commits cannot be captured; let all programs "
+           "use "
+           "the same path and SQLite's own locks: no hard link, file mount, FUSE or EXCLUSIVE mode";
 }
 
-Status refuse_foreign_writers(const std::string& db) {
-    const std::string writers = find_foreign_writers(db);
+Status refuse_foreign_writers(const std::string& db, bool other_names) {
+    const std::string writers = find_foreign_writers(db, other_names);
     if (writers.empty()) return ok_status();
     return refused(describe_foreign_writers(db, writers));
 }

@@ -4,7 +4,9 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
+#include <fstream>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -26,6 +28,9 @@ constexpr off_t kSharedBytes = 510;
 // A lock on one byte is enough to block an exclusive lock on the range. others() checks the
 // remaining bytes.
 constexpr off_t kOwnByte = kSharedFirst + kSharedBytes - 1;
+constexpr off_t kEngineByte = kOwnByte + 1;  // SQLite never locks it
+// Of -shm. Each connection has a read lock on it while it uses the wal-index (UNIX_SHM_DMS).
+constexpr off_t kIndexInUseByte = 128;
 
 struct flock lock_of(short type, off_t first, off_t bytes) {
     struct flock lock {};
@@ -98,13 +103,44 @@ SharedLock& SharedLock::operator=(SharedLock&& other) noexcept {
 
 SharedLock::~SharedLock() {
     if (fd_ < 0) return;
-    release();
+    struct flock both = lock_of(F_UNLCK, kOwnByte, 2);
+    ::fcntl(fd_, F_OFD_SETLK, &both);
     kept().put(fd_);
 }
 
 bool SharedLock::others() const {
     struct flock lock = lock_of(F_WRLCK, kSharedFirst, kSharedBytes - 1);
     return ::fcntl(fd_, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+bool SharedLock::others_use_another_index(const std::string& path) const {
+    if (!others() || !is_in_wal_mode()) return false;
+    const Result<SharedLock> index = open(path + "-shm");
+    if (!index) return index.error().code == Errc::not_found;
+    struct flock lock = lock_of(F_WRLCK, kIndexInUseByte, 1);
+    return ::fcntl(index->fd_, F_GETLK, &lock) == 0 && lock.l_type == F_UNLCK;
+}
+
+void SharedLock::show_engine() {
+    struct flock lock = lock_of(F_RDLCK, kEngineByte, 1);
+    ::fcntl(fd_, F_OFD_SETLK, &lock);
+}
+
+// A line of /proc/locks ends in "major:minor:inode first last". The kernel joins the engine's two
+// bytes into one range. It lists locks of open file descriptions in every pid namespace.
+bool is_served_by_another_name(const std::string& path) {
+    struct statx found {};
+    if (::statx(AT_FDCWD, path.c_str(), 0, STATX_NLINK | STATX_INO, &found) != 0) return false;
+    if (found.stx_nlink < 2 && (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0) return false;
+    char file[64];
+    std::snprintf(file, sizeof file, " %02x:%02x:%llu ", found.stx_dev_major, found.stx_dev_minor,
+                  found.stx_ino);
+    const std::string last = " " + std::to_string(kEngineByte);
+    std::ifstream locks("/proc/locks");
+    for (std::string line; std::getline(locks, line);) {
+        if (line.ends_with(last) && line.find(file) != std::string::npos) return true;
+    }
+    return false;
 }
 
 // The kernel grants a read lease only if no process has the file open for writing. A process that

@@ -23,6 +23,10 @@ namespace tanist {
 // system cannot tell.
 bool is_open_for_writing(int read_only_fd);
 
+// True if the file at `path` is a mount point or has hard links, and an engine serves it. That
+// engine may use another name, and so another WAL. Opens no descriptor of the file.
+bool is_served_by_another_name(const std::string& path);
+
 class SharedLock {
   public:
     // Errors: not_found, io.
@@ -37,6 +41,11 @@ class SharedLock {
     uint64_t inode() const { return inode_; }
     // True if another process has a connection that has read the database.
     bool others() const;
+    // True if others() have the database open, and none of them uses the wal-index of `path`. A
+    // program that is just opening the database looks the same.
+    bool others_use_another_index(const std::string& path) const;
+    // Shows is_served_by_another_name() that an engine serves the file, until this object ends.
+    void show_engine();
     bool is_in_wal_mode() const;  // by the file's header
     // While the lock is taken, SQLite does not treat a closing connection as the last one.
     Status take();

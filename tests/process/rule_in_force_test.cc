@@ -2,6 +2,7 @@
 // daemon's settings.
 #include <doctest/doctest.h>
 
+#include <fstream>
 #include <string>
 
 #include "tests/support/cluster.h"
@@ -26,6 +27,10 @@ struct Service {
     }
     Child daemon;
 };
+
+void set_in_file(const Cluster& cluster, const std::string& line) {
+    std::ofstream(Layout(cluster.primary()).settings(), std::ios::app) << line << "\n";
+}
 
 }  // namespace
 
@@ -59,4 +64,35 @@ TEST_CASE("rule: an engine that the extension starts keeps to what the last serv
     REQUIRE(app.run("INSERT INTO t VALUES(1)") == SQLITE_OK);
     REQUIRE(cluster.wait_engine() > 0);
     CHECK(app.ask("PRAGMA tanist_ack") == "durable:1");
+}
+
+TEST_CASE("rule: a change of tanist.toml reaches new connections at once, and open ones soon") {
+    const Cluster cluster;
+    App open(cluster.uri());
+    REQUIRE(open.run("CREATE TABLE t(x)") == SQLITE_OK);
+    REQUIRE(cluster.replica_answers("SELECT count(*) FROM t", "0"));
+    cluster.freeze_engine();
+    set_in_file(cluster, "ack = 'durable:1'");
+    CHECK(App(cluster.uri()).ask("PRAGMA tanist_ack") == "durable:1");
+    cluster.signal_engine(SIGCONT);
+    CHECK(eventually([&] { return open.ask("PRAGMA tanist_ack") == "durable:1"; }));
+}
+
+TEST_CASE("rule: the status says that a service does not follow a change of tanist.toml") {
+    const Cluster cluster;
+    cluster.shell("CREATE TABLE t(x)");
+    cluster.kill_engine();
+    const Service service(cluster, "durable:1");
+    App app(cluster.uri());
+    CHECK(app.ask("PRAGMA tanist_status").find("not in force") == std::string::npos);
+    set_in_file(cluster, "max_lag = '5s'");
+    CHECK(app.ask("PRAGMA tanist_status").find("not in force") != std::string::npos);
+}
+
+TEST_CASE("rule: the status tells of an open that was refused") {
+    const Cluster cluster;
+    App app(cluster.uri());
+    REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
+    App(":memory:").run("ATTACH 'file:" + cluster.primary() + "?vfs=tanist&nolock=1' AS r");
+    CHECK(app.ask("PRAGMA tanist_status").find("nolock=1") != std::string::npos);
 }

@@ -19,7 +19,7 @@ Status prepare_database(const Options& options, const Layout& layout) {
                                           " does not exist; let the application make it "
                                           "first, or say --create"};
     }
-    TANIST_TRY(refuse_foreign_writers(layout.db));
+    TANIST_TRY(refuse_foreign_writers(layout.db, true));
     SqliteHandle::Options how;
     how.create = options.create;
     how.switch_to_wal = true;

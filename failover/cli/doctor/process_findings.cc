@@ -139,10 +139,13 @@ Finding judge_plain_writer(const Program& program, const Layout& layout, const R
     if (has_sqlite_built_in(program)) {
         finding.sentence = program.name + " has SQLite built in, which LD_PRELOAD does not reach";
     } else if (program.loaded_tanist) {
-        finding.sentence = program.name + " opened the database before it loaded the extension";
+        finding.sentence =
+            program.name +
+            " opened the database before it loaded the extension, or with another vfs";
     }
     if (now.engine && now.obeyed.empty()) {
-        finding.sentence += "; its commits are captured from outside";
+        if (program.sqlites_at_work > 0)
+            finding.sentence += "; its commits are captured from outside";
         return finding;
     }
     if (now.engine) {
@@ -205,7 +208,7 @@ void find_processes(const Layout& layout, Findings& findings) {
         read_mapped_code(process, program);
         findings.push_back(judge(program, layout, now));
     }
-    const std::string foreign = find_foreign_writers(layout.db);
+    const std::string foreign = find_foreign_writers(layout.db, true);
     if (!foreign.empty()) {
         findings.fails("processes", describe_foreign_writers(layout.db, foreign),
                        "end that program, or let it use the same path and locks");

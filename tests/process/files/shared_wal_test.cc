@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "tests/support/daemons.h"
+#include "tests/support/stock_program.h"
 
 using namespace tanist;
 using namespace tanist::testing;
@@ -20,6 +21,26 @@ struct ForeignWriter {
     }
     ~ForeignWriter() { child.kill(); }
     Child child;
+};
+
+// A stock program has committed by a hard link, and stays.
+struct WithOtherName : Pair {
+    const std::string link = dir.path("link.db");
+    Child program;
+
+    WithOtherName() : Pair("CREATE TABLE t(x)") {
+        REQUIRE(equal_soon());
+        std::filesystem::create_hard_link(primary, link);
+    }
+    void commit_by_link() {
+        program = Child({"sqlite3", "-batch", link, "INSERT INTO t VALUES(1)",
+                         ".shell echo done; kill -STOP $PPID"},
+                        ChildOptions{.talk = true});
+        REQUIRE(program.read_line(std::chrono::seconds(60)) == "done");
+    }
+    bool status_says(const std::string& text) const {
+        return eventually([&] { return shell(dir, kTanist + " status app.db").says(text); });
+    }
 };
 
 }  // namespace
@@ -54,4 +75,25 @@ TEST_CASE(
     application.must("INSERT INTO t VALUES(2)");
     CHECK(pair.equal_soon());
     CHECK(pair.gaps() == 1);  // the first one, of a new log
+}
+
+TEST_CASE_FIXTURE(WithOtherName, "other name: its program is named, and its close loses nothing") {
+    std::optional<StockSqlite> earlier;
+    SUBCASE("beside an engine at rest") { REQUIRE(is_one_file(primary)); }
+    SUBCASE("beside an engine at work") { earlier.emplace(primary).ask("SELECT count(*) FROM t"); }
+    commit_by_link();
+    earlier.reset();
+    const std::string named = "process " + std::to_string(program.pid()) + " (sqlite3) writes";
+    CHECK(status_says(named));
+    CHECK(shell(dir, kTanist + " doctor app.db").says(named));
+    program.signal(SIGCONT);
+    CHECK(eventually([&] { return ask_replica("SELECT count(*) FROM t") == "1"; }));
+    CHECK(eventually([&] { return shell(dir, kTanist + " status app.db").code == 0; }));
+}
+
+TEST_CASE_FIXTURE(WithOtherName, "other name: the extension refuses to write by it") {
+    const Outcome tried = shell(dir, "env LD_PRELOAD=" TANIST_BUILD_DIR
+                                     "/tanist.so sqlite3 link.db 'INSERT INTO t VALUES(1)'");
+    CHECK(tried.code != 0);
+    CHECK(tried.says("is replicated under another name"));
 }
