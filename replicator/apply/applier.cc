@@ -185,7 +185,8 @@ Status Applier::checkpoint_if_longer_than(uint32_t frames) {
     const uint32_t before = TANIST_TRY(handle_->checkpoint_info()).backfilled;
     TANIST_TRY(writer_.checkpoint_if_longer_than(frames));
     if (TANIST_TRY(handle_->checkpoint_info()).backfilled == before) return ok_status();
-    const RecentPages::Verdict pages = TANIST_TRY(recent_.compare(*handle_, page_bytes_));
+    const RecentPages::Verdict pages =
+        TANIST_TRY(recent_.compare(*handle_, page_bytes_, RecentPages::Extent::sample));
     if (pages == RecentPages::Verdict::differs) file_differs_ = true;
     return ok_status();
 }
@@ -240,8 +241,8 @@ Status Applier::set_bounded(bool bounded) {
 }
 
 Status Applier::install(PageSource& pages, const LogPoint& point) {
+    TANIST_TRY(recent_.hash_anew(*handle_, page_bytes_));
     const bool was_syncing = std::exchange(syncing_, true);
-    recent_.clear();
     TANIST_TRY(intent_.write({.target = point, .syncing = true}, true));
     if (Status written = write(pages, true); !written.ok()) {
         const bool nothing_written = written.error().code == Errc::busy;

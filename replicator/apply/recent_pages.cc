@@ -28,11 +28,17 @@ std::optional<SavedPages> read_saved_pages(const std::string& path) {
     ByteReader in(*bytes);
     if (in.u32() != kRecentMagic || in.u16() != kRecentVersion) return std::nullopt;
     SavedPages saved;
-    saved.pages.resize(in.u16());
+    saved.pages.resize(std::min<size_t>(in.u16(), RecentPages::kPagesMax));
     in.fields(saved.at);
     for (PageHash& page : saved.pages) in.fields(page.pgno, page.hash);
     in.checksum();
     return in.ok() ? std::optional(std::move(saved)) : std::nullopt;
+}
+
+Result<uint64_t> hash_in_file(SqliteHandle& database, uint32_t pgno, MutableBytes image) {
+    TANIST_TRY(database.read_db(uint64_t{pgno - 1} * image.size(), image));
+    if (pgno == 1) set_primary_page_1(image);
+    return hash64(image);
 }
 
 // Picks the first pages of a list, and ever fewer of the later ones.
@@ -146,13 +152,29 @@ void RecentPages::record(const std::vector<PageHash>& written, uint32_t db_pages
     highest_ = db_pages;
 }
 
-void RecentPages::clear() { *this = RecentPages(path_); }
+Status RecentPages::hash_anew(SqliteHandle& database, uint32_t page_bytes) {
+    if (const auto saved = entries_.empty() ? read_saved_pages(path_) : std::nullopt) {
+        for (const PageHash& page : saved->pages) {
+            if (page.pgno != 0 && !by_pgno_.contains(page.pgno)) add_oldest(page);
+        }
+    }
+    const bool is_written_back = TANIST_TRY(mark_wal_pages(database));
+    RecentPages anew(path_);
+    Bytes image(page_bytes);
+    for (const auto& [page, is_in_wal] : entries_) {
+        if (is_in_wal && !is_written_back) continue;
+        anew.add_oldest({page.pgno, TANIST_TRY(hash_in_file(database, page.pgno, image))});
+    }
+    *this = std::move(anew);
+    return ok_status();
+}
 
 // Returns whether the file has all pages of the WAL. Another program may write the WAL back and
 // restart it meanwhile. The marked pages are then only left out.
 Result<bool> RecentPages::mark_wal_pages(SqliteHandle& database) {
     const std::optional<WalIndexHeader> header = TANIST_TRY(database.header());
     if (!header) return Error{Errc::busy, database.path() + ": the wal-index does not settle"};
+    for (Entry& entry : entries_) entry.is_in_wal = false;
     volatile void* memory = nullptr;
     for (uint32_t frame = 1; frame <= header->max_frame; ++frame) {
         if (frame == 1 || region_of_frame(frame) != region_of_frame(frame - 1)) {
@@ -160,23 +182,22 @@ Result<bool> RecentPages::mark_wal_pages(SqliteHandle& database) {
         }
         if (memory == nullptr) return Error{Errc::busy, database.path() + ": no wal-index"};
         const auto found = by_pgno_.find(frame_page(memory, frame).value);
-        if (found != by_pgno_.end()) found->second->in_wal_at = comparisons_;
+        if (found != by_pgno_.end()) found->second->is_in_wal = true;
     }
     return TANIST_TRY(database.checkpoint_info()).backfilled == header->max_frame;
 }
 
-Result<RecentPages::Verdict> RecentPages::compare(SqliteHandle& database, uint32_t page_bytes) {
-    comparisons_ += 1;
+Result<RecentPages::Verdict> RecentPages::compare(SqliteHandle& database, uint32_t page_bytes,
+                                                  Extent extent) {
     const bool is_written_back = TANIST_TRY(mark_wal_pages(database));
     Thinning inside, outside;
     Bytes image(page_bytes);
     Verdict verdict = Verdict::unknown;
-    for (const auto& [page, in_wal_at] : entries_) {
-        const bool is_in_wal = in_wal_at == comparisons_;
-        if (!(is_in_wal ? is_written_back && inside.picks() : outside.picks())) continue;
-        TANIST_TRY(database.read_db(uint64_t{page.pgno - 1} * page_bytes, image));
-        if (page.pgno == 1) set_primary_page_1(image);
-        if (hash64(image) != page.hash) return Verdict::differs;
+    for (const auto& [page, is_in_wal] : entries_) {
+        if (is_in_wal && !is_written_back) continue;
+        if (extent == Extent::sample && !(is_in_wal ? inside : outside).picks()) continue;
+        if (TANIST_TRY(hash_in_file(database, page.pgno, image)) != page.hash)
+            return Verdict::differs;
         verdict = Verdict::equal;
     }
     return verdict;

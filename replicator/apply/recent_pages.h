@@ -2,7 +2,8 @@
 // put an older state into the database file, whatever the file's times say.
 //
 // An older state lacks the last write to some page. That harms only if the WAL does not hide the
-// page. The newest page outside the WAL then differs too, so a few pages give the proof.
+// page. The newest page outside the WAL then differs too, so a few pages give the proof. But if
+// another program has written a WAL back since, any of the pages may be the newest that differs.
 //
 // Format of the file: docs/log-format.md, section "Recent pages". One thread at a time.
 #pragma once
@@ -27,6 +28,8 @@ class RecentPages {
     // More than a WAL holds, unless a reader or one large commit keeps it long.
     static constexpr size_t kPagesMax = 8192;
     enum class Verdict { equal, differs, unknown };
+    // `sample`: about 20 pages outside the WAL, and as many inside.
+    enum class Extent { sample, all };
 
     RecentPages() = default;  // empty, and never saved
     // Empty; save() writes to `path`.
@@ -43,16 +46,18 @@ class RecentPages {
 
     // A commit has become visible. It has left `db_pages` pages.
     void record(const std::vector<PageHash>& written, uint32_t db_pages);
-    void clear();
-    // Compares about 20 pages outside the WAL with the file. If the whole WAL is written back, it
-    // also compares about 20 of its pages. unknown: there was no such page.
-    // Requires: nobody commits meanwhile.
-    Result<Verdict> compare(SqliteHandle& database, uint32_t page_bytes);
+    // Call it before a sync's pages are recorded. The file may have been another one, so the
+    // hashes are taken from it anew. Without entries, the pages of the saved file are taken. Pages
+    // in the WAL are left out.
+    Status hash_anew(SqliteHandle& database, uint32_t page_bytes);
+    // Compares pages with the file: those outside the WAL, and the others if the whole WAL is
+    // written back. unknown: there was no such page. Requires: nobody commits meanwhile.
+    Result<Verdict> compare(SqliteHandle& database, uint32_t page_bytes, Extent extent);
 
   private:
     struct Entry {
         PageHash page;
-        uint64_t in_wal_at = 0;  // the last comparison that found the page in the WAL
+        bool is_in_wal = false;  // as of the last mark_wal_pages()
     };
     class Loader;
     void add_oldest(const PageHash& page);
@@ -62,7 +67,6 @@ class RecentPages {
     std::list<Entry> entries_;  // newest first
     std::unordered_map<uint32_t, std::list<Entry>::iterator> by_pgno_;
     uint32_t highest_ = 0;  // no entry has a higher page number
-    uint64_t comparisons_ = 0;
 };
 
 }  // namespace tanist

@@ -18,6 +18,7 @@ namespace {
 constexpr Nanos kIdle = 1s;     // then settle the database
 constexpr Nanos kRetry = 50ms;  // after a failed apply or install
 constexpr Nanos kPollEvery = 1s;
+constexpr Nanos kTimeIsDurableAfter = 60s;  // Linux writes an inode back within 35 s
 // If records keep coming quickly, all that arrive within kApplyTogether form one local commit.
 constexpr Nanos kQuickTurn = 700us;
 constexpr int kQuickTurns = 3;
@@ -104,7 +105,11 @@ Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
     const Lsn through = same_boot ? last.target.position.lsn : shared_.log->end().position.lsn;
     *recent = TANIST_TRY(RecentPages::load(shared_.layout.recent_pages(), *reader_,
                                            same_boot ? last.done : last.durable, through));
-    const DatabaseNote note{.inode = last.inode, .written_ns = same_boot ? intent_written_ns() : 0};
+    // A power cut may have taken the intent's newest time.
+    const int64_t written_ns = intent_written_ns();
+    const DatabaseNote note{
+        .inode = last.inode,
+        .written_ns = same_boot ? written_ns : written_ns + kTimeIsDurableAfter.count()};
     std::string happened = TANIST_TRY(why_not_ours(**database, *recent, note));
     if (happened.empty() && was_written) happened = kNotOurs;
     return happened.empty() ? ok_status() : begin_anew(happened);
@@ -132,9 +137,11 @@ void ApplyLoop::maintain_database(bool idle) {
     const bool untouched =
         found && found->inode == database_.inode && found->modified_ns == database_.modified_ns;
     Result<std::string> happened = std::string(outside_.take_truncation() ? kNotOurs : "");
-    if (!untouched && happened->empty()) {
+    if ((!untouched || compares_all_) && happened->empty()) {
+        const auto extent = std::exchange(compares_all_, false) ? RecentPages::Extent::all
+                                                                : RecentPages::Extent::sample;
         happened = why_not_ours(applier_->handle(), applier_->recent_pages(),
-                                {database_.inode, intent_written_ns()});
+                                {database_.inode, intent_written_ns(), extent});
     }
     if (happened.ok() && happened->empty()) {
         if (found) database_ = *found;
@@ -146,7 +153,10 @@ void ApplyLoop::maintain_database(bool idle) {
 
 // A sync relies on the pages that it has found in place, so it begins again, too.
 void ApplyLoop::begin_turn() {
-    if (!applier_ || installed_ || !outside_.found(applier_->handle())) return;
+    if (!applier_ || installed_) return;
+    const OutsideWrites::Found found = outside_.found(applier_->handle());
+    compares_all_ |= found == OutsideWrites::Found::maybe;
+    if (found != OutsideWrites::Found::yes) return;
     if (stuck_ && !syncing_) return;
     if (syncing_) sync_failed({Errc::busy, shared_.layout.db + " " + kNotOurs});
     give_up_database(kNotOurs);

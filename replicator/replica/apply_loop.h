@@ -87,6 +87,7 @@ class ApplyLoop {
     OutsideWrites outside_{shared_.control};
     SharedLock former_file_;  // was replaced, and has readers
     Instant polled_at_;
+    bool compares_all_ = false;  // at the next poll: another program has run a checkpoint
     bool syncing_ = false;
     bool stuck_ = false;            // the net thread was told that a sync is needed
     bool retry_ = false;            // the last apply failed, but may succeed later

@@ -41,15 +41,15 @@ void OutsideWrites::follow(const SharedLock& file) {
     overwrites_.follow(file);
 }
 
-bool OutsideWrites::found(SqliteHandle& database) {
+OutsideWrites::Found OutsideWrites::found(SqliteHandle& database) {
     control_->replica_file.modified_ns.store(0);
     const std::optional<Seen> before = std::exchange(seen_, see(database));
-    if (!before || !seen_ || before->file.inode != seen_->file.inode) return false;
-    if (before->file.modified_ns == seen_->file.modified_ns) return false;
+    if (!before || !seen_ || before->file.inode != seen_->file.inode) return Found::no;
+    if (before->file.modified_ns == seen_->file.modified_ns) return Found::no;
     // Another program's checkpoint may have begun before, and may end just now.
-    if (others_checkpoint(database)) return false;
+    if (others_checkpoint(database)) return Found::maybe;
     const std::optional<Seen> after = see(database);
-    return after && after->checkpoint() == before->checkpoint();
+    return after && after->checkpoint() == before->checkpoint() ? Found::yes : Found::maybe;
 }
 
 void OutsideWrites::end_turn(SqliteHandle& database, bool may_have_written, std::optional<Lsn> at) {

@@ -28,8 +28,9 @@ class OutsideWrites {
     bool found_at_start(SqliteHandle& database, Lsn at);
     // Begins with the file as it is. `file` must stay open until the next call.
     void follow(const SharedLock& file);
-    // Begins a turn. True if the file was written from outside since the last one began.
-    bool found(SqliteHandle& database);
+    // Begins a turn. Was the file written from outside since the last one began?
+    enum class Found { no, yes, maybe };  // maybe: another program's checkpoint has written it
+    Found found(SqliteHandle& database);
     // Ends a turn. `may_have_written`: a checkpoint has failed, which the wal-index may not show.
     // `at`: the database's position; nothing if the next daemon must not rely on it.
     void end_turn(SqliteHandle& database, bool may_have_written, std::optional<Lsn> at);

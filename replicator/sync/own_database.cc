@@ -22,7 +22,8 @@ Result<std::string> why_not_ours(SqliteHandle& database, RecentPages& recent,
     TANIST_TRY(reader->read_as_stored(1, page_1));
     if (!is_replica_page_1(page_1)) return std::string(kNotOurs);
     using enum RecentPages::Verdict;
-    const RecentPages::Verdict pages = TANIST_TRY(recent.compare(database, reader->page_bytes()));
+    const RecentPages::Verdict pages =
+        TANIST_TRY(recent.compare(database, reader->page_bytes(), note.compared));
     const bool touched = note.written_ns != 0 && file->changed_ns >= note.written_ns;
     const bool may_differ = pages == unknown && !reader->has_wal() && touched;
     return std::string(pages == differs || may_differ ? kNotOurs : "");

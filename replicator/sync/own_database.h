@@ -19,6 +19,7 @@ constexpr const char* kNotOurs = "was restored or written by another program";
 struct DatabaseNote {
     uint64_t inode = 0;      // 0: unknown
     int64_t written_ns = 0;  // time of the note, by the file clock; 0: unknown
+    RecentPages::Extent compared = RecentPages::Extent::all;
 };
 
 // Returns what happened to the database, such as "was removed". "" if it is the database of the

@@ -454,6 +454,22 @@ TEST_CASE_FIXTURE(WithUndoneCommits, "replica file: a restore shows whichever pa
     CHECK(equal_soon());
 }
 
+TEST_CASE("replica file: a reader's checkpoint after a kill does not hide a restore") {
+    Pair pair(std::string(kSchema) + "; CREATE TABLE u AS SELECT 'old' x");
+    const std::string endpoint = pair.replica_daemon.endpoint();
+    REQUIRE(pair.equal_soon());
+    StockSqlite(pair.replica).must("PRAGMA wal_checkpoint");
+    fs::copy_file(pair.replica, pair.dir.path("backup.db"));
+    pair.ask("UPDATE u SET x = 'new'");
+    REQUIRE(eventually([&] { return pair.equal_soon() && fs::is_empty(pair.replica + "-wal"); }));
+    pair.ask("UPDATE t SET x = replace(x, '0', '1')");
+    REQUIRE(pair.equal_soon());
+    pair.replica_daemon.kill();
+    shell(pair.dir, "sh -c 'cp backup.db replica.db; sqlite3 replica.db .tables'");
+    pair.start_replica(endpoint);
+    CHECK(pair.equal_soon());
+}
+
 TEST_CASE("replica file: another program's checkpoints cause no sync") {
     WithBackup pair;
     for (const std::string mode : {"PASSIVE", "RESTART", "TRUNCATE", "PASSIVE"}) {

@@ -364,7 +364,8 @@ struct WithOlderBackup : Replica {
     RecentPages::Verdict verdict_at_next_start() {
         const LogPoint at = applier->applied();
         auto recent = RecentPages::load(dir.path("recent"), *reader, at, at.position.lsn).value();
-        return recent.compare(applier->handle(), primary.page_bytes()).value();
+        return recent.compare(applier->handle(), primary.page_bytes(), RecentPages::Extent::all)
+            .value();
     }
     File file = File::open_unchecked(path, File::Mode::write).value();
 };
