@@ -154,20 +154,17 @@ void take_rule(DatabaseFile& file, const CommitPolicy& commit, const LagBound& m
         static_cast<void>(apply_setting(file.settings, name, value));
 }
 
-// The settings file may be newer than the control block's rule. Unless a service runs, the file
-// counts until an engine publishes another rule.
+// The settings file may be newer than the control block's rule. Unless a service runs, a rule of
+// the file that waits counts until an engine publishes again. A file without one may be half
+// written.
 void prefer_rule_of_files(DatabaseFile& file) {
+    const uint32_t published = file.control->rules_published.load();
     const uint64_t commit = file.control->commit_policy.load();
-    const uint64_t lag = file.control->max_lag.load();
-    if (commit == 0 || (commit == pack(file.settings.commit) && lag == pack(file.settings.max_lag)))
-        return;
-    if (file.elects ||
-        (!file.control->rule_follows_files.load() && engine_lives(file.layout.ship_lock())))
-        return;
+    if (file.elects || commit == 0 || commit == pack(file.settings.commit)) return;
+    if (!file.control->rule_follows_files.load() && engine_lives(file.layout.ship_lock())) return;
     const Result<Settings> files = read_settings_with_rule(file.layout);
-    if (!files) return;
-    file.obeyed_commit = commit;
-    file.obeyed_lag = lag;
+    if (!files || !files->commit.rule.waits() || pack(files->commit) == commit) return;
+    file.outdated_rule = published;
     take_rule(file, files->commit, files->max_lag);
 }
 
@@ -281,6 +278,8 @@ void DatabaseFile::follow_control() {
 
 void DatabaseFile::obey_engine() {
     if (!control) return;
+    if (outdated_rule == control->rules_published.load(std::memory_order_acquire)) return;
+    outdated_rule.reset();
     const uint64_t commit = control->commit_policy.load(std::memory_order_acquire);
     const uint64_t lag = control->max_lag.load(std::memory_order_relaxed);
     if (commit == 0 || (commit == obeyed_commit && lag == obeyed_lag)) return;

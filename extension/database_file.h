@@ -63,6 +63,7 @@ struct DatabaseFile {
     std::map<std::string, std::string> chosen;
     uint64_t obeyed_commit = 0;  // the control block's words that `settings` follows
     uint64_t obeyed_lag = 0;
+    std::optional<uint32_t> outdated_rule;  // rules_published, if `settings` has a newer rule
     CommitWait commits;
     WriteVersion write_version;
     sqlite3_file* wal = nullptr;  // the real -wal file while SQLite has it open through our VFS

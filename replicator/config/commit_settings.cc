@@ -75,9 +75,10 @@ Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
 }
 
 Status keep_rule(const Layout& layout, const Settings& service) {
-    const Result<Settings> file = read_settings(layout.settings());
-    return file ? keep_differences(layout.rule(), kCommitSettings, *file, service, "")
-                : file.error();
+    Settings file;
+    file.commit = service.commit_in_file;
+    file.max_lag = service.max_lag_in_file;
+    return keep_differences(layout.rule(), kCommitSettings, file, service, "");
 }
 
 Status keep_archive_rule(const Layout& layout, const Settings& settings) {

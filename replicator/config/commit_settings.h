@@ -27,8 +27,8 @@ constexpr std::array<const char*, 6> kArchiveSettings = {
 std::string setting_text(const Settings& settings, const std::string& name);
 // Reads tanist.toml, then the files `rule` and `archive-rule`.
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role::unknown);
-// Writes the commit settings in which `service` differs from tanist.toml. If there are none,
-// removes the file.
+// Writes the commit settings in which `service` differs from the tanist.toml that it has read. If
+// there are none, removes the file.
 Status keep_rule(const Layout& layout, const Settings& service);
 // The same for the settings of the archive.
 Status keep_archive_rule(const Layout& layout, const Settings& settings);

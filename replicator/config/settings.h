@@ -75,6 +75,9 @@ struct Settings {
     std::chrono::milliseconds engine_idle_exit{10'000};
     CommitPolicy commit;  // initial values for each connection
     LagBound max_lag;
+    // These two as tanist.toml had them when it was read. The file may have changed since.
+    CommitPolicy commit_in_file;
+    LagBound max_lag_in_file;
     FailoverSettings failover;
     bool curve = false;               // also on ipc and loopback; always used elsewhere
     std::optional<bool> status_open;  // nothing: open on ipc and loopback without CURVE

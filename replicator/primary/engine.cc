@@ -33,6 +33,7 @@ namespace {
 constexpr Nanos kSyncPatience = 5s;
 constexpr Nanos kSyncPoll = 200us;
 constexpr Nanos kServiceStays = 300ms;
+constexpr Nanos kSettingsSettle = std::chrono::seconds(1);
 
 // A new boot of the machine starts a new epoch: the log's unsynced tail may be gone, and its LSNs
 // must not get another meaning. So does a log that has lost records in this boot.
@@ -272,16 +273,26 @@ void Engine::State::publish_rule() {
          {{"reason", kept.error().message}});
 }
 
-// Nobody can restart an engine that an application has started, and it may outlive that program.
+// Nobody can restart an engine that an application has started, and it may outlive that program. A
+// file that is missing, empty or has just changed may be half written, and must not weaken the
+// rule.
 void Engine::State::follow_settings_file() {
     if (!options.leave_when_idle) return;
     const Result<FileStat> file = stat_path(layout.settings());
-    const int64_t changed_ns = file ? file->changed_ns : 0;
-    if (std::exchange(settings_changed_ns, changed_ns) == changed_ns) return;
-    // A file that is not valid fails each open, with its line.
+    if (!file || file->bytes == 0 || file->changed_ns == settings_changed_ns) return;
+    if (std::chrono::abs(Nanos(file_clock_ns() - file->changed_ns)) < kSettingsSettle) return;
     const Result<Settings> now = read_settings_with_rule(layout);
-    if (now && check_commit_mode(layout, now->commit))
-        control.set_commit_rule(now->commit, now->max_lag);
+    const Result<FileStat> after = stat_path(layout.settings());
+    if (!after || after->changed_ns != file->changed_ns) return;
+    settings_changed_ns = file->changed_ns;
+    // A file that is not valid fails each open, with its line.
+    if (!now || !check_commit_mode(layout, now->commit)) return;
+    if (pack(now->commit) != control->commit_policy.load() ||
+        pack(now->max_lag) != control->max_lag.load()) {
+        note(NoteLevel::warning, "the settings for commits have changed",
+             {{"ack", to_string(now->commit.rule)}, {"max_lag", to_string(now->max_lag)}});
+    }
+    control.set_commit_rule(now->commit, now->max_lag);
 }
 
 Status Engine::State::start_packer(const SqliteApi& api) {

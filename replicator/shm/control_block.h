@@ -368,6 +368,7 @@ struct ControlBlock {
     // 1: an application has started the engine, so commit_policy and max_lag follow the settings
     // files. Stored before them.
     std::atomic<uint32_t> rule_follows_files;
+    std::atomic<uint32_t> rules_published;  // a count; incremented after both are stored
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

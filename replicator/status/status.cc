@@ -166,12 +166,10 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
            "; restart process " + std::to_string(control->engine_pid.load());
 }
 
-// "" if the rule in force is that of the settings files. Voters have their rule in their list.
+// "" if the rule in force is that of the settings files.
 std::string why_rule_is_old(const Control& control, const Layout& layout, Role role) {
     const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
-    if (role != Role::primary || !runs || control->rule_follows_files.load() != 0 ||
-        control->lease_deadline_ns.load() != 0)
-        return "";
+    if (role != Role::primary || !runs || control->rule_follows_files.load() != 0) return "";
     const Result<Settings> wanted = read_settings_with_rule(layout);
     if (!wanted || (pack(wanted->commit) == control->commit_policy.load() &&
                     pack(wanted->max_lag) == control->max_lag.load()))

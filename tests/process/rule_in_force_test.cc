@@ -96,3 +96,13 @@ TEST_CASE("rule: the status tells of an open that was refused") {
     App(":memory:").run("ATTACH 'file:" + cluster.primary() + "?vfs=tanist&nolock=1' AS r");
     CHECK(app.ask("PRAGMA tanist_status").find("nolock=1") != std::string::npos);
 }
+
+TEST_CASE("rule: an empty tanist.toml, as while it is rewritten, does not end the waiting") {
+    const Cluster cluster;
+    App open(cluster.uri());
+    set_in_file(cluster, "ack = 'durable:1'");
+    REQUIRE(eventually([&] { return open.ask("PRAGMA tanist_ack") == "durable:1"; }));
+    std::filesystem::resize_file(Layout(cluster.primary()).settings(), 0);
+    CHECK(App(cluster.uri()).ask("PRAGMA tanist_ack") == "durable:1");
+    CHECK(open.ask("PRAGMA tanist_ack") == "durable:1");
+}

@@ -43,3 +43,11 @@ TEST_CASE("commit settings: a service that says what tanist.toml says leaves not
     REQUIRE(keep_rule(db.layout, Settings{}).ok());
     CHECK(!path_exists(db.layout.rule()));
 }
+
+TEST_CASE("rule: a service that has read an older tanist.toml does not store that as its own") {
+    Database db;
+    const Settings at_start = read_settings(db.layout.settings()).value();
+    REQUIRE(replace_file(db.layout.settings(), view_of("ack = 'durable:1'")).ok());
+    REQUIRE(keep_rule(db.layout, at_start).ok());
+    CHECK(read_settings_with_rule(db.layout)->commit.rule.waits());
+}
