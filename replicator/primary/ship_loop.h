@@ -128,6 +128,7 @@ class ShipLoop {
     void end_settled();
     void publish_views();
     void resume_risk();
+    Lsn skip_epoch_records(Lsn safe);
     void publish_risk(Instant now);
     void rearm_when_caught_up();
     LogView log_view();
@@ -168,8 +169,11 @@ class ShipLoop {
     Gathering gathering_;
     uint64_t earlier_bytes_ = 0;      // of the log, from before this engine; see resume_risk()
     bool has_heard_replica_ = false;  // until then, ControlBlock::safe_lsn is an earlier engine's
-    LagHistory history_;              // of the log
-    uint32_t degraded_logged_ = 0;    // ControlBlock::degraded as it was last noted
+    struct {
+        Lsn from, to, end;
+    } skipped_;           // the last answer of skip_epoch_records(), and the log's end then
+    LagHistory history_;  // of the log
+    uint32_t degraded_logged_ = 0;  // ControlBlock::degraded as it was last noted
     std::atomic<bool> stopping_{false};
     // Every member has applied the log up to here. Zero: some member lacks something. Callers
     // compare the value with the log's present end, so that newer records count.

@@ -103,6 +103,7 @@ void ShipLoop::ship_to(std::vector<Member> members) {
         }
         perform(*peer, replica_progress_action::Disconnect{});
         control_.set_ack(peer->slot, {});
+        has_heard_replica_ = true;  // safe_lsn may have been this one's
         return true;
     });
     for (const Member& member : members) {

@@ -65,10 +65,30 @@ void ShipLoop::resume_risk() {
     history_.note(log.end.position.lsn, earlier_bytes_, since);
 }
 
+// A new engine may log an epoch while no replica answers. That record has no data to lose.
+Lsn ShipLoop::skip_epoch_records(Lsn safe) {
+    const Lsn end = log_.end().position.lsn;
+    if (safe == skipped_.from && (skipped_.to < skipped_.end || skipped_.end == end))
+        return skipped_.to;
+    skipped_ = {safe, safe, end};
+    const std::unique_ptr<LogReader> reader = log_.reader();
+    for (; safe.value != 0 && skipped_.to < end; skipped_.to = skipped_.to.next()) {
+        const Result<RecordHeader> record = reader->header_of(skipped_.to.next());
+        if (!record || record->kind != RecordKind::epoch) break;
+    }
+    return skipped_.to;
+}
+
 // The replica with the most durable records decides what would be lost with this node.
 void ShipLoop::publish_risk(Instant now) {
-    if (has_heard_replica_) control_->safe_lsn.store(control_.acks().durable_somewhere().value);
-    const Lag unsafe = history_.behind(Lsn(control_->safe_lsn.load()), now);
+    const bool is_known = has_heard_replica_ || peers_.empty();
+    Lsn safe = is_known ? control_.acks().durable_somewhere() : Lsn(control_->safe_lsn.load());
+    const auto streams = [](auto& peer) {
+        return peer->progress->view().state == PeerState::streaming;
+    };
+    if (std::ranges::none_of(peers_, streams)) safe = skip_epoch_records(safe);
+    control_->safe_lsn.store(safe.value);
+    const Lag unsafe = history_.behind(safe, now);
     control_->unsafe_bytes.store(unsafe.bytes, std::memory_order_relaxed);
     const int64_t since_ns = unsafe.age.count() > 0 ? now.ns - unsafe.age.count() : 0;
     control_->unsafe_since_ns.store(since_ns, std::memory_order_relaxed);

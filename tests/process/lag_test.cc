@@ -83,6 +83,20 @@ TEST_CASE("lag: what a replica lacks still counts after a reboot") {
     CHECK(at_risk(app)["transactions"] < 10);
 }
 
+TEST_CASE("lag: the epoch of a new boot is no data at risk") {
+    SyncCluster cluster;
+    {
+        App app(cluster.uri());
+        REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
+        lose_replica(cluster, app);
+    }
+    cluster.kill_engine();
+    cluster.reboot();
+    App app(cluster.uri());
+    CHECK(eventually([&] { return cluster.control()->captured_epoch == 2; }));
+    CHECK(eventually([&] { return at_risk(app)["transactions"] == 0; }));
+}
+
 TEST_CASE("lag: max_lag refuses at its bound and not before") {
     SyncCluster cluster;
     App app(cluster.uri("&max_lag=4MB"));

@@ -91,7 +91,12 @@ class SyncCluster {
         REQUIRE(write_node_file(layout_.node(), *node).ok());
     }
     // Nobody has the database open, and no engine runs. All files stay.
-    void reboot() const { Control::open(layout_.control(), false, false).value()->boot[0] ^= 1; }
+    void reboot() const {
+        Control::open(layout_.control(), false, false).value()->boot[0] ^= 1;
+        NodeFile node = read_node_file(layout_.node()).value();
+        node.boot = std::string(32, '0');
+        REQUIRE(write_node_file(layout_.node(), node).ok());
+    }
     // Another process of the application, which runs one statement.
     Child writer(const std::string& more, const std::string& sql) const {
         return Child({"sqlite3", "-batch", ":memory:", ".load " TANIST_BUILD_DIR "/tanist",
