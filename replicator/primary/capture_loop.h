@@ -175,6 +175,7 @@ class CaptureLoop {
     // What programs do that have the file open by another name, as far as is known.
     enum class OtherName { unused, reads, writes } other_name_ = OtherName::unused;
     std::string other_writers_;  // their names, if they write and can be seen
+    int other_name_user_ = 0;    // the pid of which `other_name_` speaks
     Instant other_name_seen_;
     bool left_in_use_ = false;  // a program has reopened that file, still unchanged
     FileStat changed_to_;       // a changed file, as last seen...

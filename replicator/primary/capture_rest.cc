@@ -62,7 +62,6 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const Error replaced{Errc::busy, db + " was replaced just now"};
     if (file_use_.readers.load() != 0) return replaced;
     const bool existed = follow_path();
-    if (!options_.database_is_at_log_end) TANIST_TRY(refuse_another_name());
     const uint64_t inode = file_lock_.inode();
     const Result<FileStat> judged = stat_path(db);
     find_stale_wal_at_rest();
@@ -110,7 +109,8 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
 bool CaptureLoop::is_used_by_another_name() {
     const std::string& db = options_.layout.db;
     const bool may_be = !options_.layout.is_group() && control_.nobody_present();
-    if (may_be && file_lock_.others_use_another_index(db)) {
+    if (const auto user = may_be ? file_lock_.user_by_another_name(db) : std::nullopt) {
+        if (std::exchange(other_name_user_, *user) != *user) other_name_ = OtherName::unused;
         other_name_seen_ = boot_now();
         return true;
     }
@@ -217,7 +217,8 @@ CaptureLoop::Use CaptureLoop::release(bool program_closes) {
     watch_.record(options_.layout.db);
     const Status taken = file_lock_.take();
     if (taken && !path_exists(options_.layout.db + "-wal")) return Use::none;
-    const Status back = attach({.busy_timeout_ms = kBusyTimeoutMs});
+    Status back = refuse_another_name();
+    if (back) back = attach({.busy_timeout_ms = kBusyTimeoutMs});
     if (!back) detach();
     return back ? Use::unknown : Use::none;
 }
@@ -333,7 +334,8 @@ void CaptureLoop::attach_if_wanted() {
     if (control_->durable_lsn.load() < log_.end().position.lsn.value) begin_sync();
     if (!is_wanted()) return;
     let_program_build_index(options_.layout.db, file_lock_);
-    Status attached = attach({.switch_to_wal = true, .busy_timeout_ms = kBusyTimeoutMs});
+    Status attached = refuse_another_name();
+    if (attached) attached = attach({.switch_to_wal = true, .busy_timeout_ms = kBusyTimeoutMs});
     if (!attached) detach();
     publish_problem(attached ? "" : attached.error().message);
 }

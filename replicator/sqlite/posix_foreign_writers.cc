@@ -43,9 +43,18 @@ bool is_open_for_writing(const fs::path& process, const std::string& descriptor)
 
 enum class WalUse { none, same_wal, other_wal };
 
-// Which WAL the process has open for writing: `wal`, or another one of the database `file`.
-WalUse wal_use(const fs::path& process, const std::optional<FileId>& file,
-               const std::optional<FileId>& wal) {
+// Whether the process reaches the file of `db` as `its_db`, by another name or directory.
+bool is_other_name(const fs::path& process, const fs::path& its_db, const fs::path& db) {
+    const fs::path there = process / "root" / its_db.relative_path();
+    const std::optional<FileId> file = id_of(there);
+    if (!file || file != id_of(db)) return false;
+    return its_db.filename() != db.filename() ||
+           id_of(there.parent_path()) != id_of(directory_of(db));
+}
+
+// Which WAL of `db` the process has open for writing. `wal` is the right one.
+WalUse wal_use(const fs::path& process, const std::string& db, const std::optional<FileId>& wal,
+               bool other_names) {
     std::error_code error;
     for (fs::directory_iterator at(process / "fd", error), end; !error && at != end;
          at.increment(error)) {
@@ -54,12 +63,10 @@ WalUse wal_use(const fs::path& process, const std::optional<FileId>& file,
         std::error_code gone;
         const std::string target = fs::read_symlink(at->path(), gone).string();
         if (gone || !target.ends_with("-wal")) continue;
-        const std::optional<FileId> opened = id_of(at->path().string());
+        const bool is_same = wal && target.ends_with(fs::path(db + "-wal").filename().string()) &&
+                             id_of(at->path()) == wal;
         const std::string its_db = target.substr(0, target.rfind('-'));
-        const bool is_same = opened == wal;
-        const bool is_other =
-            !is_same && file && id_of(process.string() + "/root" + its_db) == file;
-        if (!opened || (!is_same && !is_other)) continue;
+        if (!is_same && !(other_names && is_other_name(process, its_db, db))) continue;
         if (is_open_for_writing(process, at->path().filename().string()))
             return is_same ? WalUse::same_wal : WalUse::other_wal;
     }
@@ -85,13 +92,12 @@ std::string name_of_process(const fs::path& process) {
 
 std::string scan_processes(const std::string& db, bool other_names) {
     const std::optional<FileId> wal = id_of(db + "-wal");
-    const std::optional<FileId> file = other_names ? id_of(db) : std::nullopt;
-    if (!wal && !file) return "";
+    if (!wal && !other_names) return "";
     const std::string base = fs::path(db).filename().string();
     const std::string self = "/proc/" + std::to_string(::getpid());
     std::string found;
     for (const std::string& process : process_directories()) {
-        const WalUse use = process == self ? WalUse::none : wal_use(process, file, wal);
+        const WalUse use = process == self ? WalUse::none : wal_use(process, db, wal, other_names);
         if (use == WalUse::none || (use == WalUse::same_wal && maps(process, base + "-shm")))
             continue;
         found += (found.empty() ? "" : ", ") + name_of_process(process);

@@ -8,6 +8,7 @@
 #include <cstring>
 #include <fstream>
 #include <mutex>
+#include <sstream>
 #include <utility>
 #include <vector>
 
@@ -39,6 +40,20 @@ struct flock lock_of(short type, off_t first, off_t bytes) {
     lock.l_start = first;
     lock.l_len = bytes;
     return lock;
+}
+
+// Whether the process has a mount of a file with the name of `path`, or cannot be seen. The fourth
+// field of a line is the mount's source within its file system, with spaces escaped.
+bool may_have_mounted(int process, const std::string& path) {
+    std::ifstream mounts("/proc/" + std::to_string(process) + "/mountinfo");
+    const std::string name = path.substr(path.find_last_of("/ ") + 1);
+    for (std::string line; std::getline(mounts, line);) {
+        std::istringstream fields(line);
+        std::string source;
+        fields >> source >> source >> source >> source;
+        if (source.ends_with(name)) return true;
+    }
+    return !mounts.is_open();
 }
 
 class KeptDescriptors {
@@ -113,12 +128,19 @@ bool SharedLock::others() const {
     return ::fcntl(fd_, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
-bool SharedLock::others_use_another_index(const std::string& path) const {
-    if (!others() || !is_in_wal_mode()) return false;
-    const Result<SharedLock> index = open(path + "-shm");
-    if (!index) return index.error().code == Errc::not_found;
-    struct flock lock = lock_of(F_WRLCK, kIndexInUseByte, 1);
-    return ::fcntl(index->fd_, F_GETLK, &lock) == 0 && lock.l_type == F_UNLCK;
+std::optional<int> SharedLock::user_by_another_name(const std::string& path) const {
+    struct flock user = lock_of(F_WRLCK, kSharedFirst, kSharedBytes - 1);
+    if (::fcntl(fd_, F_GETLK, &user) != 0 || user.l_type == F_UNLCK || !is_in_wal_mode()) return {};
+    if (const Result<SharedLock> index = open(path + "-shm")) {
+        struct flock lock = lock_of(F_WRLCK, kIndexInUseByte, 1);
+        if (::fcntl(index->fd_, F_GETLK, &lock) != 0 || lock.l_type != F_UNLCK) return {};
+    } else if (index.error().code != Errc::not_found) {
+        return {};
+    }
+    struct stat file {};
+    const bool has_links = ::fstat(fd_, &file) == 0 && file.st_nlink > 1;
+    if (!has_links && !may_have_mounted(user.l_pid, path)) return {};
+    return user.l_pid;
 }
 
 void SharedLock::show_engine() {
@@ -131,10 +153,15 @@ void SharedLock::show_engine() {
 bool is_served_by_another_name(const std::string& path) {
     struct statx found {};
     if (::statx(AT_FDCWD, path.c_str(), 0, STATX_NLINK | STATX_INO, &found) != 0) return false;
-    if (found.stx_nlink < 2 && (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0) return false;
-    char file[64];
-    std::snprintf(file, sizeof file, " %02x:%02x:%llu ", found.stx_dev_major, found.stx_dev_minor,
-                  found.stx_ino);
+    const bool is_mounted = (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+    if (found.stx_nlink < 2 && !is_mounted) return false;
+    char device[32] = "";
+    // Overlayfs and btrfs name another device in the list. Few files are mounts, so their inode is
+    // enough.
+    if (!is_mounted)
+        std::snprintf(device, sizeof device, " %02x:%02x", found.stx_dev_major,
+                      found.stx_dev_minor);
+    const std::string file = device + (":" + std::to_string(found.stx_ino) + " ");
     const std::string last = " " + std::to_string(kEngineByte);
     std::ifstream locks("/proc/locks");
     for (std::string line; std::getline(locks, line);) {

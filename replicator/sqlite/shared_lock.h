@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "replicator/base/result.h"
@@ -41,9 +42,10 @@ class SharedLock {
     uint64_t inode() const { return inode_; }
     // True if another process has a connection that has read the database.
     bool others() const;
-    // True if others() have the database open, and none of them uses the wal-index of `path`. A
-    // program that is just opening the database looks the same.
-    bool others_use_another_index(const std::string& path) const;
+    // If others() have the database open by another name than `path`: the pid of one of them, or 0.
+    // They then do not use the wal-index of `path`. Nor does a program that is just opening the
+    // database, but that counts only if the file may have another name for it.
+    std::optional<int> user_by_another_name(const std::string& path) const;
     // Shows is_served_by_another_name() that an engine serves the file, until this object ends.
     void show_engine();
     bool is_in_wal_mode() const;  // by the file's header

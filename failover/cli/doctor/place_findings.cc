@@ -100,7 +100,7 @@ void find_place(const Layout& layout, Findings& findings) {
     if (!FileWatch().works()) {
         findings.warns("inotify",
                        "commits of programs without the extension are captured some "
-                       "milliseconds later",
+                       "milliseconds later, or up to a second if no program had the file open",
                        FileWatch::why_none());
     }
 }

@@ -88,7 +88,9 @@ void read_open_files(const fs::path& process, const Layout& layout, Program& pro
             program.opens = true;
             program.writes = program.writes || is_writable(process, at->path());
         }
-        if (is_same(at->path(), layout.db + "-shm")) ++program.sqlites_at_work;
+        // The engine has another descriptor, read-only, to see the locks of others.
+        if (is_same(at->path(), layout.db + "-shm") && is_writable(process, at->path()))
+            ++program.sqlites_at_work;
         if (is_same(at->path(), layout.control())) program.through_tanist = true;
     }
 }

@@ -81,8 +81,10 @@ TEST_CASE_FIXTURE(WithOtherName, "other name: its program is named, and its clos
     std::optional<StockSqlite> earlier;
     SUBCASE("beside an engine at rest") { REQUIRE(is_one_file(primary)); }
     SUBCASE("beside an engine at work") { earlier.emplace(primary).ask("SELECT count(*) FROM t"); }
+    SUBCASE("before the service starts") { REQUIRE(engine.stop() == 0); }
     commit_by_link();
     earlier.reset();
+    if (!engine_lives(Layout(primary).ship_lock())) start_engine();
     const std::string named = "process " + std::to_string(program.pid()) + " (sqlite3) writes";
     CHECK(status_says(named));
     CHECK(shell(dir, kTanist + " doctor app.db").says(named));
@@ -96,4 +98,21 @@ TEST_CASE_FIXTURE(WithOtherName, "other name: the extension refuses to write by 
                                      "/tanist.so sqlite3 link.db 'INSERT INTO t VALUES(1)'");
     CHECK(tried.code != 0);
     CHECK(tried.says("is replicated under another name"));
+}
+
+TEST_CASE("other name: a program that waits for EXCLUSIVE locking is not taken for one") {
+    Pair pair("CREATE TABLE t(x)");
+    REQUIRE(pair.equal_soon());
+    REQUIRE(is_one_file(pair.primary));
+    const std::string sql = "'PRAGMA locking_mode=EXCLUSIVE' 'INSERT INTO t VALUES(1)'";
+    CHECK(shell(pair.dir, "sqlite3 app.db '.timeout 3000' " + sql).says("database is locked"));
+}
+
+TEST_CASE("other name: doctor has nothing against a service beside a stock program") {
+    Pair pair("CREATE TABLE t(x)");
+    StockSqlite application(pair.primary);
+    application.must("INSERT INTO t VALUES(1)");
+    REQUIRE(pair.equal_soon());
+    REQUIRE(pair.engine_looks_again());
+    CHECK_FALSE(shell(pair.dir, kTanist + " doctor app.db").says("copies of SQLite"));
 }
