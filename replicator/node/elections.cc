@@ -188,8 +188,24 @@ VotersHave Elections::take_voters(const Voters& voters) {
 
 // -- the host
 
+Status Elections::suspect_log() {
+    log_is_suspect_ = true;
+    return manual() || host_ ? ok_status() : store_suspicion();
+}
+
+// A lost hard state stays as it is: its voter is suspect anyway.
+Status Elections::store_suspicion() {
+    TANIST_TRY(
+        amend_hard_state(site_.layout, self_, Epoch(0), [](auto& state) { state.suspect = true; }));
+    log_is_suspect_ = false;
+    note(NoteLevel::error, "the log has lost records; until it has them again, it decides nothing",
+         {{"database", site_.layout.db}});
+    return ok_status();
+}
+
 Status Elections::start() {
-    TANIST_TRY(role_.suspect_short_log(self_));
+    if (role_.replica() && role_.replica()->had_all()) log_is_suspect_ = false;
+    if (log_is_suspect_) TANIST_TRY(store_suspicion());
     const failover::Config config = TANIST_TRY(config_of(list()));
     if (list_.voters.empty()) return Error{Errc::not_found, site_.layout.members() + " is gone"};
     voters_ = voters_of(config, list_, voters_);

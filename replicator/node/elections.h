@@ -34,6 +34,9 @@ class Elections {
     // runs. Requires: the endpoints are bound.
     Status open(const NodeKey& self);
     Status start();
+    // Marks the hard state as suspect, so that this node helps no candidate that lacks the lost
+    // records, too. If a host runs or the node does not vote, the next start() does that.
+    Status suspect_log();
     bool manual() const { return !site_.host.epoch_guard().votes(); }
     // Manual failover: starts a new host with the current members and role. Stops a running host
     // first.
@@ -78,6 +81,7 @@ class Elections {
     void follow_addresses();
     void stop_for_new_list();
     void revive();
+    Status store_suspicion();
     Status start_host();
     void watch_application();
 
@@ -104,6 +108,7 @@ class Elections {
     std::string missing_;
     AuthorityChange authority_;
     bool was_away_ = false;        // this node voted before its start, and no host has run since
+    bool log_is_suspect_ = false;  // and the hard state does not say so yet
     failover::ConfigId at_least_;  // older lists are not accepted
     failover::ConfigId own_;       // the last list that this process made
     std::map<std::string, MemberSaid> answers_;  // the newest, by endpoint

@@ -92,6 +92,7 @@ struct Node::Parts final : RoleHost {
     }
     bool seeks_voters() const override { return elections.seeks_voters(); }
     void heard(MemberSaid said) override { orders.put(std::move(said)); }
+    Status suspect_log() override { return elections.suspect_log(); }
     void diverged(const Divergence& found) override { orders.put(found); }
 
     Refuse refusal_of(const Hello& hello, Epoch theirs, Epoch ours);

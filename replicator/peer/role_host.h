@@ -63,6 +63,9 @@ class RoleHost {
     virtual EpochGuard& epoch_guard() = 0;
     virtual bool seeks_voters() const = 0;    // any thread; true: members are to be asked again
     virtual void heard(MemberSaid said) = 0;  // any thread
+    // The log may lack records that this node acknowledged. A starting role calls this before it
+    // changes the files that show the loss. After an error it must not start.
+    virtual Status suspect_log() = 0;
     // Any thread. Both functions return at once. The role is stopped soon after.
     virtual void superseded(const Superseded& news) = 0;
     virtual void diverged(const Divergence& found) = 0;

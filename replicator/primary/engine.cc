@@ -188,7 +188,10 @@ Status Engine::State::open(const SqliteApi& api) {
               {"reason", log->recovery().torn_reason}});
     TANIST_TRY(enter(api));
     control->epoch.store(node.epoch.value);
-    log_was_cut |= Lsn(control->durable_lsn.load()) > log->end().position.lsn;
+    // A primary that votes has had records, so an empty log was made in the place of a lost one.
+    const Lsn end = log->end().position.lsn;
+    log_was_cut |= end == Lsn(0) || Lsn(control->durable_lsn.load()) > end;
+    if (options.elected && log_was_cut) TANIST_TRY(options.host->suspect_log());
     begin_acks();
     return ok_status();
 }
@@ -498,10 +501,6 @@ failover::LogState Engine::log_state() const {
     log.applied = log.end.position.lsn;
     log.writable = !state_->capture || !state_->capture->view().failing.load();
     return log;
-}
-
-bool Engine::log_was_short() const {
-    return state_->options.elected && (state_->log->recovery().created || state_->log_was_cut);
 }
 
 // The capture thread does the sync, because it alone writes the log.

@@ -37,6 +37,7 @@ struct EngineOptions {
     // replica's database until a promotion that was cut short.
     bool database_has_log = false;
     // Voters elect the primary. Only a token begins an epoch; an engine without one ships nothing.
+    // Requires a host.
     bool elected = false;
     bool holds_epoch = true;
     Furthest furthest = {};              // if the host has asked
@@ -62,11 +63,10 @@ class Engine {
     uint64_t members_kept() const;  // see ShipLoop
     LogPoint log_end() const;
     failover::LogState log_state() const;  // for elections; any thread
-    bool log_was_short() const;        // elected primary: the log was gone, or cut, at the start
-    Status sync_log();                 // syncs everything in the log now
-    void keep_open(bool keeps);        // see CaptureLoop
-    Status settle_under_write_lock();  // see Capturer
-    void append_barrier();             // appends an EPOCH record of this epoch soon
+    Status sync_log();                     // syncs everything in the log now
+    void keep_open(bool keeps);            // see CaptureLoop
+    Status settle_under_write_lock();      // see Capturer
+    void append_barrier();                 // appends an EPOCH record of this epoch soon
     // For the databases of a group, which the pack's lock and mark do not cover; see Packer.
     Status drain_files(Nanos patience);
     void resume_files();

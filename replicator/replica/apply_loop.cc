@@ -6,7 +6,6 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
-#include "replicator/peer/local/diverged_tail.h"
 #include "replicator/sync/own_database.h"
 #include "replicator/sync/page_hashes.h"
 #include "replicator/sync/record_check.h"
@@ -47,14 +46,6 @@ Status ApplyLoop::open(std::string* sync_reason) {
     }
     intent_ = TANIST_TRY(IntentFile::open(shared_.layout.intent()));
     const std::optional<Intent> last = intent_.read();
-    if (shared_.log) {
-        // Only durable records are applied. Those that a later primary lacks were never confirmed.
-        const LogPoint end = shared_.log->end();
-        const bool is_cut =
-            shared_.log_was_cut || (last && (shared_.log->recovery().created ||
-                                             last->done.position.lsn > end.position.lsn));
-        log_was_short_ = is_cut && !is_saved_after(shared_.layout, end);
-    }
     if (!last) return ok_status();  // no database yet
     // The first sync was interrupted just before its copy became the database.
     if (last->syncing && !path_exists(shared_.layout.db)) return ok_status();

@@ -27,9 +27,6 @@ class ApplyLoop {
     Status open(std::string* sync_reason);
     LogPoint applied() const;  // zero while a sync is half installed
     bool has_database() const { return has_database_.load(); }  // any thread
-    // The log ended before the database, or before a point that had been synced, when the database
-    // was opened: a part of the log is lost.
-    bool log_was_short() const { return log_was_short_; }
     void start() {
         thread_ = std::thread([this] { run(); });
     }
@@ -78,7 +75,6 @@ class ApplyLoop {
     std::unique_ptr<Unpacker> unpacker_;     // of a group, while its pack is at a known point
     std::atomic<bool> has_database_{false};  // an applier was opened
     std::unique_ptr<SyncSink> sink_;
-    bool log_was_short_ = false;
     std::string not_ours_;  // why only a sync can continue: the database is another one
     FileStat database_;     // as of the last check
     std::array<uint64_t, 2> wal_inodes_{};  // of the applier's -wal and -shm

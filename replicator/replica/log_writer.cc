@@ -191,6 +191,7 @@ void LogWriter::handle(receiver_action::Adopt& command) {
         to_net_.push_back(receiver_event::NotAdopted{opened.error().message});
         return;
     }
+    shared_.control->durable_lsn.store(shared_.durable_lsn.load());
     if (std::exchange(problem_published_, false)) shared_.control.set_problem("");
     to_net_.push_back(receiver_event::Adopted{});
 }

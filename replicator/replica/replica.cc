@@ -8,6 +8,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/peer/local/diverged_tail.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/replica/apply_loop.h"
 #include "replicator/replica/log_writer.h"
@@ -45,6 +46,7 @@ struct Replica::State {
     bool stopped = false;
 
     Status open(bool replace);
+    Status check_log();
     Status run();
     Lsn settled_in_log(Lsn end) const;
 };
@@ -74,7 +76,23 @@ Status Replica::State::open(bool replace) {
         settle_unfinished_sync(shared.api, shared.layout, shared.settings, shared.node.group));
     // The durable LSN of the earlier log says nothing about this one.
     if (settled) shared.control->durable_lsn.store(0);
-    return shared.open_log(shared.node.group);
+    TANIST_TRY(shared.open_log(shared.node.group));
+    TANIST_TRY(check_log());
+    shared.control->durable_lsn.store(shared.durable_lsn.load());
+    return ok_status();
+}
+
+// Tells the host if the log has lost synced records. Only such records are applied, and a node with
+// an intent has had a log. Records that a later primary lacks were never confirmed.
+Status Replica::State::check_log() {
+    const IntentFile intent = TANIST_TRY(IntentFile::open(shared.layout.intent()));
+    const std::optional<Intent> last = intent.read();
+    const LogPoint end = shared.log->end();
+    const Lsn lsn = end.position.lsn;
+    const bool is_short = Lsn(shared.control->durable_lsn.load()) > lsn ||
+                          (last && (lsn == Lsn(0) || last->done.position.lsn > lsn));
+    if (!is_short || is_saved_after(shared.layout, end)) return ok_status();
+    return shared.host->suspect_log();
 }
 
 Status Replica::State::run() {
@@ -199,8 +217,6 @@ bool Replica::hides_records() const {
     const failover::LogState log = log_state();
     return log.whole && log.applied < log.end.position.lsn && !state_->shared.may_show_all.load();
 }
-
-bool Replica::log_was_short() const { return state_->apply.log_was_short(); }
 
 bool Replica::had_all() const { return state_->shared.had_all.load(); }
 

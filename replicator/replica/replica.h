@@ -45,7 +45,6 @@ class Replica {
     failover::LogState log_state() const;
     // True if the log has records that can be applied and that readers have not seen.
     bool hides_records() const;
-    bool log_was_short() const;  // at the start; see ApplyLoop
     // At some time since the start, the log durably had everything that the primary's log had.
     // Records that it may have lacked before are no longer missing. Any thread.
     bool had_all() const;

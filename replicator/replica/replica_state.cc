@@ -10,10 +10,7 @@ Status ReplicaShared::open_log(GroupId group) {
     const LogOptions options = TANIST_TRY(log_options(layout, settings));
     log = TANIST_TRY(Log::open(layout.log(), group, options));
     if (options.seal) staged_form = StagedForm(options.cipher);
-    uint64_t end = log->end().position.lsn.value;
-    log_was_cut = control->durable_lsn.load() > end;
-    durable_lsn.store(end);
-    control->durable_lsn.store(end);
+    durable_lsn.store(log->end().position.lsn.value);
     log_is_open.store(true, std::memory_order_release);
     if (settings.archive.location && !archiver) {
         archiver = archiver_of_replica(*this, group, options);

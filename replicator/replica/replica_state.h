@@ -57,8 +57,7 @@ struct ReplicaShared {
     std::unique_ptr<Log> log;
     std::unique_ptr<Log> sync_log;       // of a delta sync that is not installed; store thread
     std::atomic<bool> lost_sync{false};  // a sync of either log failed; it must be opened again
-    bool log_was_cut = false;  // it ends before a point synced in this boot; set with the log
-    StagedForm staged_form;    // of a delta sync's pages; set with the log
+    StagedForm staged_form;              // of a delta sync's pages; set with the log
     Mailbox<StoreCommand> to_store;
     Mailbox<ApplyCommand> to_apply;
     Mailbox<ReceiverEvent> to_net;

@@ -2,8 +2,6 @@
 
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/election/voter_list.h"
-#include "replicator/node/role/own_voters.h"
-#include "replicator/os/notes.h"
 
 namespace tanist {
 
@@ -63,7 +61,6 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     }
     std::lock_guard lock(mutex_);
     engine_ = std::move(started);
-    log_was_short_ = log_was_short_ || engine_->log_was_short();
     role_.store(file_.role);
     return ok_status();
 }
@@ -79,7 +76,6 @@ Status RunningRole::start_replica() {
     auto started = TANIST_TRY(Replica::start(site_.api, std::move(start)));
     std::lock_guard lock(mutex_);
     replica_ = std::move(started);
-    log_was_short_ = log_was_short_ || replica_->log_was_short();
     role_.store(Role::replica);
     return ok_status();
 }
@@ -139,18 +135,6 @@ void RunningRole::end_daemon_without_role(const Error& why) {
 }
 
 // -- others
-
-Status RunningRole::suspect_short_log(const NodeKey& voter) {
-    if (replica_ && replica_->had_all()) log_was_short_ = false;
-    if (!log_was_short_) return ok_status();
-    const auto log = log_state();
-    TANIST_TRY(amend_hard_state(site_.layout, voter, log ? log->end.position.epoch : Epoch(0),
-                                [](auto& state) { state.suspect = true; }));
-    log_was_short_ = false;
-    note(NoteLevel::error, "the log has lost records; until it has them again, it decides nothing",
-         {{"database", site_.layout.db}});
-    return ok_status();
-}
 
 void RunningRole::run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                            uint64_t lost_commits) {

@@ -59,9 +59,6 @@ class RunningRole {
     void end_daemon(const Error& why);
     void end_daemon_without_role(const Error& why);  // only if no role runs
 
-    // Marks the hard state as suspect if this node's log may lack records that it acknowledged. Its
-    // vote must not help a candidate that lacks them, too. Call this before the node votes.
-    Status suspect_short_log(const NodeKey& voter);
     // Runs the operator's hook with this node's present state.
     void run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                   uint64_t lost_commits);
@@ -82,8 +79,7 @@ class RunningRole {
     std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
     std::atomic<uint64_t> epoch_{0};
     std::atomic<Role> role_{Role::unknown};
-    bool log_was_short_ = false;  // the log may lack acknowledged records
-    mutable std::mutex mutex_;    // guards the fields below; only the node thread changes them
+    mutable std::mutex mutex_;  // guards the fields below; only the node thread changes them
     std::unique_ptr<Engine> engine_;
     std::unique_ptr<Replica> replica_;
     std::unique_ptr<BarrierShipper> shipper_;

@@ -45,6 +45,41 @@ TEST_CASE_FIXTURE(Electorate, "suspect: a voter that has lost its database with 
     CHECK(eventually([&] { return failover(b)["suspect"] == true; }));
 }
 
+TEST_CASE_FIXTURE(Electorate, "suspect: a voter that has lost its log while it waited for a sync") {
+    for (Voter* node : {&a, &b, &c}) node->daemon.kill();
+    std::filesystem::remove(b.db);
+    start(b);
+    REQUIRE(eventually([&] { return failover(b)["suspect"] == false; }));
+    b.daemon.kill();
+    std::filesystem::remove_all(Layout(b.db).log());
+    std::filesystem::remove(Layout(b.db).control());
+    start(b);
+    CHECK(eventually([&] { return failover(b)["suspect"] == true; }));
+}
+
+TEST_CASE_FIXTURE(Electorate, "suspect: also if the daemon that found the loss never voted") {
+    REQUIRE(shell(dir, "cp -a b.db-tanist/log older").code == 0);
+    REQUIRE(writes_soon(a, "confirmed"));
+    REQUIRE(equal_soon(a, {&b, &c}));
+    for (Voter* node : {&a, &b, &c}) node->daemon.kill();
+    Voter* voter = &b;
+    std::string loss = "rm -r b.db b.db-tanist/log";
+    SUBCASE("a replica without database and log") {}
+    SUBCASE("a replica without database, with an older log") {
+        loss += "; mv older b.db-tanist/log";
+    }
+    SUBCASE("a primary without log") { voter = &a, loss = "rm -r a.db-tanist/log"; }
+    REQUIRE(shell(dir, "sh -c '" + loss + "'").code == 0);
+    // Without its member list, a daemon starts its role and does not vote.
+    std::filesystem::rename(Layout(voter->db).members(), dir.path("members"));
+    start(*voter);
+    voter->daemon.kill();
+    std::filesystem::rename(dir.path("members"), Layout(voter->db).members());
+    start(*voter);
+    REQUIRE(eventually([&] { return votes(*voter); }));
+    CHECK(failover(*voter)["suspect"] == true);
+}
+
 TEST_CASE_FIXTURE(Deposed, "suspect: not a voter that restarts between its cut and its sync") {
     REQUIRE(saves_and_restarts().at(0)["common_proved"] == true);
     CHECK(failover(a)["suspect"] == false);
