@@ -25,6 +25,7 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     MemberList list = TANIST_TRY(read_member_list(layout));
     // Only nodes that may lead are believed: PeerAuth::may_lead().
     std::erase_if(members, [&](const Member& member) { return !list.may_lead(member.key); });
+    const Result<Identity> identity = Identity::load(layout.identity());
     std::optional<Superseded> highest;
     const auto answers =
         poll_status(layout, settings, members, self.moved ? kPollPatience : patience_of(settings));
@@ -39,6 +40,9 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
             furthest->end = std::max(furthest->end, answer.log_end);
             const Position synced = std::min(answer.log_end, answer.primary_synced);
             if (synced.epoch >= self.epoch) furthest->synced = std::max(furthest->synced, synced);
+            furthest->led_later |= answer.log_end.epoch > self.epoch &&
+                                   answer.log_end.epoch == answer.elected && identity &&
+                                   answer.holder == to_string(identity->key());
         }
         if (answer.epoch <= self.epoch) continue;
         if (!highest || answer.epoch > highest->epoch) {

@@ -19,6 +19,8 @@ struct Furthest {
     Member member;  // has the longest log
     Position end;
     Position synced;  // the last record that this node had synced, too
+    // A member has records that this node wrote as the primary of a later epoch.
+    bool led_later = false;
 };
 
 // Errors: those of reading the member list.

@@ -136,6 +136,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.votes = failover.is_object();
     if (!into.votes) return;
     into.elected = Epoch(number(failover, "epoch"));
+    into.holder = text(at(failover, "holder"), "key");
     into.leads = text(failover, "role") == "primary";
     into.open = into.open && text(failover, "gate") == "open";
     into.data_needed = number(failover, "data_needed");

@@ -120,7 +120,7 @@ Status Engine::State::enter(const SqliteApi& api) {
     const bool is_own = furthest.end.epoch == node.epoch;
     const bool was_restored = (booted ? furthest.synced : furthest.end) > log->end().position;
     const bool behind = compares && was_restored;
-    log_was_cut = is_own && was_restored;
+    log_was_cut = (is_own && was_restored) || furthest.led_later;
     if (booted && is_own && !was_restored && !node.behind && furthest.end > log->end().position &&
         !layout.is_group() && may_lack_own_commits()) {
         const auto fits = [&](auto records) { return can_catch_up(api, layout.db, *log, records); };

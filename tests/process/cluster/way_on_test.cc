@@ -4,6 +4,7 @@
 
 #include "replicator/config/primary_synced.h"
 #include "tests/support/electorate.h"
+#include "tests/support/snapshot.h"
 #include "tests/support/trio.h"
 
 using namespace tanist;
@@ -65,17 +66,13 @@ struct Voters : Electorate {
 };
 
 struct Snapshots : Trio {
-    void take_snapshot() const {
-        REQUIRE(shell(dir, "sh -c 'mkdir then; cp -a a.db* then'").code == 0);
-    }
-    // The directory stays the same one.
+    void take_snapshot() const { take_snapshot_of_a(dir); }
     void resume_snapshot() {
-        REQUIRE(shell(dir, "sh -c 'rm -rf a.db-tanist/* a.db-???; cp -a then/* .'").code == 0);
+        restore_snapshot_of_a(dir);
         a.start(dir);
     }
     void boot_snapshot() {
-        std::filesystem::remove(dir.path("then/a.db-tanist/control"));
-        REQUIRE(shell(dir, "sed -i '/^boot/y/0123456789/1234567890/' then/*/node").code == 0);
+        end_boot_of_snapshot(dir);
         resume_snapshot();
     }
 };
@@ -288,11 +285,16 @@ TEST_CASE_FIXTURE(Voters, "way on: a node is forced past a longer log that has n
 
 TEST_CASE_FIXTURE(Voters, "way on: a lagging voter does not elect a primary that was set back") {
     c.daemon.kill();
-    REQUIRE(shell(dir, "sh -c 'mkdir then; cp -a a.db* then'").code == 0);
+    take_snapshot_of_a(dir);
     SUBCASE("in the same boot") {}
-    SUBCASE("in a new boot") {
-        std::filesystem::remove(dir.path("then/a.db-tanist/control"));
-        REQUIRE(shell(dir, "sed -i '/^boot/y/0123456789/1234567890/' then/*/node").code == 0);
+    SUBCASE("in a new boot") { end_boot_of_snapshot(dir); }
+    SUBCASE("to an earlier epoch") {
+        end_boot_of_snapshot(dir);
+        must("pause a.db");
+        a.daemon.kill();
+        start(a);
+        REQUIRE(eventually([&] { return is_primary(a); }));
+        must("resume a.db");
     }
     REQUIRE(writes_soon(a, "confirmed"));
     REQUIRE(eventually([&] {
@@ -300,7 +302,7 @@ TEST_CASE_FIXTURE(Voters, "way on: a lagging voter does not elect a primary that
                status(a)["log"]["end"].get<uint64_t>();
     }));
     a.daemon.kill();
-    REQUIRE(shell(dir, "sh -c 'rm -rf a.db-tanist/* a.db-???; cp -a then/* .'").code == 0);
+    restore_snapshot_of_a(dir);
     for (Voter* node : {&a, &c}) start(*node);
     REQUIRE_MESSAGE(all_go_on(), story());
     CHECK(b.ask("SELECT count(*) FROM t WHERE x = 'confirmed'") == "1");
@@ -321,6 +323,18 @@ TEST_CASE("way on: a degraded primary beside a witness is elected again after it
     group.a.daemon.kill();
     group.start(group.a);
     CHECK_MESSAGE(group.writes_soon(group.a, "again"), group.story());
+}
+
+TEST_CASE("way on: a voter that is elected again goes on counting what its replica lacks") {
+    Electorate group(true);
+    group.b.daemon.kill();
+    REQUIRE(group.writes_soon(group.a, "alone"));
+    const Instant written = boot_now();
+    group.a.daemon.kill();
+    group.start(group.a);
+    REQUIRE(eventually([&] { return group.is_primary(group.a); }));
+    const double age = std::chrono::duration<double>(boot_now() - written).count();
+    CHECK(group.status(group.a)["data_at_risk"]["seconds"] > 0.97 * age);
 }
 
 TEST_CASE_FIXTURE(Snapshot, "way on: a machine that was set back to a snapshot asks") {
