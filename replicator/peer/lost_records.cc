@@ -46,7 +46,7 @@ Result<LostRecords> fetch_records(const Layout& layout, const Furthest& from, Lo
 Status take_lost_records(const Layout& layout, const Furthest& from, Log& log,
                          const CanCatchUp& can_catch_up) {
     const Result<LostRecords> lost = fetch_records(layout, from, log.end());
-    const Result<bool> fits = lost ? can_catch_up(lost->headers) : lost.error();
+    const Result<bool> fits = lost ? can_catch_up(lost->headers, lost->payloads) : lost.error();
     if (!fits || !*fits) {
         note(
             NoteLevel::warning, "records that the log has lost are not taken from a replica",

@@ -12,7 +12,8 @@
 namespace tanist {
 
 // Whether the database has the commits of these records, or can get them.
-using CanCatchUp = std::function<Result<bool>(std::span<const RecordHeader>)>;
+using CanCatchUp = std::function<Result<bool>(std::span<const RecordHeader> headers,
+                                              std::span<const Bytes> payloads)>;
 
 // Appends the records up to `from.end`, durably. Takes none if the member does not hand all of them
 // over, or if the database cannot catch up. Errors: those of writing the log.

@@ -123,7 +123,9 @@ Status Engine::State::enter(const SqliteApi& api) {
     log_was_cut = (is_own && was_restored) || furthest.led_later;
     if (booted && is_own && !was_restored && !node.behind && furthest.end > log->end().position &&
         !layout.is_group() && may_lack_own_commits()) {
-        const auto fits = [&](auto records) { return can_catch_up(api, layout.db, *log, records); };
+        const auto fits = [&](auto headers, auto payloads) {
+            return can_catch_up(api, layout.db, *log, headers, payloads);
+        };
         TANIST_TRY(take_lost_records(layout, furthest, *log, fits));
     }
     const Lsn end = log->end().position.lsn;

@@ -1,5 +1,7 @@
 #include "replicator/primary/local_log.h"
 
+#include <algorithm>
+
 #include "replicator/apply/log_pages.h"
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/notes.h"
@@ -57,20 +59,36 @@ Result<WalEnd> end_of_wal(SqliteHandle& handle, const WalIndexHeader& now,
     return end;
 }
 
-Result<bool> shows_commit(SqliteHandle& handle, LogReader& log, const RecordHeader& record) {
-    LogPages pages(log, {});
-    TANIST_TRY(pages.add(record));
-    pages.finish();
+// Whether the database has the pages of a commit. `read_image` gets an index into `pages`.
+Result<bool> shows_pages(SqliteHandle& handle, const RecordHeader& record,
+                         const std::vector<Pgno>& pages,
+                         const std::function<Status(uint32_t, MutableBytes)>& read_image) {
     PageReader reader = TANIST_TRY(PageReader::open(handle));
     if (reader.page_bytes() != record.page_bytes) return false;
     Bytes logged(record.page_bytes);
     Bytes shown(record.page_bytes);
-    for (uint32_t i = 0; i < pages.page_count(); ++i) {
-        const Pgno pgno = TANIST_TRY(pages.page(i, logged));
-        TANIST_TRY(reader.read(pgno.value, shown));
+    for (uint32_t i = 0; i < pages.size(); ++i) {
+        TANIST_TRY(read_image(i, logged));
+        TANIST_TRY(reader.read(pages[i].value, shown));
         if (shown != logged) return false;
     }
     return true;
+}
+
+Result<bool> shows_commit(SqliteHandle& handle, LogReader& log, const RecordHeader& record) {
+    const std::vector<Pgno> pages = TANIST_TRY(log.page_list(record));
+    return shows_pages(handle, record, pages, [&](uint32_t index, MutableBytes image) {
+        return log.read_image(record, index, image);
+    });
+}
+
+Result<bool> shows_payload(SqliteHandle& handle, const RecordHeader& record, ByteView payload) {
+    const std::vector<Pgno> pages = TANIST_TRY(decode_page_list(record, payload));
+    return shows_pages(handle, record, pages, [&](uint32_t index, MutableBytes image) {
+        const uint64_t at = page_image_offset(record.page_count, record.page_bytes, index);
+        std::ranges::copy(payload.subspan(at, image.size()), image.begin());
+        return ok_status();
+    });
 }
 
 }  // namespace
@@ -143,9 +161,8 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
     return OwnPlace{newest ? Kind::unknown : Kind::covered, {}};
 }
 
-// A held-back commit of `more` has no checksums. The replay compares its pages.
 Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log& log,
-                          std::span<const RecordHeader> more) {
+                          std::span<const RecordHeader> more, std::span<const Bytes> payloads) {
     const RecordHeader* last = nullptr;
     for (const RecordHeader& record : more) {
         if (record.kind == RecordKind::commit) last = &record;
@@ -163,7 +180,8 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
         return sum != WalChecksum{} && decode_wal_frame_header(frame).checksum == sum;
     }
     const auto shows = [&](const RecordHeader& record) {
-        return record.lsn >= more.front().lsn ? true : shows_commit(*handle, *log.reader(), record);
+        if (record.lsn < more.front().lsn) return shows_commit(*handle, *log.reader(), record);
+        return shows_payload(*handle, record, payloads[record.lsn.value - more.front().lsn.value]);
     };
     return TANIST_TRY(find_own_place(log, wal, shows, more)).kind != OwnPlace::Kind::unknown;
 }

@@ -54,9 +54,10 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
                                 std::span<const RecordHeader> more = {});
 
 // True if the database has the commits of `more`, or gets them by a replay once they are in the
-// log. False if it has taken other commits since, or if its WAL does not prove either.
+// log. False if it has taken other commits since, or if its WAL does not prove either. `payloads`:
+// those of `more`.
 Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log& log,
-                          std::span<const RecordHeader> more);
+                          std::span<const RecordHeader> more, std::span<const Bytes> payloads);
 
 // Replays the commits that the database lacks as one commit, and returns their number. `begun`:
 // from shm/waited.h. corrupt: the database's place in the log is unknown. busy: another program
