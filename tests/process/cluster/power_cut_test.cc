@@ -63,7 +63,47 @@ struct LostSpill : Trio {
     size_t saved() const { return json("diverged list b.db")["diverged"].size(); }
 };
 
+// `a` was a primary whose commits waited. Now it is a replica, and its WAL has begun anew.
+struct FormerPrimary : Trio {
+    FormerPrimary() {
+        Application application(a.db, waiting_for("durable:1"));
+        REQUIRE(application.run(kInsert) == "ok");
+        must("switchover a.db --to b");
+        REQUIRE(b.writes());
+        REQUIRE(equal_soon(b, {&a, &c}));
+        application.kill();
+        for (TrioNode* node : {&b, &c}) node->daemon.kill();
+        a.daemon.stop();
+        REQUIRE(std::filesystem::exists(Layout(a.db).waited()));
+    }
+};
+
 }  // namespace
+
+TEST_CASE_FIXTURE(FormerPrimary, "power cut: a promotion goes on whose first record is lost") {
+    NodeFile node = read_node_file(Layout(a.db).node()).value();
+    node.role = Role::primary;
+    node.epoch = node.epoch.next();
+    node.mark_pending = true;
+    SUBCASE("before the database is writable") {
+        REQUIRE(write_node_file(Layout(a.db).node(), node).ok());
+        take_snapshot_of_a(dir);
+    }
+    SUBCASE("after the gate has opened") {
+        REQUIRE(shell(dir, "cp -a a.db-tanist/log synced").code == 0);
+        a.start(dir);
+        must("promote a.db --yes --force --accept-loss --assert-fenced b");
+        a.daemon.kill();
+        REQUIRE(shell(dir, "sh -c 'rm -r a.db-tanist/log; mv synced a.db-tanist/log'").code == 0);
+        take_snapshot_of_a(dir);
+    }
+    end_boot_of_snapshot(dir);
+    restore_snapshot_of_a(dir);
+    for (TrioNode* started : {&a, &c}) started->start(dir);
+    REQUIRE(a.writes());
+    CHECK(a.ask(kCount) == "3");
+    CHECK(equal_soon(a, {&c}));
+}
 
 TEST_CASE_FIXTURE(KeyedNodes, "power cut: a primary with keys takes its lost records back") {
     SUBCASE("into a plain log") {}
