@@ -192,6 +192,20 @@ TEST_CASE("extension: a last close writes no WAL into a file that took the datab
     CHECK(*read_file(dir.path("app.db"), 8192) == moved);
 }
 
+TEST_CASE("extension: after a boot, a write waits for an engine no longer than its busy timeout") {
+    TempDir dir;
+    Connection app(dir.path("app.db"), kReplicas);
+    REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
+    REQUIRE(replace_file(Layout(dir.path("app.db")).waited(), {}).ok());
+    Connection later(dir.path("app.db"), kReplicas);
+    int calls = 0;
+    const auto fifty_times = [](void* made, int) { return int{++*static_cast<int*>(made) < 50}; };
+    sqlite3_busy_handler(later.db, fifty_times, &calls);
+    CHECK(later.run("INSERT INTO t VALUES(1)") == SQLITE_BUSY);
+    CHECK(calls == 50);
+    CHECK(later.ask("SELECT count(*) AS n FROM t") == "n=0");
+}
+
 TEST_CASE("extension: a last close keeps the WAL that the first engine of a boot must compare") {
     TempDir dir;
     {

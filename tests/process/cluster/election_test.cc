@@ -474,6 +474,19 @@ TEST_CASE("elections: a member that is added votes, and one that is removed does
 }
 
 // A change of the voters needs an election, which a pause forbids.
+TEST_CASE_FIXTURE(Electorate,
+                  "elections: after switchovers, a removal takes only the named voter") {
+    const auto hands_over = [&](const Voter& from, const Voter& to) {
+        const std::string command = "switchover " + from.db + " --to " + to.endpoint;
+        return eventually([&] { return run(command).code == 0; });
+    };
+    REQUIRE((hands_over(a, b) && hands_over(b, a) && hands_over(a, c)));
+    must("members remove c.db b");
+    REQUIRE(eventually([&] { return failover(c)["voters"].size() == 2; }));
+    CHECK_MESSAGE(writes_soon(c, "confirmed by a"), story());
+    CHECK(equal_soon(c, {&a}));
+}
+
 TEST_CASE("elections: paused, a member that is added waits for its vote, and the primary stays") {
     Electorate group;
     group.must("pause a.db");

@@ -151,3 +151,19 @@ TEST_CASE("forced voters: a voter that comes back without its disk gets its vote
     group.b.daemon.kill();
     CHECK_MESSAGE(group.writes_soon(group.a, "with c"), group.story());
 }
+
+TEST_CASE_FIXTURE(KeyedVoters,
+                  "forced voters: no old member list lets force pass a living primary") {
+    const NodeKey primary = identity_of("a").key();
+    daemons["c"].kill();
+    const auto forget_right = [&](MemberList& list, const NodeKey&) {
+        list.node_of(primary)->rights = {};
+        return ok_status();
+    };
+    REQUIRE(change_own_copy(Layout(db("c")), forget_right).ok());
+    REQUIRE(eventually([&] { return write("a", 1) == "ok"; }));
+    start("c");
+    const Outcome forced = tanist("promote c.db" + kForce);
+    CHECK_MESSAGE(forced.says("is a living primary"), forced.text);
+    CHECK(is_primary("a"));
+}

@@ -123,6 +123,15 @@ TEST_CASE("file: a connection to a database that was deleted may not write any m
     CHECK(cluster.replica_answers(kShow, "new"));
 }
 
+TEST_CASE("file: the replica follows if -wal and -shm are deleted between two programs") {
+    Cluster cluster;
+    cluster.shell("CREATE TABLE t(x); INSERT INTO t VALUES('old')");
+    REQUIRE(cluster.replica_answers(kShow, "old"));
+    for (const char* end : {"-wal", "-shm"}) fs::remove(cluster.primary() + end);
+    cluster.shell("INSERT INTO t VALUES('new')");
+    CHECK(cluster.replica_answers(kShow, "old,new"));
+}
+
 TEST_CASE("file: a database whose directory was renamed replicates from its new place") {
     Cluster cluster;
     fs::create_directory(cluster.path("one"));
