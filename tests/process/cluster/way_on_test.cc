@@ -308,6 +308,21 @@ TEST_CASE_FIXTURE(Voters, "way on: a lagging voter does not elect a primary that
     CHECK(b.ask("SELECT count(*) FROM t WHERE x = 'confirmed'") == "1");
 }
 
+TEST_CASE_FIXTURE(Voters, "way on: a restored voter and a lagging one leave a running primary") {
+    take_snapshot_of_a(dir);
+    end_boot_of_snapshot(dir);
+    must("switchover a.db --to b");
+    REQUIRE(eventually([&] { return failover(c)["epoch"] == failover(b)["epoch"]; }));
+    c.daemon.kill();
+    REQUIRE(writes_soon(b, "confirmed"));
+    a.daemon.kill();
+    REQUIRE(eventually([&] { return !is_primary(b); }));
+    restore_snapshot_of_a(dir);
+    for (Voter* node : {&a, &c}) start(*node);
+    REQUIRE_MESSAGE(all_go_on(), story());
+    CHECK(b.ask("SELECT count(*) FROM t WHERE x = 'confirmed'") == "1");
+}
+
 TEST_CASE_FIXTURE(Voters, "way on: a former primary without its list is no living primary") {
     for (Voter* node : {&a, &b, &c}) node->daemon.kill();
     std::filesystem::remove(Layout(a.db).members());
