@@ -71,6 +71,24 @@ TEST_CASE("readiness: a primary that cannot create the list of voters has a prob
         [&] { return status_of(pair, "app.db").value("problem", "").ends_with("--listen"); }));
 }
 
+TEST_CASE("readiness: a primary without an address that others reach has a problem") {
+    Pair pair("CREATE TABLE t(x)");
+    pair.engine.stop();
+    const Daemon anywhere(
+        pair.dir, {"--db", pair.primary, "--failover", "automatic", "--listen", "tcp://0.0.0.0:*"});
+    CHECK(eventually(
+        [&] { return shell(pair.dir, kTanist + " status app.db").says("`advertise`"); }));
+}
+
+TEST_CASE("readiness: a witness names the whole cluster, too") {
+    const Electorate group(true);
+    for (const char* command : {"status c.db", "members list c.db"}) {
+        const Outcome shown = group.run(command);
+        for (const Voter* node : {&group.a, &group.b, &group.c})
+            CHECK_MESSAGE(shown.says(node->endpoint), shown.text);
+    }
+}
+
 TEST_CASE("readiness: nobody knows the lag of a node that is not heard") {
     Pair pair("CREATE TABLE t(x)");
     REQUIRE(pair.equal_soon());
