@@ -36,6 +36,9 @@ void find_engine(const Layout& layout, const Json& status, Role role, Findings& 
     if (std::string problem = text(at(status, "problems"), "engine"); !problem.empty()) {
         findings.warns(check, problem, "see " + layout.engine_log());
     }
+    if (std::string problem = text(at(status, "problems"), "settings"); !problem.empty()) {
+        findings.fails(check, problem, "restart its tanistd");
+    }
     if (std::string notice = text(status, "notice"); !notice.empty()) {
         findings.warns(check, notice, "check that this is intended");
     }
