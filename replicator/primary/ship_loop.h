@@ -128,7 +128,7 @@ class ShipLoop {
     void end_settled();
     void publish_views();
     void resume_risk();
-    Lsn skip_epoch_records(Lsn safe);
+    Lsn skip_records_without_data(Lsn safe);
     void publish_risk(Instant now);
     void rearm_when_caught_up();
     LogView log_view();
@@ -171,7 +171,7 @@ class ShipLoop {
     bool has_heard_replica_ = false;  // until then, ControlBlock::safe_lsn is an earlier engine's
     struct {
         Lsn from, to, end;
-    } skipped_;           // the last answer of skip_epoch_records(), and the log's end then
+    } skipped_;           // the last answer of skip_records_without_data(), and the log's end then
     LagHistory history_;  // of the log
     uint32_t degraded_logged_ = 0;  // ControlBlock::degraded as it was last noted
     std::atomic<bool> stopping_{false};

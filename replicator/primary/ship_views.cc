@@ -65,16 +65,19 @@ void ShipLoop::resume_risk() {
     history_.note(log.end.position.lsn, earlier_bytes_, since);
 }
 
-// A new engine may log an epoch while no replica answers. That record has no data to lose.
-Lsn ShipLoop::skip_epoch_records(Lsn safe) {
+// While no replica answers, an engine may log epochs and commits that it takes back. These records
+// have no data to lose. Only the next record tells whether a commit was taken back.
+Lsn ShipLoop::skip_records_without_data(Lsn safe) {
     const Lsn end = log_.end().position.lsn;
-    if (safe == skipped_.from && (skipped_.to < skipped_.end || skipped_.end == end))
+    if (safe < skipped_.from || safe > skipped_.to) skipped_ = {safe, safe, {}};
+    if (safe.value == 0 || skipped_.end == end || skipped_.to.next() < skipped_.end)
         return skipped_.to;
-    skipped_ = {safe, safe, end};
+    skipped_.end = end;
     const std::unique_ptr<LogReader> reader = log_.reader();
-    for (; safe.value != 0 && skipped_.to < end; skipped_.to = skipped_.to.next()) {
+    for (; skipped_.to < end; skipped_.to = skipped_.to.next()) {
         const Result<RecordHeader> record = reader->header_of(skipped_.to.next());
-        if (!record || record->kind != RecordKind::epoch) break;
+        if (!record || record->kind == RecordKind::gap) break;
+        if (const Result<bool> counts = reader->takes_effect(*record); !counts || *counts) break;
     }
     return skipped_.to;
 }
@@ -86,7 +89,7 @@ void ShipLoop::publish_risk(Instant now) {
     const auto streams = [](auto& peer) {
         return peer->progress->view().state == PeerState::streaming;
     };
-    if (std::ranges::none_of(peers_, streams)) safe = skip_epoch_records(safe);
+    if (std::ranges::none_of(peers_, streams)) safe = skip_records_without_data(safe);
     control_->safe_lsn.store(safe.value);
     const Lag unsafe = history_.behind(safe, now);
     control_->unsafe_bytes.store(unsafe.bytes, std::memory_order_relaxed);

@@ -97,6 +97,18 @@ TEST_CASE("lag: the epoch of a new boot is no data at risk") {
     CHECK(eventually([&] { return at_risk(app)["transactions"] == 0; }));
 }
 
+TEST_CASE("lag: commits that were refused are no data at risk") {
+    SyncCluster cluster;
+    App app(cluster.uri("&ack_timeout=50ms"));
+    REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
+    lose_replica(cluster, app);
+    REQUIRE(app.run("PRAGMA tanist_ack='durable:1'") == SQLITE_OK);
+    for (int i = 0; i < 3; ++i) REQUIRE(app.run("INSERT INTO t VALUES(1)") != SQLITE_OK);
+    CHECK(eventually([&] { return at_risk(app)["transactions"] == 0; }));
+    REQUIRE(app.run("PRAGMA tanist_ack='async'; INSERT INTO t VALUES(1)") == SQLITE_OK);
+    CHECK(eventually([&] { return at_risk(app)["transactions"] == 1; }));
+}
+
 TEST_CASE("lag: max_lag refuses at its bound and not before") {
     SyncCluster cluster;
     App app(cluster.uri("&max_lag=4MB"));
