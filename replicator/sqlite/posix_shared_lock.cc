@@ -42,6 +42,22 @@ struct flock lock_of(short type, off_t first, off_t bytes) {
     return lock;
 }
 
+// STATX_ATTR_MOUNT_ROOT of Linux 5.8, which older headers lack.
+constexpr uint64_t kMountRoot = 0x2000;
+
+struct Names {
+    struct statx file {};
+    bool is_mounted() const { return (file.stx_attributes & kMountRoot) != 0; }
+    bool may_be_many() const { return file.stx_nlink > 1 || is_mounted(); }
+};
+
+// All zeros if there is no such file.
+Names names_of(const std::string& path) {
+    Names names;
+    ::statx(AT_FDCWD, path.c_str(), 0, STATX_NLINK | STATX_INO, &names.file);
+    return names;
+}
+
 // Whether the process has a mount of a file with the name of `path`, or cannot be seen. The fourth
 // field of a line is the mount's source within its file system, with spaces escaped.
 bool may_have_mounted(int process, const std::string& path) {
@@ -137,9 +153,7 @@ std::optional<int> SharedLock::user_by_another_name(const std::string& path) con
     } else if (index.error().code != Errc::not_found) {
         return {};
     }
-    struct stat file {};
-    const bool has_links = ::fstat(fd_, &file) == 0 && file.st_nlink > 1;
-    if (!has_links && !may_have_mounted(user.l_pid, path)) return {};
+    if (!names_of(path).may_be_many() && !may_have_mounted(user.l_pid, path)) return {};
     return user.l_pid;
 }
 
@@ -151,14 +165,13 @@ void SharedLock::show_engine() {
 // A line of /proc/locks ends in "major:minor:inode first last". The kernel joins the engine's two
 // bytes into one range. It lists locks of open file descriptions in every pid namespace.
 bool is_served_by_another_name(const std::string& path) {
-    struct statx found {};
-    if (::statx(AT_FDCWD, path.c_str(), 0, STATX_NLINK | STATX_INO, &found) != 0) return false;
-    const bool is_mounted = (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
-    if (found.stx_nlink < 2 && !is_mounted) return false;
+    const Names names = names_of(path);
+    if (!names.may_be_many()) return false;
+    const struct statx& found = names.file;
     char device[32] = "";
     // Overlayfs and btrfs name another device in the list. Few files are mounts, so their inode is
     // enough.
-    if (!is_mounted)
+    if (!names.is_mounted())
         std::snprintf(device, sizeof device, " %02x:%02x", found.stx_dev_major,
                       found.stx_dev_minor);
     const std::string file = device + (":" + std::to_string(found.stx_ino) + " ");
