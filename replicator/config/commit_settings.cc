@@ -88,6 +88,12 @@ Status keep_archive_rule(const Layout& layout, const Settings& settings) {
                             kFileHashKey + (" = " + hash + "\n"));
 }
 
+uint64_t commit_settings_hash(const Settings& settings) {
+    Bytes bytes;
+    ByteWriter(bytes).fields(pack(settings.commit_in_file), pack(settings.max_lag_in_file));
+    return hash64(bytes);
+}
+
 uint64_t archive_settings_hash(const Settings& settings) {
     std::string text;
     for (const char* name : kArchiveSettings) text += setting_text(settings, name) + "\n";

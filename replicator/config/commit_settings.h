@@ -33,6 +33,8 @@ Status keep_rule(const Layout& layout, const Settings& service);
 // The same for the settings of the archive.
 Status keep_archive_rule(const Layout& layout, const Settings& settings);
 
+// A hash over all of kCommitSettings, as tanist.toml had them when `settings` were read.
+uint64_t commit_settings_hash(const Settings& settings);
 // A hash over all of kArchiveSettings.
 uint64_t archive_settings_hash(const Settings& settings);
 

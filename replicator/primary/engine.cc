@@ -275,6 +275,7 @@ Status Engine::State::open_archiver(const SqliteApi& api) {
 // Called before writes are allowed, so that no connection commits by an older rule. Settings of an
 // application concern its own connections, so only a service's settings are stored.
 void Engine::State::publish_rule() {
+    control->rule_of_file.store(commit_settings_hash(options.settings));
     control->rule_follows_files.store(options.leave_when_idle);
     control.set_commit_rule(options.settings.commit, options.settings.max_lag);
     Status kept = keep_archive_rule(layout, options.settings);

@@ -368,6 +368,8 @@ struct ControlBlock {
     // 1: an application has started the engine, so commit_policy and max_lag follow the settings
     // files. Stored before them.
     std::atomic<uint32_t> rule_follows_files;
+    // commit_settings_hash() of tanist.toml, as a service has read it. 0: an older service.
+    std::atomic<uint64_t> rule_of_file;
     std::atomic<uint32_t> rules_published;  // a count; incremented after both are stored
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);

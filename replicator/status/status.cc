@@ -166,14 +166,13 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
            "; restart process " + std::to_string(control->engine_pid.load());
 }
 
-// "" if the rule in force is that of the settings files.
+// "" unless tanist.toml has other commit settings than at the start of the service.
 std::string why_rule_is_old(const Control& control, const Layout& layout, Role role) {
     const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
     if (role != Role::primary || !runs || control->rule_follows_files.load() != 0) return "";
-    const Result<Settings> wanted = read_settings_with_rule(layout);
-    if (!wanted || (pack(wanted->commit) == control->commit_policy.load() &&
-                    pack(wanted->max_lag) == control->max_lag.load()))
-        return "";
+    const Result<Settings> wanted = read_settings(layout.settings());
+    const uint64_t known = control->rule_of_file.load();
+    if (!wanted || known == 0 || known == commit_settings_hash(*wanted)) return "";
     return "the settings for commits in " + layout.settings() +
            " have changed, and are not in force; restart process " +
            std::to_string(control->engine_pid.load());

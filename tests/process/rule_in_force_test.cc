@@ -85,7 +85,8 @@ TEST_CASE("rule: the status says that a service does not follow a change of tani
     const Service service(cluster, "durable:1");
     App app(cluster.uri());
     CHECK(app.ask("PRAGMA tanist_status").find("not in force") == std::string::npos);
-    set_in_file(cluster, "max_lag = '5s'");
+    SUBCASE("a setting of the file alone") { set_in_file(cluster, "max_lag = '5s'"); }
+    SUBCASE("a setting that `rule` has, too") { set_in_file(cluster, "ack = 'applied:1'"); }
     CHECK(app.ask("PRAGMA tanist_status").find("not in force") != std::string::npos);
 }
 
