@@ -2,7 +2,7 @@
 way=preload
 database=wiki.sqlite
 code=/usr/share/mediawiki
-version() { echo "$(dpkg-query -W -f '${Version}' mediawiki | sed 's/.*:\(.*\)-.*/\1/') | $(php -r 'echo SQLite3::version()["versionString"];')"; }
+version() { test -d $code && echo "$(dpkg-query -W -f '${Version}' mediawiki | sed 's/.*:\(.*\)-.*/\1/') | $(php -r 'echo SQLite3::version()["versionString"];')"; }
 create() {
     php $code/maintenance/install.php --dbtype sqlite --dbpath "$work" --dbname wiki --confpath "$work" \
         --server http://localhost --pass 'long enough to pass' wiki admin >"$work/install.log"

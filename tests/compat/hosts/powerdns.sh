@@ -1,6 +1,6 @@
 # PowerDNS' tool makes a zone by its gsqlite3 backend.
 way=preload
-version() { echo "$(dpkg-query -W -f '${Version}' pdns-backend-sqlite3 | cut -d- -f1) | $(sqlite3 --version | cut -d' ' -f1)"; }
+version() { hash pdnsutil && echo "$(dpkg-query -W -f '${Version}' pdns-backend-sqlite3 | cut -d- -f1) | $(sqlite3 --version | cut -d' ' -f1)"; }
 commit() {
     printf 'launch=gsqlite3\ngsqlite3-database=%s\n' "$1" >"$work/pdns.conf"
     export LD_PRELOAD=$preload

@@ -2,7 +2,7 @@
 # database, so nobody can capture it from outside.
 way=preload
 database=wc/.svn/wc.db
-version() { echo "$(svn --version --quiet) | $(svn --version --verbose | sed -nE 's/.*SQLite ([0-9.]+).*/\1/p' | head -1)"; }
+version() { hash svn && echo "$(svn --version --quiet) | $(svn --version --verbose | sed -nE 's/.*SQLite ([0-9.]+).*/\1/p' | head -1)"; }
 create() {
     svnadmin create "$work/repository"
     svn checkout --quiet "file://$work/repository" "$work/wc"

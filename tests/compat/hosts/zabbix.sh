@@ -1,6 +1,6 @@
 # The proxy of Zabbix makes its 170 tables at its first start.
 way=preload
-version() { echo "$(zabbix_proxy --version | sed -nE '1s/.* \(Zabbix\) //p') | $(sqlite3 --version | cut -d' ' -f1)"; }
+version() { hash zabbix_proxy && echo "$(zabbix_proxy --version | sed -nE '1s/.* \(Zabbix\) //p') | $(sqlite3 --version | cut -d' ' -f1)"; }
 commit() {
     local proxy port
     while port=$((10000 + RANDOM % 20000)); (: </dev/tcp/127.0.0.1/$port) 2>/dev/null; do :; done
