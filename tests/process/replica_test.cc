@@ -25,8 +25,7 @@ void must(Database& db, const std::string& sql) {
     REQUIRE_MESSAGE(rc == SQLITE_OK, db.trouble());
 }
 
-// A stock application: commits without a pause, on a thread of its own, until it is stopped. It
-// stays within a quarter of the log. On a busy machine the replica would otherwise need a sync.
+// A stock application: commits without a pause, on a thread of its own, until it is stopped.
 class Writer {
   public:
     explicit Writer(const std::string& path) : path_(path) {
@@ -50,6 +49,8 @@ class Writer {
         if (thread_.joinable()) thread_.join();
         return commits_.load();
     }
+    // From now on it stays within a quarter of the log. On a busy machine the replica would
+    // otherwise fall out of the log, and need a sync.
     void replica_has(int64_t commits) { limit_.store(commits + kCommitsAhead); }
     int64_t commits() const { return commits_.load(); }
     int64_t failures() const { return failures_.load(); }
@@ -64,7 +65,7 @@ class Writer {
     std::string path_;
     Database db_;
     std::atomic<bool> stop_{false};
-    std::atomic<int64_t> limit_{kCommitsAhead};
+    std::atomic<int64_t> limit_{INT64_MAX};
     std::atomic<int64_t> commits_{0};
     std::atomic<int64_t> failures_{0};
     std::thread thread_;
@@ -138,6 +139,7 @@ TEST_CASE("replica: killed again and again under load, it resumes from its own l
     Dice dice(7);
     pair.start_replica();
     Writer writer(pair.primary());
+    writer.replica_has(0);
     pair.start_engine();
     REQUIRE(pair.replica_answers("SELECT count(*) > 0 FROM t", 1));
     Reader reader(pair.replica());
