@@ -393,7 +393,7 @@ void DatabaseFile::wait_for_packer(bool release) {
         ask_packer(release).await(control, release ? kClosePatience : kWakeAgain);
 }
 
-void DatabaseFile::has_closed(const char* vfs_beneath) {
+void DatabaseFile::has_closed() {
     if (in_group()) return wait_for_packer(true);
     // A child of fork() that closes an inherited connection shares the lock that marks its parent
     // as present.
@@ -411,7 +411,7 @@ void DatabaseFile::has_closed(const char* vfs_beneath) {
     const Result<FileStat> left = stat_path(opened_as + "-wal");
     if (!left || left->bytes == 0 || (needs_service && run_last_close(layout, kDiskPatience)))
         return;
-    remove_wal(*this, vfs_beneath);
+    remove_wal(*this);
 }
 
 // The control block names the file that the engine finds at the path. The file system is asked only

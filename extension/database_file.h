@@ -121,7 +121,7 @@ struct DatabaseFile {
     // Call after the connection was closed, without any lock left. If it was the last one, waits
     // for at most 1 s until the engine has written the WAL back, as SQLite would have done. A copy
     // of the database file is then complete. If no engine can start, this process may do that.
-    void has_closed(const char* vfs_beneath);
+    void has_closed();
     // True if the path leads to another file than the one that this connection has open.
     bool is_replaced(sqlite3_file* real) const;
     // Calls the connection's busy handler, which sleeps. False: its timeout is over, or there is

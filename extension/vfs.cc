@@ -19,6 +19,7 @@
 #include "replicator/os/owner.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/shared_lock.h"
+#include "replicator/sqlite/vfs_name.h"
 
 namespace tanist {
 namespace {
@@ -29,6 +30,7 @@ using Journal = DatabaseFile::Journal;
 // is named. So an open that asked for replication, and does not get it, can be refused.
 sqlite3_vfs named_vfs;
 sqlite3_vfs default_vfs;
+sqlite3_vfs root_renamed;  // if default_vfs has taken the root's name
 
 sqlite3_vfs* root_vfs() { return static_cast<sqlite3_vfs*>(named_vfs.pAppData); }
 
@@ -87,7 +89,7 @@ int forget_database(sqlite3_file* file) noexcept {
 int file_close(sqlite3_file* file) noexcept {
     const int rc = real_of(file)->pMethods->xClose(real_of(file));
     guarded(rc, [&] {
-        database(file).has_closed(root_vfs()->zName);
+        database(file).has_closed();
         deliver_notes();
         return rc;
     });
@@ -166,8 +168,7 @@ int file_lock(sqlite3_file* file, int level) noexcept {
     if (db.gate.region() != nullptr) {
         if (level == SQLITE_LOCK_EXCLUSIVE && !db.in_group()) return SQLITE_BUSY;
     } else if (level == SQLITE_LOCK_SHARED && db.lock_level == SQLITE_LOCK_NONE) {
-        db.without_wal = guarded(kUnreplicated,
-                                 [&] { return turn_to_wal(db, real_of(file), root_vfs()->zName); });
+        db.without_wal = guarded(kUnreplicated, [&] { return turn_to_wal(db, real_of(file)); });
     } else if (level == SQLITE_LOCK_RESERVED) {
         return guarded(kUnreplicated, [&] { return begin_without_wal(db, real_of(file)); });
     }
@@ -522,17 +523,17 @@ int vfs_full_pathname(sqlite3_vfs*, const char* name, int bytes, char* out) noex
     });
 }
 
-sqlite3_vfs vfs_over(sqlite3_vfs* root, const char* name) {
+sqlite3_vfs passing_to(sqlite3_vfs* root, const char* name) {
     sqlite3_vfs vfs{};
     vfs.iVersion = root->iVersion < 3 ? root->iVersion : 3;
-    vfs.szOsFile = kRealFileAt + root->szOsFile;
+    vfs.szOsFile = root->szOsFile;
     vfs.mxPathname = root->mxPathname;
     vfs.zName = name;
     vfs.pAppData = root;
-    vfs.xOpen = vfs_open;
+    vfs.xOpen = PassToRoot<&sqlite3_vfs::xOpen>::call;
     vfs.xDelete = PassToRoot<&sqlite3_vfs::xDelete>::call;
     vfs.xAccess = PassToRoot<&sqlite3_vfs::xAccess>::call;
-    vfs.xFullPathname = vfs_full_pathname;
+    vfs.xFullPathname = PassToRoot<&sqlite3_vfs::xFullPathname>::call;
     vfs.xDlOpen = PassToRoot<&sqlite3_vfs::xDlOpen>::call;
     vfs.xDlError = PassToRoot<&sqlite3_vfs::xDlError>::call;
     vfs.xDlSym = PassToRoot<&sqlite3_vfs::xDlSym>::call;
@@ -548,6 +549,17 @@ sqlite3_vfs vfs_over(sqlite3_vfs* root, const char* name) {
     return vfs;
 }
 
+sqlite3_vfs vfs_over(sqlite3_vfs* root, const char* name) {
+    sqlite3_vfs vfs = passing_to(root, name);
+    vfs.szOsFile += kRealFileAt;
+    vfs.xOpen = vfs_open;
+    vfs.xFullPathname = vfs_full_pathname;
+    return vfs;
+}
+
+// A third party's VFS keeps its name, because its library may find it by that name.
+bool takes_name_of(const sqlite3_vfs* root) { return std::string_view(root->zName) == "unix"; }
+
 }  // namespace
 
 int register_vfs() {
@@ -555,14 +567,22 @@ int register_vfs() {
         sqlite3_vfs* root = sqlite3_vfs_find(nullptr);
         if (root == nullptr) return SQLITE_ERROR;
         named_vfs = vfs_over(root, "tanist");
-        default_vfs = vfs_over(root, "tanist-default");
+        default_vfs = vfs_over(root, takes_name_of(root) ? "unix" : "tanist-default");
+        root_renamed = passing_to(root, kUnixWithoutTanist);
     } else if (named_vfs.pAppData == nullptr) {
         return SQLITE_ERROR;  // another library has registered this name
     }
-    const int rc = sqlite3_vfs_register(&named_vfs, 0);
+    const bool takes_name = takes_name_of(root_vfs());
+    int rc = sqlite3_vfs_register(&named_vfs, 0);
     // If another VFS was made the default over ours, it stays the default.
     if (rc != SQLITE_OK || sqlite3_vfs_find(nullptr) != root_vfs()) return rc;
-    return sqlite3_vfs_register(&default_vfs, 1);
+    if (takes_name) rc = sqlite3_vfs_register(&root_renamed, 0);
+    if (rc == SQLITE_OK) rc = sqlite3_vfs_register(&default_vfs, 1);
+    return rc == SQLITE_OK && takes_name ? sqlite3_vfs_unregister(root_vfs()) : rc;
+}
+
+const char* root_vfs_name() {
+    return takes_name_of(root_vfs()) ? kUnixWithoutTanist : root_vfs()->zName;
 }
 
 bool is_named_vfs(const sqlite3_vfs* vfs) { return vfs == &named_vfs; }

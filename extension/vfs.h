@@ -9,10 +9,13 @@ struct sqlite3_vfs;
 
 namespace tanist {
 
-// Registers the VFS under its name and as the default. So a replicated database is replicated
-// however it is opened. Idempotent; the VFS stays registered for the life of the process. Returns
-// an SQLite result code.
+// Registers the VFS under its name, as the default, and in the place of "unix". ATTACH looks the
+// connection's VFS up by name, so it finds ours also on an older connection. So a replicated
+// database is replicated however it is opened. Idempotent; the VFS stays registered for the life of
+// the process. Returns an SQLite result code.
 int register_vfs();
+// The name that opens a database with the wrapped VFS alone. Requires: register_vfs() succeeded.
+const char* root_vfs_name();
 // True if the application asked for this VFS by name.
 bool is_named_vfs(const sqlite3_vfs* vfs);
 

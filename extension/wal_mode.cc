@@ -2,6 +2,7 @@
 
 #include "extension/database_file.h"
 #include "extension/host.h"
+#include "extension/vfs.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
@@ -29,9 +30,9 @@ int first_column(void* out, int count, char** values, char**) {
 struct OwnConnection {
     sqlite3* db = nullptr;
     int rc;
-    OwnConnection(const std::string& path, const char* vfs) {
+    explicit OwnConnection(const std::string& path) {
         rc = sqlite3_open_v2(path.c_str(), &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_PRIVATECACHE,
-                             vfs);
+                             root_vfs_name());
     }
     ~OwnConnection() { sqlite3_close(db); }
     OwnConnection(const OwnConnection&) = delete;
@@ -56,7 +57,7 @@ int keeps_journal(DatabaseFile& file, int code, const std::string& why) {
 
 }  // namespace
 
-int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath) {
+int turn_to_wal(DatabaseFile& file, sqlite3_file* real) {
     file.wait_for_file_check(is_in_wal_mode(real));
     if (is_in_wal_mode(real)) return SQLITE_BUSY;
     if (!file.writable || file.role() == Role::replica) return kUnreplicated;
@@ -66,7 +67,7 @@ int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath)
         const Status place = check_place(file.layout);
         if (!place.ok()) return keeps_journal(file, kUnreplicated, place.error().message);
     }
-    OwnConnection own(file.opened_as, vfs_beneath);
+    OwnConnection own(file.opened_as);
     const std::string before = own.mode("PRAGMA journal_mode");
     const std::string now = own.mode("PRAGMA journal_mode=WAL");
     if ((own.rc & 0xff) == SQLITE_BUSY) return keeps_journal(file, SQLITE_BUSY, now);
@@ -79,7 +80,7 @@ int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath)
 
 // After a power cut, `waited` makes the engine search the log for the WAL's place. The WAL must
 // stay until that is done. Afterwards the synced file has every commit, and needs no such search.
-void remove_wal(DatabaseFile& file, const char* vfs_beneath) {
+void remove_wal(DatabaseFile& file) {
     const ActingAsOwner owner(file.layout.db);
     const Result<FileStat> wal = stat_path(file.opened_as + "-wal");
     const Result<FileStat> found = stat_path(file.opened_as);
@@ -89,7 +90,7 @@ void remove_wal(DatabaseFile& file, const char* vfs_beneath) {
     const bool is_compared = static_cast<Role>(file.control->role.load()) != Role::unknown;
     if (!file.writable || (!is_compared && (file.elects || path_exists(file.layout.waited()))))
         return;
-    OwnConnection own(file.opened_as, vfs_beneath);
+    OwnConnection own(file.opened_as);
     // The first read takes a lock that keeps other connections out until the close.
     own.mode("PRAGMA locking_mode=EXCLUSIVE; PRAGMA schema_version; PRAGMA synchronous=FULL");
     const std::string answer = own.mode("PRAGMA wal_checkpoint");

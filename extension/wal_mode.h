@@ -15,12 +15,12 @@ struct DatabaseFile;
 // result code of writes while the database keeps its rollback journal. SQLITE_BUSY: the database is
 // in use, and the next try may switch it. kUnreplicated: `last_error` says why it cannot be
 // switched.
-int turn_to_wal(DatabaseFile& file, sqlite3_file* real, const char* vfs_beneath);
+int turn_to_wal(DatabaseFile& file, sqlite3_file* real);
 
 // Does what SQLite does at a last close, for a database without an engine. A WAL that stayed would
 // be missing in a copy of the file, and would damage a restored one. The next engine logs a gap.
 // Does nothing if another connection exists. Requires: the connection of `file` is closed.
-void remove_wal(DatabaseFile& file, const char* vfs_beneath);
+void remove_wal(DatabaseFile& file);
 
 // In a group, programs create databases all the time. The first transaction of an empty file runs
 // without a WAL, as VACUUM INTO, the backup API and PRAGMA page_size need. It passes the gate and

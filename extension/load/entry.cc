@@ -4,10 +4,11 @@
 // process, and connection_opened() for every connection opened later. The VFS must outlive the
 // connection that loaded it. So the library is linked with -z nodelete and returns
 // SQLITE_OK_LOAD_PERMANENTLY.
-#include <mutex>
-
 #include <atomic>
 #include <memory>
+#include <mutex>
+#include <vector>
+
 #include "extension/database_file.h"
 #include "extension/host.h"
 #include "extension/load/entry.h"
@@ -26,17 +27,17 @@ namespace {
 // The first version with SQLITE_OK_LOAD_PERMANENTLY.
 constexpr int kOldestSqlite = 3014000;
 
-// Path of the main database if the connection can write it and it is not opened through our VFS,
-// else "".
-std::string plain_database(sqlite3* db) {
-    if (database_of(db, "main") != nullptr || sqlite3_db_readonly(db, "main") != 0) return "";
-    const char* name = sqlite3_db_filename(db, "main");
+// Path of the schema's database if the connection can write it and it is not opened through our
+// VFS, else "".
+std::string plain_database(sqlite3* db, const char* schema) {
+    if (database_of(db, schema) != nullptr || sqlite3_db_readonly(db, schema) != 0) return "";
+    const char* name = sqlite3_db_filename(db, schema);
     return name != nullptr ? name : "";
 }
 
 // Some drivers honour vfs= and drop the other parameters of a URI.
 Status check_plain(sqlite3* db) {
-    const std::string path = plain_database(db);
+    const std::string path = plain_database(db, "main");
     sqlite3_vfs* vfs = nullptr;
     sqlite3_file_control(db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
     if (path.empty() || !is_named_vfs(vfs)) return ok_status();
@@ -46,16 +47,31 @@ Status check_plain(sqlite3* db) {
                                     path + "` and `tanist members add " + path + " ENDPOINT` once"};
 }
 
-// A connection cannot change its VFS. If it was opened before, its writes would ignore role, lease
-// and ack rule.
+// The names of the connection's databases. An authorizer may hide all but the first.
+std::vector<std::string> schemas_of(sqlite3* db) {
+    std::vector<std::string> names = {"main"};
+    sqlite3_stmt* list = nullptr;
+    sqlite3_prepare_v2(db, "PRAGMA database_list", -1, &list, nullptr);
+    const std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> finalized(list, sqlite3_finalize);
+    while (list != nullptr && sqlite3_step(list) == SQLITE_ROW) {
+        const unsigned char* name = sqlite3_column_text(list, 1);
+        if (name != nullptr && sqlite3_column_int(list, 0) != 0)
+            names.emplace_back(reinterpret_cast<const char*>(name));
+    }
+    return names;
+}
+
+// An open database cannot change its VFS. Its writes would ignore role, lease and ack rule.
 Status check_opened_before(sqlite3* db) {
-    const std::string path = plain_database(db);
-    if (path.empty() || !(path_exists(Layout(path).node()) || find_group(Layout(path))))
-        return ok_status();
-    return Error{Errc::refused, path +
-                                    " is replicated, and this connection opened it before Tanist "
-                                    "was loaded; load Tanist in a connection to \":memory:\", then "
-                                    "open the database"};
+    for (const std::string& schema : schemas_of(db)) {
+        const std::string path = plain_database(db, schema.c_str());
+        if (path.empty() || !(path_exists(Layout(path).node()) || find_group(Layout(path))))
+            continue;
+        return refused(path +
+                       " is replicated, and this connection opened it before Tanist was loaded; "
+                       "load Tanist in a connection to \":memory:\", then open the database");
+    }
+    return ok_status();
 }
 
 // SQLite calls this at the end of every sqlite3_open, before the application gets the connection.

@@ -28,7 +28,7 @@ Result<std::string> open_and_check(const SqliteApi& api, const std::string& path
     const char* distrust = "PRAGMA trusted_schema=OFF; PRAGMA ignore_check_constraints=ON";
     sqlite3* db = nullptr;
     Result<std::string> found = Error{Errc::io, "cannot open " + path};
-    if (api.open_v2(name.c_str(), &db, flags, "unix") == SQLITE_OK &&
+    if (api.open_v2(name.c_str(), &db, flags, api.stock_vfs()) == SQLITE_OK &&
         api.exec(db, distrust, nullptr, nullptr, nullptr) == SQLITE_OK) {
         api.busy_timeout(db, kBusyTimeoutMs);
         found = run_check(api, db, path);

@@ -6,6 +6,8 @@
 
 #include <sqlite3.h>
 
+#include "replicator/sqlite/vfs_name.h"
+
 namespace tanist {
 
 struct SqliteApi {
@@ -30,6 +32,12 @@ struct SqliteApi {
     decltype(&sqlite3_column_blob) column_blob;
     decltype(&sqlite3_column_bytes) column_bytes;
     decltype(&sqlite3_db_config) db_config;
+    decltype(&sqlite3_vfs_find) vfs_find;
+
+    // The name of SQLite's own VFS, whether or not this process has loaded the extension.
+    const char* stock_vfs() const {
+        return vfs_find(kUnixWithoutTanist) != nullptr ? kUnixWithoutTanist : "unix";
+    }
 };
 
 const SqliteApi& linked_sqlite();  // libsqlite3; only for programs that link it

@@ -113,7 +113,7 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     handle->api_ = &api;
     handle->path_ = path;
     const int flags = SQLITE_OPEN_READWRITE | (options.create ? SQLITE_OPEN_CREATE : 0);
-    const int rc = api.open_v2(path.c_str(), &handle->db_, flags, "unix");
+    const int rc = api.open_v2(path.c_str(), &handle->db_, flags, api.stock_vfs());
     if (rc != SQLITE_OK) return refusal(rc, path, "it cannot be opened");
     api.busy_timeout(handle->db_, options.busy_timeout_ms);
     if (!options.checkpoints_at_close)

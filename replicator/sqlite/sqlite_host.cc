@@ -28,7 +28,8 @@ SqliteApi host_sqlite(const sqlite3_api_routines* routines) {
             .bind_blob = routines->bind_blob,
             .column_blob = routines->column_blob,
             .column_bytes = routines->column_bytes,
-            .db_config = routines->db_config};
+            .db_config = routines->db_config,
+            .vfs_find = routines->vfs_find};
 }
 
 }  // namespace tanist

@@ -25,6 +25,7 @@ const SqliteApi& linked_sqlite() {
         .column_blob = sqlite3_column_blob,
         .column_bytes = sqlite3_column_bytes,
         .db_config = sqlite3_db_config,
+        .vfs_find = sqlite3_vfs_find,
     };
     return api;
 }

@@ -88,9 +88,17 @@ def eventually(holds, what='', seconds=PATIENCE):
     return wait_until(holds, what, seconds)
 
 
+def stock_vfs():
+    """SQLite's own VFS, also if this process has loaded the extension."""
+    with contextlib.suppress(sqlite3.OperationalError):
+        sqlite3.connect('file::memory:?vfs=unix-without-tanist', uri=True).close()
+        return 'unix-without-tanist'
+    return 'unix'
+
+
 def stock(path, mode='rwc'):
     """A connection without the extension."""
-    db = sqlite3.connect(f'file:{path}?vfs=unix&mode={mode}', uri=True, isolation_level=None,
+    db = sqlite3.connect(f'file:{path}?vfs={stock_vfs()}&mode={mode}', uri=True, isolation_level=None,
                          timeout=PATIENCE)
     return contextlib.closing(db)
 

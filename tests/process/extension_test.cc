@@ -294,8 +294,8 @@ TEST_CASE("extension: a database that another connection keeps to itself is open
     TempDir dir;
     Connection first(dir.path("app.db"), kReplicas);
     sqlite3* leader = nullptr;
-    REQUIRE(sqlite3_open_v2(dir.path("app.db").c_str(), &leader, SQLITE_OPEN_READWRITE, "unix") ==
-            SQLITE_OK);
+    REQUIRE(sqlite3_open_v2(dir.path("app.db").c_str(), &leader, SQLITE_OPEN_READWRITE,
+                            kUnixWithoutTanist) == SQLITE_OK);
     sqlite3_close(first.db);
     first.db = nullptr;
     REQUIRE(sqlite3_exec(leader, "PRAGMA locking_mode=EXCLUSIVE; CREATE TABLE t(x)", nullptr,

@@ -21,6 +21,7 @@
 #include "replicator/shm/control_block.h"
 #include "tests/support/eventually.h"
 #include "tests/support/process/child.h"
+#include "tests/support/stock_sqlite.h"
 #include "tests/support/temp_dir.h"
 
 namespace tanist::testing {
@@ -143,7 +144,8 @@ class Cluster {
     std::string on_replica(const std::string& sql) const {
         sqlite3* db = nullptr;
         std::string answer;
-        if (sqlite3_open_v2(replica().c_str(), &db, SQLITE_OPEN_READONLY, "unix") == SQLITE_OK) {
+        if (sqlite3_open_v2(replica().c_str(), &db, SQLITE_OPEN_READONLY, stock_vfs()) ==
+            SQLITE_OK) {
             sqlite3_busy_timeout(db, 1000);
             sqlite3_exec(
                 db, sql.c_str(),

@@ -8,12 +8,16 @@
 
 namespace tanist {
 
+// SQLite's own VFS, also in a process that has loaded Tanist.
+inline const char* stock_vfs() {
+    return sqlite3_vfs_find("unix-without-tanist") != nullptr ? "unix-without-tanist" : "unix";
+}
+
 class StockSqlite {
   public:
     explicit StockSqlite(const std::string& path) {
         const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI;
-        // By name: a process that has loaded Tanist has another default.
-        if (sqlite3_open_v2(path.c_str(), &db_, flags, "unix") != SQLITE_OK) {
+        if (sqlite3_open_v2(path.c_str(), &db_, flags, stock_vfs()) != SQLITE_OK) {
             throw std::runtime_error("open " + path);
         }
         sqlite3_busy_timeout(db_, 5000);

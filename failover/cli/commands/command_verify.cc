@@ -34,7 +34,7 @@ Json tables_of(const std::string& db_path, const Json& pages) {
     // A view of the database may have the name dbstat.
     const char* own_table = "CREATE VIRTUAL TABLE temp.pages USING dbstat(main)";
     sqlite3* db = nullptr;
-    if (api.open_v2(db_path.c_str(), &db, SQLITE_OPEN_READWRITE, "unix") == SQLITE_OK &&
+    if (api.open_v2(db_path.c_str(), &db, SQLITE_OPEN_READWRITE, api.stock_vfs()) == SQLITE_OK &&
         api.exec(db, own_table, nullptr, nullptr, nullptr) == SQLITE_OK) {
         for (const auto& row : query(api, db, sql).rows) tables.push_back(row[0]);
     }

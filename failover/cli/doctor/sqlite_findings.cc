@@ -101,7 +101,7 @@ void find_sqlite_version(Findings& findings) {
 void find_database(const Layout& layout, Findings& findings) {
     const SqliteApi& api = linked_sqlite();
     sqlite3* db = nullptr;
-    int rc = api.open_v2(layout.db.c_str(), &db, SQLITE_OPEN_READONLY, "unix");
+    int rc = api.open_v2(layout.db.c_str(), &db, SQLITE_OPEN_READONLY, api.stock_vfs());
     if (rc == SQLITE_OK) {
         api.busy_timeout(db, 1000);
         rc = query(api, db, "SELECT count(*) FROM sqlite_master").rc;

@@ -18,6 +18,8 @@ namespace {
 
 constexpr uid_t kNobody = 65534;
 
+constexpr const char* kLoad = ".load " TANIST_BUILD_DIR "/tanist";
+
 struct SetUp {
     SetUp() {
         const std::string sql = "PRAGMA journal_mode=WAL; CREATE TABLE t(x)";
@@ -39,6 +41,13 @@ struct SetUp {
             if (root && ::setuid(kNobody) != 0) return "no other user";
             return work();
         });
+    }
+
+    // Output and errors of the stock shell, which begins with a database in memory.
+    std::string shell_says(const std::vector<std::string>& commands) const {
+        std::string line = "cd " + dir.root() + " && TANIST_DAEMON=/nonexistent sqlite3 :memory:";
+        for (const std::string& command : commands) line += " \"" + command + "\"";
+        return output_of({"sh", "-c", line + " 2>&1"});
     }
 
     TempDir dir;
@@ -125,9 +134,22 @@ TEST_CASE("set up: a URI that the program takes for a file's name is told at the
 
 TEST_CASE("set up: the extension is not loaded by a connection that has the database open") {
     const SetUp set_up;
-    const std::string said = output_of(
-        {"sh", "-c", "sqlite3 " + set_up.db + " '.load " TANIST_BUILD_DIR "/tanist' 2>&1"});
+    std::string opens;
+    SUBCASE("as its main database") { opens = ".open app.db"; }
+    SUBCASE("attached") { opens = "ATTACH 'app.db' AS a"; }
+    const std::string said = set_up.shell_says({opens, kLoad});
     CHECK_MESSAGE(contains(said, "before Tanist was loaded"), said);
+}
+
+TEST_CASE("set up: a database that is opened after the load obeys its rule, by whatever way") {
+    const SetUp set_up;
+    REQUIRE(replace_file(Layout(set_up.db).settings(), view_of("ack = 'durable:1'")).ok());
+    std::string opens;
+    SUBCASE("attached to the connection that loaded") { opens = "ATTACH 'app.db' AS a"; }
+    SUBCASE("with vfs=unix") { opens = ".open file:app.db?vfs=unix"; }
+    const std::string said = set_up.shell_says({kLoad, opens, "INSERT INTO t VALUES(1)"});
+    CHECK_MESSAGE(contains(said, "readonly"), said);
+    CHECK(set_up.shell_says({".open app.db", "SELECT count(*) FROM t"}) == "0\n");
 }
 
 TEST_CASE("set up: TANIST_REPLICAS means the main database, not one that is attached to it") {
