@@ -190,8 +190,7 @@ Status refuse_directory_left_behind(const Layout& layout) {
     const std::string given_name = last_given_name;
     const std::string left = given_name + "-tanist";
     if (!path_exists(left + "/node") || real_path(left) == real_path(layout.directory) ||
-        real_path(given_name) != layout.db ||
-        judge_directory(given_name, left).trust == DirectoryTrust::foreign)
+        real_path(given_name) != layout.db)
         return ok_status();
     return Error{Errc::refused, given_name + " is replicated, and is now a link to " + layout.db +
                                     "; stop its tanistd, then run: mv " + left + " " +
@@ -473,11 +472,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
         return Error{Errc::refused,
                      path + " is replicated, and this process cannot know how: " + directory.why};
     }
-    if (directory.trust == DirectoryTrust::foreign) {
-        if (in_uri) return Error{Errc::refused, directory.why};
-        sqlite3_log(SQLITE_WARNING, "tanist: %s", directory.why.c_str());
-        return std::unique_ptr<DatabaseFile>();
-    }
+    if (directory.trust == DirectoryTrust::foreign) return refused(directory.why);
     auto node = read_node_file(file->layout.node());
     if (node.ok()) {
         file->node_role = node->role;

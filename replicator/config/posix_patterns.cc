@@ -136,6 +136,8 @@ std::optional<GroupFile> find_group(const Layout& file) {
         const std::string pack = path.substr(0, end) + Layout::kPack;
         if (!path_exists(pack + "-tanist")) continue;
         GroupFile found{Layout(path.substr(0, end)), path.substr(end + 1)};
+        // No group is set up in a shared directory, and a planted one must not stop every file in
+        // it.
         if (!found.group.is_group() ||
             judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign)
             continue;

@@ -90,17 +90,17 @@ DirectoryJudgement judge_directory(const std::string& db, const std::string& dir
     // A database that does not exist yet will belong to our user.
     const Result<FileStat> database = stat_path(db);
     const uint32_t owner = database ? database->owner : acting_user();
-    // Only in a shared parent can a third user have created the directory. Without the sticky bit,
-    // that user could also delete the database, so ignoring the directory would protect nothing.
-    // In all other cases the database may have changed its owner.
+    // In a shared parent, a third user may have planted the directory. The advice to give that user
+    // the database would then be harmful.
     const Result<FileStat> parent = stat_path(directory_of(directory));
     const bool is_shared =
         parent && (parent->mode & kOthersWrite) != 0 && (parent->mode & S_ISVTX) != 0;
     for (const uint32_t maker : {maker_of(directory), directory_owner}) {
         if (!is_shared || is_trusted_user(maker) || maker == owner || maker == parent->owner)
             continue;
-        return {DirectoryTrust::foreign, belongs_to(directory, maker) + ", not to the owner of " +
-                                             db + ", so Tanist ignores it; remove it"};
+        return {DirectoryTrust::foreign,
+                belongs_to(directory, maker) + ", not to the owner of " + db +
+                    "; remove it, or, if that user set the database up, give both one owner"};
     }
     if (!opened || is_trusted_user(directory_owner) || directory_owner == owner)
         return {DirectoryTrust::refused, trusted.error().message};

@@ -25,7 +25,7 @@ enum class DirectoryTrust {
     absent,
     ours,     // created by root or our user, and only they can write to it
     refused,  // the database was set up, but other users may have written to it
-    foreign,  // created by a third user in a sticky directory: ignore its contents
+    foreign,  // a third user's, in a sticky directory: planted, or the database's owner changed
 };
 struct DirectoryJudgement {
     DirectoryTrust trust = DirectoryTrust::absent;

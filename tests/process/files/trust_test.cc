@@ -167,8 +167,12 @@ TEST_CASE_FIXTURE(Machine, "trust: a database that has changed its owner takes n
     REQUIRE(shell(dir, kTanist + " init home/app.db").code == 0);
     SUBCASE("to root") { shell(dir, "chown 0 home/app.db"); }
     SUBCASE("with its folder") { shell(dir, "chown 65533 home home/app.db"); }
+    SUBCASE("in a folder like /tmp") {
+        shell(dir, "chown 0 home home/app.db");
+        fs::permissions(dir.path("home"), fs::perms(01777));
+    }
     const Outcome refused = sql("home/app.db", "INSERT INTO t VALUES(1)");
-    CHECK_MESSAGE((refused.code != 0 && refused.says("chown")), refused.text);
+    CHECK_MESSAGE((refused.code != 0 && refused.says("user 65534")), refused.text);
 }
 
 TEST_CASE_FIXTURE(Machine, "trust: no link in a user's directory makes root write elsewhere") {
