@@ -282,6 +282,8 @@ Status Capturer::State::append_gap(const WalIndexHeader& now, const std::string&
         wal_is_released = false;
     }
     const RecordHeader record = TANIST_TRY(describe_database(now));
+    // After a power cut the log can lead the database on only from this place (local_log.h).
+    if (now.max_frame > 0) TANIST_TRY(handle.sync_wal());
     TANIST_TRY(log.begin(0));
     const RecordHeader sealed = TANIST_TRY(log.finish(record));
     known = {record.wal, record.page_bytes, true};

@@ -124,6 +124,21 @@ TEST_CASE("wal_sync: with synchronous=NORMAL, too, a confirmed commit's WAL is s
     CHECK(rc == SQLITE_OK);
 }
 
+// No record has the commits before a gap, so a power cut must not take them.
+TEST_CASE("wal_sync: a history begins only where the WAL is durable") {
+    const TempDir dir;
+    StockSqlite stock(dir.path("app.db"));
+    stock.must("PRAGMA journal_mode=WAL; PRAGMA synchronous=OFF; CREATE TABLE t(x)");
+    const int before = wal_syncs.done();
+    wal_syncs.fail();
+    App app("file:" + dir.path("app.db") + "?replicas=tcp://127.0.0.1:1&ship=thread");
+    const auto control = Control::open(Layout(dir.path("app.db")).control(), false, false);
+    CHECK(eventually([&] { return wal_syncs.done() > before; }));
+    CHECK((*control)->gaps.load() == 0);
+    wal_syncs.succeed();
+    CHECK(eventually([&] { return app.run("INSERT INTO t VALUES(1)") == 0 && (*control)->gaps; }));
+}
+
 TEST_CASE("wal_sync: a commit that is held back is synced before anybody sees it") {
     SyncCluster cluster;
     App app(cluster.uri("&ack=durable:1&ack_timeout=1min"));
