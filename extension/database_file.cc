@@ -168,6 +168,19 @@ void prefer_rule_of_files(DatabaseFile& file) {
     take_rule(file, files->commit, files->max_lag);
 }
 
+// An attached database is activated at its first write. But a reader keeps the WAL, too, so it must
+// take part in the last close. It sets nothing up, and passes none of its settings on.
+void activate_reader(DatabaseFile& file) {
+    const ActingAsOwner owner(file.layout.db);
+    if (!file.writable || !file.file_is_checked || file.node_role == Role::replica ||
+        !path_exists(file.layout.node()))
+        return;
+    file.settings.replicas.clear();
+    file.sets_archive = false;
+    file.own_archive.clear();
+    if (const Status done = activate_files(file); !done) log_line(file, done.error().message);
+}
+
 std::atomic<int> active_files{0};
 
 // SQLite takes no lock that its process seems to hold, and a child of fork() holds none. Another
@@ -396,7 +409,9 @@ void DatabaseFile::has_closed() {
     if (in_group()) return wait_for_packer(true);
     // A child of fork() that closes an inherited connection shares the lock that marks its parent
     // as present.
-    if (!active || !control || own_process() != opened_by) return;
+    if (own_process() != opened_by) return;
+    if (!active) activate_reader(*this);
+    if (!active || !control) return;
     // A change of role passes through `fenced`, and keeps the database open meanwhile.
     const bool is_fenced = role() == Role::fenced && engine_sign(*control) != EngineSign::at_work;
     if ((role() != Role::primary && !is_fenced) || !control.nobody_present()) return;

@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 
 #include <cstdlib>
+#include <filesystem>
 #include <string>
 
 #include "replicator/base/bytes.h"
@@ -14,6 +15,7 @@
 #include "replicator/primary/capture/wal_pin.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_handle.h"
+#include "tests/support/stock_sqlite.h"
 #include "tests/support/temp_dir.h"
 
 #define SQLITE_CORE 1  // the type of the table, and no macros in the place of functions
@@ -178,6 +180,28 @@ TEST_CASE("extension: without an engine the WAL stays until the last close") {
     }
     CHECK_FALSE(path_exists(dir.path("app.db-wal")));
     CHECK(stat_path(dir.path("app.db"))->bytes == 8192);
+}
+
+TEST_CASE("extension: a reader that has the database attached leaves no WAL as the last one") {
+    TempDir dir;
+    REQUIRE(Connection(dir.path("app.db"), kReplicas).run("CREATE TABLE t(x)") == SQLITE_OK);
+    {
+        Connection reader(":memory:", "");
+        REQUIRE(reader.run("ATTACH '" + dir.path("app.db") + "' AS a; SELECT * FROM t") == 0);
+        StockSqlite(dir.path("app.db")).must("INSERT INTO t VALUES(1)");
+    }
+    CHECK_FALSE(path_exists(dir.path("app.db-wal")));
+}
+
+TEST_CASE("extension: the close of an attached reader does not set a database up again") {
+    TempDir dir;
+    REQUIRE(Connection(dir.path("app.db"), kReplicas).run("CREATE TABLE t(x)") == SQLITE_OK);
+    {
+        Connection reader(":memory:", "");
+        REQUIRE(reader.run("ATTACH '" + dir.path("app.db") + "' AS a; SELECT * FROM t") == 0);
+        std::filesystem::remove_all(dir.path("app.db-tanist"));
+    }
+    CHECK_FALSE(path_exists(dir.path("app.db-tanist")));
 }
 
 TEST_CASE("extension: a last close writes no WAL into a file that took the database's place") {
