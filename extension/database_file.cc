@@ -461,15 +461,27 @@ bool DatabaseFile::application_waits() const {
     return reinterpret_cast<int (*)(void*)>(busy_handler[0])(busy_handler[1]) != 0;
 }
 
-Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, const UriSource& uri) {
-    auto file = std::make_unique<DatabaseFile>(path);
+UriSource uri_of(const char* name) {
+    return [name](const std::string& key) -> std::optional<std::string> {
+        const char* value = sqlite3_uri_parameter(name, key.c_str());
+        if (value == nullptr) return std::nullopt;
+        return std::string(value);
+    };
+}
+
+Asked asked_to_replicate(const UriSource& uri) {
     const auto names_archive = [](const std::optional<std::string>& value) {
         return value.value_or("off") != "off";
     };
-    const bool in_uri = uri("replicas") || names_archive(uri("archive"));
-    const bool in_environment =
-        from_environment("TANIST_REPLICAS") ||
-        (!uri("archive") && names_archive(from_environment("TANIST_ARCHIVE")));
+    return {
+        .in_uri = uri("replicas") || names_archive(uri("archive")),
+        .in_environment = from_environment("TANIST_REPLICAS") ||
+                          (!uri("archive") && names_archive(from_environment("TANIST_ARCHIVE")))};
+}
+
+Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, const UriSource& uri) {
+    auto file = std::make_unique<DatabaseFile>(path);
+    const auto [in_uri, in_environment] = asked_to_replicate(uri);
     const Result<uint32_t> user = acting_user() == 0 ? owner_of(path) : Result<uint32_t>(0);
     if (!user && user.error().code == Errc::refused) {
         if (in_uri || in_environment || path_exists(file->layout.directory) ||

@@ -139,6 +139,15 @@ struct DatabaseFile {
 
 // Returns the value of a URI parameter, or nothing.
 using UriSource = std::function<std::optional<std::string>(const std::string& name)>;
+// `name`: a file name that SQLite has made, or null. It must outlive the result.
+UriSource uri_of(const char* name);
+
+// Who asks for replicas or an archive, whether or not the database is set up.
+struct Asked {
+    bool in_uri;
+    bool in_environment;  // counts only for a main database
+};
+Asked asked_to_replicate(const UriSource& uri);
 
 // Call with a name as the program gave it, before find_database() on the same thread.
 void record_given_name(const char* name);

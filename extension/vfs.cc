@@ -381,11 +381,7 @@ std::unique_ptr<DatabaseFile> database_for(const char* name, int flags) {
         return literal;
     }
     const char* uri = (flags & SQLITE_OPEN_URI) != 0 ? name : nullptr;
-    auto found = find_database(name, [&](const std::string& key) -> std::optional<std::string> {
-        const char* value = sqlite3_uri_parameter(uri, key.c_str());
-        if (value == nullptr) return std::nullopt;
-        return std::string(value);
-    });
+    auto found = find_database(name, uri_of(uri));
     const bool is_set_up = !found.ok() || (*found && (*found)->node_role != Role::unknown);
     if (!is_set_up && (flags & SQLITE_OPEN_READWRITE) != 0 && is_served_by_another_name(name)) {
         found = refused(std::string(name) +

@@ -7,7 +7,6 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
-#include <vector>
 
 #include "extension/database_file.h"
 #include "extension/host.h"
@@ -47,25 +46,21 @@ Status check_plain(sqlite3* db) {
                                     path + "` and `tanist members add " + path + " ENDPOINT` once"};
 }
 
-// The names of the connection's databases. An authorizer may hide all but the first.
-std::vector<std::string> schemas_of(sqlite3* db) {
-    std::vector<std::string> names = {"main"};
-    sqlite3_stmt* list = nullptr;
-    sqlite3_prepare_v2(db, "PRAGMA database_list", -1, &list, nullptr);
-    const std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> finalized(list, sqlite3_finalize);
-    while (list != nullptr && sqlite3_step(list) == SQLITE_ROW) {
-        const unsigned char* name = sqlite3_column_text(list, 1);
-        if (name != nullptr && sqlite3_column_int(list, 0) != 0)
-            names.emplace_back(reinterpret_cast<const char*>(name));
-    }
-    return names;
+// Null: the connection has no more databases. An older SQLite names only the first without SQL.
+const char* schema_name(sqlite3* db, int index) {
+    constexpr int kHasDbName = 3039000;
+    if (index == 0) return "main";
+    return sqlite3_libversion_number() >= kHasDbName ? sqlite3_db_name(db, index) : nullptr;
 }
 
 // An open database cannot change its VFS. Its writes would ignore role, lease and ack rule.
 Status check_opened_before(sqlite3* db) {
-    for (const std::string& schema : schemas_of(db)) {
-        const std::string path = plain_database(db, schema.c_str());
-        if (path.empty() || !(path_exists(Layout(path).node()) || find_group(Layout(path))))
+    for (int index = 0; const char* schema = schema_name(db, index); ++index) {
+        const std::string path = plain_database(db, schema);
+        if (path.empty()) continue;
+        const Asked asked = asked_to_replicate(uri_of(sqlite3_db_filename(db, schema)));
+        if (!asked.in_uri && !(asked.in_environment && index == 0) &&
+            !path_exists(Layout(path).node()) && !find_group(Layout(path)))
             continue;
         return refused(path +
                        " is replicated, and this connection opened it before Tanist was loaded; "
@@ -152,10 +147,16 @@ extern "C" __attribute__((visibility("default"))) int sqlite3_tanist_init(
                 "Tanist serves another copy of SQLite in this process already; link the program "
                 "and its libraries with one (tanist doctor names both)");
         }
+        if (rc == SQLITE_ERROR && sentence != nullptr) {
+            *sentence = api->mprintf(
+                "another copy of tanist.so is loaded in this process already; load the same file "
+                "everywhere");
+        }
         if (rc != SQLITE_OK) return rc;
-        // The loading connection was opened earlier, without connection_opened().
+        // The loading connection may be older than connection_opened(). SQLITE_BUSY: it has the
+        // functions already, and SQLite replaces none while `SELECT load_extension()` runs.
         const int functions = tanist::register_functions(db);
-        if (functions != SQLITE_OK) return functions;
+        if (functions != SQLITE_OK && functions != SQLITE_BUSY) return functions;
         const tanist::Status early = tanist::check_opened_before(db);
         if (early.ok()) return SQLITE_OK_LOAD_PERMANENTLY;
         if (sentence != nullptr) *sentence = api->mprintf("%s", early.error().message.c_str());

@@ -137,8 +137,14 @@ TEST_CASE("set up: the extension is not loaded by a connection that has the data
     std::string opens;
     SUBCASE("as its main database") { opens = ".open app.db"; }
     SUBCASE("attached") { opens = "ATTACH 'app.db' AS a"; }
+    SUBCASE("before its set-up") { opens = ".open file:new.db?replicas=tcp://127.0.0.1:9"; }
     const std::string said = set_up.shell_says({opens, kLoad});
     CHECK_MESSAGE(contains(said, "before Tanist was loaded"), said);
+}
+
+TEST_CASE("set up: every connection of a pool may load the extension by SQL") {
+    const std::string load = "SELECT load_extension('" TANIST_BUILD_DIR "/tanist') IS NULL";
+    CHECK(SetUp().shell_says({load, ".open other.db", load}) == "1\n1\n");
 }
 
 TEST_CASE("set up: a database that is opened after the load obeys its rule, by whatever way") {
