@@ -19,6 +19,7 @@
 //   base/         pages of a delta sync in progress         sync/staging.h
 //   clean-stop    primary: file times at a clean stop       primary/capture/
 //   changed       primary: a program wrote past SQLite      primary/capture/
+//   log-damaged/  replica: a log that was set aside         replica/replica_state.cc
 //   admin.sock    socket for commands to the node's daemon  node/admin_commands.h
 //   diverged/     commits that a failover discarded         peer/local/diverged_tail.h
 //   archived      how far archive_command has the log       primary/archive_command/
@@ -82,6 +83,7 @@ struct Layout {
     std::string wake_pipe() const { return directory + "/chime"; }
     std::string ship_lock() const { return directory + "/ship.lock"; }
     std::string log() const { return directory + "/log"; }
+    std::string damaged_log() const { return directory + "/log-damaged"; }
     std::string base() const { return directory + "/base"; }
     std::string clean_stop() const { return directory + "/clean-stop"; }
     std::string changed() const { return directory + "/changed"; }

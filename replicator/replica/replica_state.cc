@@ -1,14 +1,37 @@
 #include "replicator/replica/replica_state.h"
 
 #include <algorithm>
+#include <filesystem>
 
+#include "replicator/os/notes.h"
 #include "replicator/replica/replica_archive.h"
 
 namespace tanist {
+namespace {
+
+// A backup that was unpacked over the directory leaves segments that do not fit each other. The log
+// then counts as lost, and the primary's log replaces it. The files may still have the only copy of
+// a confirmed commit, so they are kept.
+Status set_log_aside(const Layout& layout) {
+    const std::string aside = layout.damaged_log();
+    std::error_code ignored;  // the rename reports what is in the way
+    std::filesystem::remove_all(aside, ignored);
+    TANIST_TRY(rename_path(layout.log(), aside));
+    note(NoteLevel::error, "the log is damaged and was set aside; the replica syncs",
+         {{"see", "tanist log verify " + aside}});
+    return sync_directory(layout.directory);
+}
+
+}  // namespace
 
 Status ReplicaShared::open_log(GroupId group) {
     const LogOptions options = TANIST_TRY(log_options(layout, settings));
-    log = TANIST_TRY(Log::open(layout.log(), group, options));
+    Result<std::unique_ptr<Log>> opened = Log::open(layout.log(), group, options);
+    if (!opened && opened.error().code == Errc::corrupt) {
+        TANIST_TRY(set_log_aside(layout));
+        opened = Log::open(layout.log(), group, options);
+    }
+    log = TANIST_TRY(std::move(opened));
     if (options.seal) staged_form = StagedForm(options.cipher);
     durable_lsn.store(log->end().position.lsn.value);
     log_is_open.store(true, std::memory_order_release);

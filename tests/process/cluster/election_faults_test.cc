@@ -43,7 +43,8 @@ uint64_t middle_of_log(const Voter& node) {
     return bytes.find_last_not_of('\0') / 2;
 }
 
-// A damaged log is not guessed at: the daemon ends with one sentence, which names the way on.
+// A primary's damaged log is not guessed at: the daemon ends with one sentence, which names the way
+// on.
 void begin_log_anew(Electorate& group, Voter& node) {
     Daemon refused(group.dir, group.arguments_of(node));
     CHECK_FALSE(refused.ready());
@@ -154,10 +155,8 @@ TEST_CASE("election faults: a log from a backup elects nobody who lacks a commit
 
 TEST_CASE("election faults: a replica whose log is cut elects nobody who lacks a commit") {
     Electorate group;
-    lose_log(group, group.a, group.c, [&] {
-        fs::resize_file(last_segment_of(group.c), middle_of_log(group.c));
-        begin_log_anew(group, group.c);
-    });
+    lose_log(group, group.a, group.c,
+             [&] { fs::resize_file(last_segment_of(group.c), middle_of_log(group.c)); });
 }
 
 TEST_CASE("election faults: a replica whose log is garbled elects nobody who lacks a commit") {
@@ -166,7 +165,6 @@ TEST_CASE("election faults: a replica whose log is garbled elects nobody who lac
         std::string bytes = file_text(last_segment_of(group.c));
         bytes[middle_of_log(group.c)] ^= 1;
         write_text(last_segment_of(group.c), bytes);
-        begin_log_anew(group, group.c);
     });
 }
 

@@ -151,6 +151,20 @@ TEST_CASE("replica file: a log that is removed under its daemon is begun anew") 
     CHECK(pair.equal_soon());
 }
 
+TEST_CASE("replica file: a backup of its directory that is unpacked over it leads to a sync") {
+    WithBackup pair;
+    const std::string endpoint = pair.replica_daemon.endpoint();
+    REQUIRE(pair.replica_daemon.stop() == 0);
+    REQUIRE(shell(pair.dir, "tar cf old.tar replica.db-tanist").code == 0);
+    pair.start_replica(endpoint);
+    StockSqlite(pair.primary).must("UPDATE t SET x = 1; CREATE TABLE u AS SELECT randomblob(2e7)");
+    REQUIRE((pair.equal_soon() && pair.replica_daemon.stop() == 0));
+    REQUIRE(shell(pair.dir, "tar xf old.tar").code == 0);
+    pair.start_replica(endpoint);
+    pair.touch_one_row();
+    CHECK((pair.equal_soon() && pair.told("the log is damaged")));
+}
+
 TEST_CASE("replica file: an equal copy of the primary in its place becomes read-only") {
     WithBackup pair;
     const std::string endpoint = pair.replica_daemon.endpoint();
