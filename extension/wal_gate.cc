@@ -90,6 +90,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     if ((flags & SQLITE_SHM_LOCK) != 0) {
         // A replica's daemon deletes and renames files under their readers.
         if (!alone && !exclusive && file.has_left_group()) return SQLITE_READONLY_DBMOVED;
+        if (reads) is_among_writers_ = false;
         if (reads && turn_.take_starving()) wait_for_writer(file, real);
         if (reads) turn_.about_to_read(file.control->turn, file.settings.commit.pipelines());
         if (exclusive && first == kLockWrite) {
@@ -259,6 +260,11 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
     const bool begun = now.salt1 != at_lock_.salt1 || now.salt2 != at_lock_.salt2;
     if (begun) record_begun(file, now.salt1, now.salt2);
     has_committed_ = committed;
+    if (committed) {
+        const bool others_write = own_change_.value_or(at_lock_.change) != at_lock_.change;
+        own_change_ = now.change;
+        is_among_writers_ = others_write && file.settings.commit.pipelines();
+    }
     if (region0_ != nullptr) file.commits.ending(file, committed);
     const int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
     if (file.in_group()) {
@@ -287,13 +293,15 @@ bool WalGate::refused_lately() const {
     return refused_ns_ != 0 && coarse_now_ns() - refused_ns_ < refusal_holds_ns_;
 }
 
-// While the engine cannot allow a restart, every commit beyond the application's auto-checkpoint
-// limit would run a checkpoint that writes back a handful of frames.
-bool WalGate::checkpoint_is_useless(DatabaseFile& file) const {
+// Until the WAL restarts, every commit beyond the application's auto-checkpoint limit runs a
+// checkpoint that writes back a handful of frames. That leads to no restart while the engine cannot
+// allow one. Nor does it among pipelined writers, because the others commit during its syncs.
+bool WalGate::checkpoint_is_useless(DatabaseFile& file) {
+    const bool is_among_writers = std::exchange(is_among_writers_, false);
     if (region0_ == nullptr || !file.active || file.role() != Role::primary) return false;
     const uint32_t behind = word(kMaxFrameAt) - word(kBackfilledAt);
     if (behind >= kUsefulBackfillFrames) return false;
-    return refused_lately();
+    return refused_lately() || (is_among_writers && word(kBackfilledAt) != 0);
 }
 
 // The next writer will ask for a restart. Woken now, the engine can catch up during the checkpoint.

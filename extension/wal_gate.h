@@ -18,6 +18,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/writer_turn.h"
@@ -59,7 +60,7 @@ class WalGate {
     bool log_is_durable(DatabaseFile& file);
     bool restart_granted(DatabaseFile& file, bool for_checkpoint);
     bool engine_must_mark(DatabaseFile& file);
-    bool checkpoint_is_useless(DatabaseFile& file) const;
+    bool checkpoint_is_useless(DatabaseFile& file);
     bool refused_lately() const;
     void remember_refusal(bool engine_answers);
     uint64_t wal_bytes() const;
@@ -73,6 +74,8 @@ class WalGate {
     WalMoment at_lock_;                // end of the WAL when WRITE was taken
     bool at_lock_is_settled_ = false;  // false: WRITE was taken to recover, at_lock_ says nothing
     bool has_committed_ = false;       // a commit happened, and its read lock is still held
+    std::optional<uint32_t> own_change_;  // iChange after this connection's last commit
+    bool is_among_writers_ = false;    // it has just pipelined a commit, after another connection's
     bool checkpoint_is_ours_ = false;  // CHECKPOINT was taken for a restart and ends with it
     int pin_slot_ = 0;              // READ slot that a restart shares with the engine's pin, or 0
     int64_t refused_ns_ = 0;        // coarse clock; last refusal of a restart

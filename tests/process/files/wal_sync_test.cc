@@ -124,6 +124,22 @@ TEST_CASE("wal_sync: with synchronous=NORMAL, too, a confirmed commit's WAL is s
     CHECK(rc == SQLITE_OK);
 }
 
+// The reader keeps each checkpoint incomplete, as a writer does that commits during its syncs.
+TEST_CASE("wal_sync: pipelined writers do not checkpoint after each commit in vain") {
+    SyncCluster cluster;
+    App writers[] = {App(cluster.uri(kWaits)), App(cluster.uri(kWaits))};
+    for (App& writer : writers) writer.run("PRAGMA wal_autocheckpoint=1");
+    REQUIRE(writers[0].run("CREATE TABLE t(x)") == SQLITE_OK);
+    App reader(cluster.uri());
+    const int before = wal_syncs.done();
+    for (int i = 0; i < 40; ++i) {
+        reader.run("COMMIT");
+        REQUIRE(reader.run("BEGIN; SELECT * FROM t") == SQLITE_OK);
+        REQUIRE(writers[i % 2].run("INSERT INTO t VALUES(1)") == SQLITE_OK);
+    }
+    CHECK(wal_syncs.done() - before < 60);  // one for each commit, and a few
+}
+
 // No record has the commits before a gap, so a power cut must not take them.
 TEST_CASE("wal_sync: a history begins only where the WAL is durable") {
     const TempDir dir;
