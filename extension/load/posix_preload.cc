@@ -13,6 +13,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <string>
+#include <utility>
 
 #include "extension/host.h"
 #include "extension/load/entry.h"
@@ -22,7 +23,11 @@ namespace {
 
 const sqlite3_api_routines* host_api = nullptr;
 sqlite3_mutex* (*allocate_mutex)(int) = nullptr;
+int (*start_mutexes)() = nullptr;
 int (*end_mutexes)() = nullptr;
+int (*start_allocator)(void*) = nullptr;
+// False: the program has mutexes of its own, and SQLite may hold one while it starts its allocator.
+std::atomic<bool> uses_our_mutexes = false;
 std::atomic<bool> has_started = false;  // since SQLite was last started
 
 int take_api(sqlite3*, char**, const sqlite3_api_routines* api) noexcept {
@@ -30,22 +35,36 @@ int take_api(sqlite3*, char**, const sqlite3_api_routines* api) noexcept {
     return SQLITE_OK;
 }
 
-// The first request for SQLITE_MUTEX_STATIC_MAIN comes from sqlite3_initialize, with no lock held.
-// Later requests may come from a holder of that mutex, so only the first one may register.
 // start_in_process() first runs the initialisation to its end; the outer sqlite3_initialize then
 // finds it done.
-sqlite3_mutex* allocate_mutex_and_start(int id) noexcept {
-    if (id == SQLITE_MUTEX_STATIC_MASTER && !has_started.exchange(true)) {
-        try {
-            start_in_process(host_api);
-        } catch (...) {  // the program goes on without replication
-        }
+void start_once() noexcept {
+    try {
+        if (!has_started.exchange(true)) start_in_process(host_api);
+    } catch (...) {  // the program goes on without replication
     }
+}
+
+// The first request for SQLITE_MUTEX_STATIC_MAIN comes from sqlite3_initialize, with no lock held.
+// Later requests may come from a holder of that mutex, so only the first one may register.
+sqlite3_mutex* allocate_mutex_and_start(int id) noexcept {
+    if (id == SQLITE_MUTEX_STATIC_MASTER) start_once();
     return allocate_mutex(id);
 }
 
+// With SQLITE_CONFIG_SINGLETHREAD, SQLite asks for no mutex, and starts its allocator next.
+int start_allocator_and_start(void* data) noexcept {
+    if (has_started || !uses_our_mutexes) return start_allocator(data);
+    start_once();
+    return SQLITE_OK;
+}
+
+int start_mutexes_and_note() noexcept {
+    uses_our_mutexes = true;
+    return start_mutexes();
+}
+
 int end_mutexes_and_forget() noexcept {
-    has_started = false;
+    has_started = uses_our_mutexes = false;
     return end_mutexes();
 }
 
@@ -116,11 +135,14 @@ void preload() {
     host.shutdown();
     host.config(SQLITE_CONFIG_GETMUTEX, &methods);
     if (methods.xMutexAlloc == nullptr) return;
-    allocate_mutex = methods.xMutexAlloc;
-    end_mutexes = methods.xMutexEnd;
-    methods.xMutexAlloc = allocate_mutex_and_start;
-    methods.xMutexEnd = end_mutexes_and_forget;
+    allocate_mutex = std::exchange(methods.xMutexAlloc, allocate_mutex_and_start);
+    start_mutexes = std::exchange(methods.xMutexInit, start_mutexes_and_note);
+    end_mutexes = std::exchange(methods.xMutexEnd, end_mutexes_and_forget);
     host.config(SQLITE_CONFIG_MUTEX, &methods);
+    sqlite3_mem_methods allocator{};
+    if (host.config(SQLITE_CONFIG_GETMALLOC, &allocator) != SQLITE_OK) return;
+    start_allocator = std::exchange(allocator.xInit, start_allocator_and_start);
+    host.config(SQLITE_CONFIG_MALLOC, &allocator);
 }
 
 __attribute__((constructor)) void at_load() {

@@ -142,6 +142,14 @@ TEST_CASE("set up: the extension is not loaded by a connection that has the data
     CHECK_MESSAGE(contains(said, "before Tanist was loaded"), said);
 }
 
+TEST_CASE("set up: LD_PRELOAD reaches a program that configures SQLite for one thread") {
+    const char* program =
+        "import ctypes; print(ctypes.CDLL('libsqlite3.so.0').sqlite3_config(1)); import sqlite3; "
+        "print(('tanist_replicas',) in sqlite3.connect(':memory:').execute('PRAGMA module_list'))";
+    CHECK(output_of({"env", "LD_PRELOAD=" TANIST_BUILD_DIR "/tanist.so", "/usr/bin/python3", "-c",
+                     program}) == "0\nTrue\n");
+}
+
 TEST_CASE("set up: every connection of a pool may load the extension by SQL") {
     const std::string load = "SELECT load_extension('" TANIST_BUILD_DIR "/tanist') IS NULL";
     CHECK(SetUp().shell_says({load, ".open other.db", load}) == "1\n1\n");
