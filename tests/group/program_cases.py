@@ -1,0 +1,38 @@
+"""Programs without the extension, and those that reach a file by another way."""
+from groups import *
+
+
+def stays(lab, *words):
+    """The program has printed a line, and waits."""
+    program = lab.spawn(words, 'program.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    assert program.stdout.readline()
+    return program
+
+
+def shell(lab, path):
+    return stays(lab, 'sqlite3', path, 'INSERT INTO t VALUES(1)', '.shell echo; read line')
+
+
+def complaints(lab):
+    return [one['sentence'] for one in lab.tanist('doctor', 'a')['findings']
+            if one['check'] == 'processes' and one['level'] != 'ok']
+
+
+@case
+def the_wal_of_a_stock_program_is_as_long_as_in_plain_sqlite(lab):
+    create('a/x.db')
+    create('x.db')
+    lab.cluster(wal_bytes_max='4MiB')
+    with stock('a/x.db') as ours, stock('x.db') as plain:
+        def wal_bytes_after(value, sql):
+            for db in ours, plain:
+                db.executescript(f'BEGIN; {sql}; DELETE FROM t; INSERT INTO t VALUES({value}); COMMIT')
+            shows('b/x.db', value)
+            lab.streams('a')  # while the packer reads, it stops a checkpoint as any reader does
+            for db in ours, plain:
+                db.execute('PRAGMA wal_checkpoint')
+            assert os.path.getsize('a/x.db-wal') == os.path.getsize('x.db-wal')
+            return os.path.getsize('x.db-wal')
+        assert wal_bytes_after(1, 'INSERT INTO ballast VALUES(zeroblob(20000000))') > 20e6
+        assert wal_bytes_after(2, '') > 20e6
+        assert wal_bytes_after(3, 'PRAGMA journal_size_limit=1000000') == 1e6
