@@ -107,10 +107,11 @@ void Packer::run() {
             ledger_.set_problem(".", std::move(taken).error().in("the group takes no writes yet"));
             ledger_.publish(control_->group);
         } else if (!draining_) {
+            if (boot_now() >= stamps_due_) compare_stamps();
             listen();
             if (until_due() <= 0ns) round();
             ledger_.publish(control_->group);
-            wait = std::clamp(until_due(), 0ns, wait);
+            wait = std::clamp(std::min(until_due(), stamps_due_ - boot_now()), 0ns, wait);
             fds.push_back({requests_.fd()});
             changes = watch_.fd();
             if (round_files_ >= kFilesOfBusyRound) between *= 2;

@@ -82,6 +82,7 @@ class Packer {
     Status accept_directory(const std::string& directory, const std::vector<std::string>& packed);
     Status check_directory(const std::string& directory) const;
     Status take_backlog();
+    void compare_stamps();
     Status find_renames();
     // packer_file.cc
     Status catch_up(const std::string& name);
@@ -110,16 +111,18 @@ class Packer {
     Ledger ledger_;
     std::unique_ptr<Pack> pack_;  // null after an error
     std::map<std::string, Work> work_;
-    std::deque<std::string> backlog_;  // files that may have changed unseen
-    NameSet arrivals_;                 // they may be known under another name
-    NameSet behind_;                   // as in Layout::behind()
-    NameSet directories_;              // as in Layout::directories(): name and birth_of()
+    std::deque<std::string> backlog_;      // files that may have changed unseen
+    NameSet arrivals_;                     // they may be known under another name
+    NameSet behind_;                       // as in Layout::behind()
+    NameSet directories_;                  // as in Layout::directories(): name and birth_of()
+    std::vector<std::string> uncompared_;  // in this pass of compare_stamps()
     std::set<int64_t> untidy_;
     std::optional<int64_t> folded_;  // see Pack::fold(); each routine scan begins a pass
     Instant round_at_;
     size_t round_files_ = 0;
     std::vector<uint32_t> tickets_;  // to answer after this round
     Instant scan_due_;
+    Instant stamps_due_;
     Instant not_before_;  // the pack has failed
     Lsn long_step_lsn_;   // the end of the log after the last step of a long job
     Instant long_step_at_;

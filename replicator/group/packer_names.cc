@@ -8,9 +8,10 @@
 namespace tanist {
 namespace {
 
-// inotify does not report writes through a hard link elsewhere, or through a mapping.
 constexpr Nanos kScanEvery = 60s;
 constexpr Nanos kScanInTrouble = 1s;
+constexpr Nanos kStampsEvery = 1s;
+constexpr size_t kStampsAtOnce = 1000;  // bounds the cost of an idle group
 constexpr size_t kBacklogPolls = 256;
 constexpr size_t kBacklogJobs = 32;
 constexpr const char* kAccept = ".group-accept";
@@ -95,6 +96,22 @@ Status Packer::take_backlog() {
         ++jobs;
     }
     return ok_status();
+}
+
+// A directory's watch reports no write through a mapping, or through a hard link elsewhere. It does
+// not even report that such a link was made.
+void Packer::compare_stamps() {
+    stamps_due_ = boot_now() + kStampsEvery;
+    if (!writable_) return;
+    if (uncompared_.empty()) {
+        for (const auto& [name, known] : ledger_.files()) uncompared_.push_back(name);
+    }
+    for (size_t i = 0; i < kStampsAtOnce && !uncompared_.empty(); ++i, uncompared_.pop_back()) {
+        const std::string& name = uncompared_.back();
+        if (work_.contains(name)) continue;
+        const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
+        if (stamp && *stamp != ledger_.get(name).place.stamp) touch(name);
+    }
 }
 
 // All renames are found before any is made, because the old name of one may be the new name of

@@ -36,3 +36,25 @@ def the_wal_of_a_stock_program_is_as_long_as_in_plain_sqlite(lab):
         assert wal_bytes_after(1, 'INSERT INTO ballast VALUES(zeroblob(20000000))') > 20e6
         assert wal_bytes_after(2, '') > 20e6
         assert wal_bytes_after(3, 'PRAGMA journal_size_limit=1000000') == 1e6
+
+
+@case
+def a_commit_through_a_hard_link_arrives_before_the_next_scan(lab):
+    create('a/x.db')
+    lab.cluster()
+    os.link('a/x.db', 'link.db')
+    for value in 1, 2:  # scans are a minute apart
+        run('link.db', f'DELETE FROM t; INSERT INTO t VALUES({value})')
+        eventually(lambda: values('b/x.db') == [value], 'the commit arrives', 25)
+
+
+@case
+def a_commit_through_a_mount_of_the_file_arrives_before_the_next_scan(lab):
+    create('a/x.db')
+    lab.cluster()
+    lab.small_disk('container')
+    pathlib.Path('container/y.db').touch()
+    subprocess.run('mount --bind a/x.db container/y.db'.split(), check=True)
+    for value in 1, 2:
+        run('container/y.db', f'DELETE FROM t; INSERT INTO t VALUES({value})')
+        eventually(lambda: values('b/x.db') == [value], 'the commit arrives', 25)
