@@ -31,19 +31,6 @@ Result<Patterns> patterns_in(const SqliteApi& api, const std::string& pack) {
     return opened ? (*opened)->patterns() : opened.error();
 }
 
-Result<std::vector<std::string>> list_files(const Layout& layout) {
-    const Patterns patterns = TANIST_TRY(Patterns::read(layout));
-    std::vector<std::string> names;
-    for (const std::string& directory : patterns.directories()) {
-        TANIST_TRY(check_group_directory(real_path(layout.path_of(directory))));
-        const auto files = TANIST_TRY(list_directory(layout.path_of(directory)));
-        for (const std::string& file : files) {
-            if (patterns.match(directory + file)) names.push_back(directory + file);
-        }
-    }
-    return names;
-}
-
 Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
                             Instant& committed) {
     TANIST_TRY(view.refresh_steadily());
@@ -131,6 +118,19 @@ Status narrow(const SqliteApi& api, const Layout& layout, Pack& pack, const std:
 }
 
 }  // namespace
+
+Result<std::vector<std::string>> list_files(const Layout& layout) {
+    const Patterns patterns = TANIST_TRY(Patterns::read(layout));
+    std::vector<std::string> names;
+    for (const std::string& directory : patterns.directories()) {
+        TANIST_TRY(check_group_directory(real_path(layout.path_of(directory))));
+        const auto files = TANIST_TRY(list_directory(layout.path_of(directory)));
+        for (const std::string& file : files) {
+            if (patterns.match(directory + file)) names.push_back(directory + file);
+        }
+    }
+    return names;
+}
 
 Status make_pack(const SqliteApi& api, const Layout& layout) {
     if (path_exists(layout.db)) return check_pack(api, layout.db);

@@ -5,7 +5,9 @@
 // commits.
 #pragma once
 
+#include <map>
 #include <string>
+#include <vector>
 
 #include "replicator/base/result.h"
 
@@ -16,6 +18,9 @@ namespace tanist {
 // not inspect, are not found.
 // `other_names`: also programs that write by another name.
 std::string find_foreign_writers(const std::string& db, bool other_names = false);
+// The same for many databases in one pass. Only those with such a program have an entry.
+using ForeignWriters = std::map<std::string, std::string>;
+ForeignWriters find_foreign_writers_of(const std::vector<std::string>& dbs, bool other_names);
 
 // refused: there is such a program; the message has cause and remedy. Call this before SQLite opens
 // the database: the first connection creates a new wal-index, and the last one deletes the WAL.

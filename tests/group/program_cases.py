@@ -58,3 +58,29 @@ def a_commit_through_a_mount_of_the_file_arrives_before_the_next_scan(lab):
     for value in 1, 2:
         run('container/y.db', f'DELETE FROM t; INSERT INTO t VALUES({value})')
         eventually(lambda: values('b/x.db') == [value], 'the commit arrives', 25)
+
+
+@case
+def doctor_names_programs_that_write_without_the_wal_index(lab):
+    for name in 'xyz':
+        create(f'a/{name}.db')
+    lab.cluster()
+    os.link('a/y.db', 'link.db')
+    shell(lab, 'a/z.db')
+    assert complaints(lab) == []
+    fuse = stays(lab, 'sh', '-c', 'exec 3<>a/x.db-wal; echo; read line')  # as a FUSE server has it
+    linked = shell(lab, 'link.db')
+    assert [one.split(' without ')[0] for one in complaints(lab)] == [
+        f'process {fuse.pid} (sh) writes {lab.folder}/a/x.db',
+        f'process {linked.pid} (sqlite3) writes {lab.folder}/a/y.db']
+
+
+@case
+def doctor_names_a_program_that_obeys_no_ack(lab):
+    create('a/x.db')
+    create('a/y.db')
+    lab.cluster(ack='durable:1')
+    lab.program('a/x.db', 'INSERT INTO t VALUES(1)')
+    program = shell(lab, 'a/y.db')
+    complaint, = complaints(lab)
+    assert f'process {program.pid}, has' in complaint and 'do not obey ack' in complaint

@@ -7,10 +7,12 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <set>
 
 #include "failover/cli/doctor/findings.h"
 #include "replicator/base/ack_rule.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
@@ -33,9 +35,12 @@ struct Replication {
     std::string obeyed;   // rules that only connections through Tanist obey, or ""
 };
 
+// The paths of the databases that a node replicates, by inode.
+using Databases = std::multimap<uint64_t, std::string>;
+
 struct Program {
-    std::string name;  // "fossil, process 123,"
-    bool opens = false;
+    std::string name;      // "fossil, process 123,"
+    std::string database;  // "the database", or one of a group that it has open; "": none
     bool writes = false;
     bool through_tanist = false;
     int sqlites_at_work = 0;
@@ -78,20 +83,43 @@ bool is_writable(const fs::path& process, const fs::path& descriptor) {
     return false;
 }
 
-void read_open_files(const fs::path& process, const Layout& layout, Program& program) {
+// The path of the file that the descriptor has open, if it is one of `files`. Else "".
+std::string find_among(const Databases& files, const fs::path& descriptor, uint64_t inode) {
+    for (auto [at, end] = files.equal_range(inode); at != end; ++at) {
+        if (is_same(descriptor, at->second)) return at->second;
+    }
+    return "";
+}
+
+Databases by_inode(const std::vector<std::string>& dbs) {
+    Databases files;
+    for (const std::string& db : dbs) {
+        for (const std::string& path : {db, db + "-shm"}) {
+            if (const Result<FileStat> file = stat_path(path)) files.emplace(file->inode, path);
+        }
+    }
+    return files;
+}
+
+void read_open_files(const fs::path& process, const Layout& layout, const Databases& files,
+                     Program& program) {
+    std::map<std::string, int> index_descriptors;
     std::error_code error;
     for (fs::directory_iterator at(process / "fd", error), end; !error && at != end;
          at.increment(error)) {
         std::error_code gone;
         if (!fs::read_symlink(at->path(), gone).string().starts_with('/') || gone) continue;
-        if (is_same(at->path(), layout.db)) {
-            program.opens = true;
-            program.writes = program.writes || is_writable(process, at->path());
-        }
-        // The engine has another descriptor, read-only, to see the locks of others.
-        if (is_same(at->path(), layout.db + "-shm") && is_writable(process, at->path()))
-            ++program.sqlites_at_work;
         if (is_same(at->path(), layout.control())) program.through_tanist = true;
+        const Result<FileStat> file = stat_path(at->path());
+        const std::string path = file ? find_among(files, at->path(), file->inode) : "";
+        if (path.empty()) continue;
+        const bool writes = is_writable(process, at->path());
+        if (path == layout.db || !path.ends_with("-shm")) {
+            if (!program.writes) program.database = layout.is_group() ? path : "the database";
+            program.writes = program.writes || writes;
+        } else if (writes) {  // the engine has another descriptor, read-only, to see others' locks
+            program.sqlites_at_work = std::max(program.sqlites_at_work, ++index_descriptors[path]);
+        }
     }
 }
 
@@ -136,14 +164,13 @@ Finding say(const Program& program, const std::string& sentence) {
 
 // A writer that does not go through Tanist.
 Finding judge_plain_writer(const Program& program, const Layout& layout, const Replication& now) {
-    Finding finding = say(program, "has the database open without the extension");
+    Finding finding = say(program, "has " + program.database + " open without the extension");
     if (!now.primary) return finding;
     if (has_sqlite_built_in(program)) {
         finding.sentence = program.name + " has SQLite built in, which LD_PRELOAD does not reach";
     } else if (program.loaded_tanist) {
-        finding.sentence =
-            program.name +
-            " opened the database before it loaded the extension, or with another vfs";
+        finding.sentence = program.name + " opened " + program.database +
+                           " before it loaded the extension, or with another vfs";
     }
     if (now.engine && now.obeyed.empty()) {
         if (program.sqlites_at_work > 0)
@@ -159,26 +186,26 @@ Finding judge_plain_writer(const Program& program, const Layout& layout, const R
     }
     finding.level = FindingLevel::fail;
     finding.sentence += "; nothing replicates its commits";
-    finding.remedy = "tanistd --db " + layout.db;
+    finding.remedy = "tanistd --db " + layout.named();
     return finding;
 }
 
 Finding judge(const Program& program, const Layout& layout, const Replication& now) {
-    if (program.sqlites_at_work > 1) {
+    // The engine of a group opens a wal-index beside its own SQLite.
+    const bool is_engine = program.through_tanist && !program.loaded_tanist;
+    if (program.sqlites_at_work > 1 && !(is_engine && layout.is_group())) {
         std::string copies;
         for (const std::string& file : program.sqlites) {
             copies += (copies.empty() ? "" : ", ") + file;
         }
         return {"processes", FindingLevel::fail,
-                program.name + " uses the database through " +
+                program.name + " uses " + program.database + " through " +
                     std::to_string(program.sqlites_at_work) + " copies of SQLite (" + copies +
                     "): when one closes the file, the locks of the other are gone",
                 "link that program with one SQLite only"};
     }
-    if (program.through_tanist && program.loaded_tanist) {
-        return say(program, "has the database open with the extension");
-    }
-    if (program.through_tanist) return say(program, "is the engine");
+    if (is_engine) return say(program, "is the engine");
+    if (program.through_tanist) return say(program, "has the database open with the extension");
     if (!program.writes) return say(program, "reads the database");
     return judge_plain_writer(program, layout, now);
 }
@@ -196,25 +223,39 @@ Replication replication_of(const Layout& layout) {
     return now;
 }
 
+// The daemon reports a directory that cannot be listed.
+std::vector<std::string> databases_of(const Layout& layout) {
+    if (!layout.is_group()) return {layout.db};
+    const ActingAsOwner owner(layout.db);
+    std::vector<std::string> paths;
+    if (const Result<std::vector<std::string>> names = list_files(layout)) {
+        for (const std::string& name : *names) paths.push_back(layout.path_of(name));
+    }
+    return paths;
+}
+
 }  // namespace
 
 void find_processes(const Layout& layout, Findings& findings) {
     const Replication now = replication_of(layout);
+    const std::vector<std::string> dbs = databases_of(layout);
+    const Databases files = by_inode(dbs);
     size_t seen = 0;
     for (const std::string& process : process_directories()) {
         Program program;
-        read_open_files(process, layout, program);
-        if (!program.opens) continue;
+        read_open_files(process, layout, files, program);
+        if (program.database.empty()) continue;
         ++seen;
         program.name = name_of(process);
         read_mapped_code(process, program);
         findings.push_back(judge(program, layout, now));
     }
-    const std::string foreign = find_foreign_writers(layout.db, true);
-    if (!foreign.empty()) {
-        findings.fails("processes", describe_foreign_writers(layout.db, foreign),
+    const ForeignWriters foreign = find_foreign_writers_of(dbs, true);
+    for (const auto& [db, writers] : foreign) {
+        findings.fails("processes", describe_foreign_writers(db, writers),
                        "end that program, or let it use the same path and locks");
-    } else if (seen == 0) {
+    }
+    if (foreign.empty() && seen == 0) {
         findings.passes("processes", "none that can be seen from here has the database open");
     }
 }
