@@ -1,4 +1,4 @@
-// On a group's replica a few databases may stay behind, for example under a reader's lock. The
+// On a group's replica some databases may stay behind, for example under a reader's lock. The
 // replica's applied LSN is that of all its databases. This says how far the others are, so that
 // one database holds up no commit and no reader of another. Pure.
 #pragma once
@@ -14,8 +14,8 @@ namespace tanist {
 
 // A value stays true as long as the replica's history does not change.
 struct LateFiles {
-    // Further late databases hold `others` back.
-    static constexpr size_t kNamesMax = 16;
+    // As many as an acknowledgement has room for. Further late databases hold `others` back.
+    static constexpr size_t kNamesMax = 8000;
     static uint64_t hash_of(std::string_view name) { return hash64(view_of(name)); }
 
     Lsn others;                   // every database that is not named has reached this

@@ -92,23 +92,43 @@ void store_load_barrier(std::atomic<uint32_t>& word) {
 #endif
 }
 
-void write_late(ControlLateFiles& entry, const LateFiles& late) {
-    if (late.names.empty() && get(entry.count) == 0) return;
-    SequenceWriter writer(entry.sequence);
-    const size_t count = std::min(late.names.size(), LateFiles::kNamesMax);
-    put(entry.count, static_cast<uint32_t>(count));
-    put(entry.others, late.others.value);
-    for (size_t i = 0; i < count; ++i) put(entry.names[i], late.names[i]);
+constexpr size_t kLateHere = limits::kMembersMax;
+
+uint64_t late_names_at(size_t index) {
+    return kControlBytes + index * LateFiles::kNamesMax * sizeof(uint64_t);
 }
 
-LateFiles read_late(const ControlLateFiles& entry) {
+// If the names cannot be written, the entry says nothing. Commits then wait for all databases.
+void write_late(ControlBlock& block, File& file, size_t index, const LateFiles& late) {
+    ControlLateFiles& entry = block.late[index];
+    if (late.names.empty() && get(entry.count) == 0) return;
+    const ByteView names(reinterpret_cast<const uint8_t*>(late.names.data()),
+                         late.names.size() * sizeof(uint64_t));
+    const uint64_t hash = hash64(names);
+    const bool is_stored =
+        hash == get(entry.names_hash) ||
+        (late.names.size() <= LateFiles::kNamesMax && file.write_at(late_names_at(index), names));
+    SequenceWriter writer(entry.sequence);
+    put(entry.count, static_cast<uint32_t>(is_stored ? late.names.size() : 0));
+    put(entry.others, late.others.value);
+    put(entry.names_hash, is_stored ? hash : 0);
+}
+
+LateFiles read_late(const ControlBlock& block, const File& file, size_t index) {
+    const ControlLateFiles& entry = block.late[index];
     LateFiles late;
+    uint64_t hash = 0;
     const auto read = [&] {
         late.others = Lsn(get(entry.others));
         late.names.resize(std::min<size_t>(get(entry.count), LateFiles::kNamesMax));
-        for (size_t i = 0; i < late.names.size(); ++i) late.names[i] = get(entry.names[i]);
+        hash = get(entry.names_hash);
     };
-    return read_consistently(entry.sequence, read) ? late : LateFiles();
+    if (!read_consistently(entry.sequence, read) || late.names.empty()) return {};
+    const MutableBytes names(reinterpret_cast<uint8_t*>(late.names.data()),
+                             late.names.size() * sizeof(uint64_t));
+    const bool is_whole =
+        file.read_exactly_at(late_names_at(index), names) && hash64(names) == hash;
+    return is_whole ? late : LateFiles();
 }
 
 }  // namespace
@@ -188,16 +208,16 @@ void Control::wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable) con
 }
 
 void Control::set_shown(Lsn all, const LateFiles& late) {
-    write_late(block_->group.late_here, late);
+    write_late(*block_, file_, kLateHere, late);
     put(block_->group.shown_lsn, all.value);
 }
 
 Lsn Control::shown_by(std::string_view name) const {
-    return read_late(block_->group.late_here).shown_by(name, Lsn(get(block_->group.shown_lsn)));
+    return read_late(*block_, file_, kLateHere).shown_by(name, Lsn(get(block_->group.shown_lsn)));
 }
 
 void Control::set_ack(size_t index, const AckPoint& point, const LateFiles& late) {
-    if (index < ControlGroup::kLateSlots) write_late(block_->group.late_on[index], late);
+    write_late(*block_, file_, index, late);
     ControlAck& entry = block_->ack[index];
     put(entry.received_lsn, point.received.value);
     put(entry.durable_lsn, point.durable.value);
@@ -212,8 +232,7 @@ AckPoints Control::acks(std::string_view name) const {
         points.point[i] = {Lsn{get(entry.received_lsn)}, Lsn{get(entry.durable_lsn)},
                            Lsn{get(entry.applied_lsn)}};
         Lsn& applied = points.point[i].applied;
-        if (!name.empty() && i < ControlGroup::kLateSlots)
-            applied = read_late(block_->group.late_on[i]).shown_by(name, applied);
+        if (!name.empty()) applied = read_late(*block_, file_, i).shown_by(name, applied);
     }
     return points;
 }

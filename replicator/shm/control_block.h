@@ -174,18 +174,18 @@ struct ControlReplicaFile {
     std::atomic<uint64_t> backfilled;
 };
 
-// A LateFiles, under a sequence word.
+// A LateFiles, under a sequence word. Each entry has a range of the file after kControlBytes for
+// its names. That range is not mapped, and takes disk space only once it is used.
 struct ControlLateFiles {
     std::atomic<uint32_t> sequence;
     std::atomic<uint32_t> count;
     std::atomic<uint64_t> others;
-    std::atomic<uint64_t> names[LateFiles::kNamesMax];
+    std::atomic<uint64_t> names_hash;  // the names count only if they have it
 };
 
 // Only for a group. See pack_request.h and group/packer.h.
 struct ControlGroup {
     static constexpr uint32_t kAnswers = 256;
-    static constexpr size_t kLateSlots = 16;  // the block has no room for one for each member
     alignas(64) std::atomic<uint32_t> writers_wait;  // 1 while the engine drains the databases
     std::atomic<uint32_t> files_lead;                // 1: Layout::follows() and behind() are absent
     std::atomic<uint32_t> name_changes;        // the packer adds 1 if a name may mean another file
@@ -196,8 +196,7 @@ struct ControlGroup {
     std::atomic<uint32_t> problems_unsaved;    // 1: Layout::problems() cannot be written
     std::atomic<uint64_t> answers[kAnswers];   // the rest of the ticket, and the LSN
     std::atomic<uint64_t> databases, pending, problems, found, renamed, removed;  // for status
-    ControlLateFiles late_here;            // replica: beside shown_lsn
-    ControlLateFiles late_on[kLateSlots];  // primary: beside the first entries of `ack`
+    uint8_t reserved[2448];
 };
 
 // The subject of a problem or notice, for code that withdraws only its own.
@@ -371,6 +370,8 @@ struct ControlBlock {
     // commit_settings_hash() of tanist.toml, as a service has read it. 0: an older service.
     std::atomic<uint64_t> rule_of_file;
     std::atomic<uint32_t> rules_published;  // a count; incremented after both are stored
+    // Of a group. Primary: beside the entries of `ack`. Replica: the last one, beside shown_lsn.
+    ControlLateFiles late[limits::kMembersMax + 1];
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

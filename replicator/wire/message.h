@@ -93,7 +93,9 @@ struct Envelope {
     uint32_t body_hash = 0;  // low half of hash64 of the body; 0 when there is none
 };
 
-constexpr uint32_t kTakesLateFiles = 1;  // Hello::capabilities: the primary reads Ack::late
+// Hello::capabilities: the primary reads Ack::late. A primary that sets 1 reads only 16 names.
+constexpr uint32_t kTakesLateFiles = 2;
+static_assert(LateFiles::kNamesMax * sizeof(uint64_t) + 64 <= limits::kControlBodyBytesMax);
 
 struct Hello {
     uint16_t version_min = kWireVersion;

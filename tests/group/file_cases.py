@@ -249,6 +249,22 @@ def a_locked_file_holds_up_no_commit_and_no_reader_of_another(lab):
 
 
 @case
+def many_locked_files_hold_up_no_other(lab):
+    names = [f'{number}.db' for number in range(100)]
+    for name in *names, 'free.db':
+        create('a/' + name)
+    lab.cluster()
+    with lab.write_lock(*('b/' + name for name in names)):
+        for name in names:
+            insert(lab.waiting('a/' + name), 1)
+        insert(free := lab.waiting('a/free.db', 'applied:1'), 2)
+        wait = "PRAGMA tanist_wait='%s'" % free.execute('PRAGMA tanist_position').fetchone()
+        assert not failure(lab.waiting('b/free.db', 'async'), wait)
+        assert failure(lab.waiting('a/99.db', 'applied:1', '200ms'), 'UPDATE t SET v = 3') == UNCONFIRMED
+    become_equal('a', 'b')
+
+
+@case
 def a_file_that_is_behind_is_never_called_applied(lab):
     create('a/x.db')
     lab.cluster()

@@ -252,3 +252,20 @@ TEST_CASE("control: a decision on a prepared commit hits its own attempt only") 
     CHECK(first != second);
     CHECK(with_phase(first, PreparePhase::granted) != with_phase(second, PreparePhase::granted));
 }
+
+TEST_CASE("control: the late databases of the last member hold up only themselves") {
+    TempDir dir;
+    Control engine = made(dir.path("control"), false);
+    const Control client = made(dir.path("control"), true);
+    const size_t last = limits::kMembersMax - 1;
+    engine->acks.store(limits::kMembersMax);
+    LateFiles late{Lsn(9), std::vector<uint64_t>(LateFiles::kNamesMax, 7)};
+    for (const std::string name : {"a.db", "b.db"}) {
+        late.names.back() = LateFiles::hash_of(name);
+        engine.set_ack(last, {Lsn(9), Lsn(9), Lsn(2)}, late);
+        CHECK(client.acks(name).point[last].applied == Lsn(2));
+        CHECK(client.acks("free.db").point[last].applied == Lsn(9));
+    }
+    engine.set_ack(last, {Lsn(9), Lsn(9), Lsn(2)});
+    CHECK(client.acks("free.db").point[last].applied == Lsn(2));
+}

@@ -296,7 +296,7 @@ TEST_CASE("message: docs/wire-protocol.md has the envelope's table as the code w
     CHECK(bytes[48] == 3);
 }
 
-TEST_CASE("message: an ack names at most 16 late databases") {
+TEST_CASE("message: an ack names at most 8,000 late databases") {
     Ack ack;
     ack.late = {Lsn(9), std::vector<uint64_t>(LateFiles::kNamesMax, 7)};
     CHECK(std::get<Ack>(*decoded(encoded({{}, ack}))).late == ack.late);
