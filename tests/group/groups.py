@@ -317,4 +317,8 @@ class Groups(Lab):
         return int(open(f'/proc/{self.nodes[node].pid}/io').readline().split()[1])
 
     def open_files(self, node):
-        return [os.path.realpath(fd) for fd in glob.glob(f'/proc/{self.nodes[node].pid}/fd/*')]
+        paths = []
+        for fd in glob.glob(f'/proc/{self.nodes[node].pid}/fd/*'):
+            with contextlib.suppress(FileNotFoundError):  # it was closed meanwhile
+                paths.append(os.readlink(fd))
+        return paths
