@@ -253,6 +253,8 @@ void CaptureLoop::keep_open(bool keeps) {
 }
 
 std::optional<Lsn> CaptureLoop::capture_now() {
+    // The caller's next commit then wakes no thread that would compete with it for the capture.
+    notified_ns_.store(boot_now().ns, std::memory_order_relaxed);
     const std::lock_guard lock(poll_mutex_);
     // A restart of the WAL during the first look needs a second one.
     for (int polls = 0; polls < 2 && capturer_ && !view_.lost_sync.load(); ++polls) {
