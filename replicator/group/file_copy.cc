@@ -6,6 +6,7 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
+#include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
 
 namespace tanist {
@@ -16,6 +17,7 @@ namespace {
 constexpr uint32_t kWriteBackFrames = 16;
 constexpr uint64_t kWalKeptBytesMax = 4u << 20;
 constexpr size_t kExtractBytes = 1u << 20;
+constexpr uint64_t kClosedWriteBytesMax = 256u << 10;  // new readers wait meanwhile
 
 class PackedPages final : public PageSource {
   public:
@@ -34,6 +36,27 @@ class PackedPages final : public PageSource {
     const PackedFile file_;
     const PageList pages_;
 };
+
+// A whole WAL with one commit.
+Result<Bytes> make_wal(Pack& pack, const PackedFile& packed, const PageList& pages) {
+    const uint32_t count = static_cast<uint32_t>(pages.size());
+    Bytes wal(wal_frame_offset(count + 1, packed.page_bytes));
+    const uint64_t random = random_u64();
+    WalHeader header;
+    header.page_bytes = packed.page_bytes;
+    header.salt = {static_cast<uint32_t>(random >> 32), static_cast<uint32_t>(random)};
+    WalChecksum sum = encode_wal_header(header, MutableBytes(wal).first(kWalHeaderBytes));
+    for (uint32_t i = 0; i < count; ++i) {
+        const auto frame = MutableBytes(wal).subspan(wal_frame_offset(i + 1, packed.page_bytes));
+        const MutableBytes image = frame.subspan(kWalFrameHeaderBytes, packed.page_bytes);
+        TANIST_TRY(pack.read(packed, pages[i], image));
+        if (pages[i] == 1) set_replica_page_1(image);
+        encode_wal_frame_header(Pgno(pages[i]), i + 1 == count ? packed.pages : 0, header.salt,
+                                header.big_endian_checksums, image, sum,
+                                frame.first(kWalFrameHeaderBytes));
+    }
+    return wal;
+}
 
 bool is_no_database(const Error& error) {
     return error.code == Errc::invalid || error.code == Errc::corrupt;
@@ -145,7 +168,8 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
         auto pages = TANIST_TRY(pack.changed_since(packed, known_.tag));
         if (pages) {
             if (pages->size() > bytes_max / packed.page_bytes) return false;
-            TANIST_TRY(write(pack, packed, std::move(*pages)));
+            if (!TANIST_TRY(write_closed(pack, packed, *pages)))
+                TANIST_TRY(write(pack, packed, std::move(*pages)));
             return true;
         }
     }
@@ -239,6 +263,40 @@ Status FileCopy::save(FileView& view, const std::string& folder) {
     return ok_status();
 }
 
+// Does what a connection would do from its open to its last close, but needs no wal-index. After a
+// kill or an error, the next connection finds the WAL and recovers it. False: nothing was written.
+Result<bool> FileCopy::write_closed(Pack& pack, const PackedFile& packed, const PageList& pages) {
+    if (!avoids_connection_ || handle_ || pages.empty() ||
+        pages.size() > kClosedWriteBytesMax / packed.page_bytes)
+        return false;
+    const Bytes frames = TANIST_TRY(make_wal(pack, packed, pages));
+    Result<File> file = File::open_unchecked(path_, File::Mode::write);
+    if (!file || !try_lock(*file, kDatabaseLocks, LockKind::exclusive) || !is_untouched())
+        return false;
+    File wal = TANIST_TRY(File::open_unchecked(path_ + "-wal", File::Mode::create_new));
+    TANIST_TRY(copy_permissions(path_, wal));
+    TANIST_TRY(wal.write_at(0, frames));
+    for (uint32_t i = 0; i < pages.size(); ++i) {
+        const uint64_t at = wal_frame_offset(i + 1, packed.page_bytes) + kWalFrameHeaderBytes;
+        TANIST_TRY(file->write_at(uint64_t{pages[i] - 1} * packed.page_bytes,
+                                  ByteView(frames).subspan(at, packed.page_bytes)));
+    }
+    const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
+    if (bytes != known_.place.stamp.bytes) TANIST_TRY(file->truncate(bytes));
+    TANIST_TRY(remove_path(wal.path()));
+    TANIST_TRY(record_closed(packed));
+    return true;
+}
+
+// The file has the pack's state, and no WAL.
+Status FileCopy::record_closed(const PackedFile& packed) {
+    const FileStamp stamp = TANIST_TRY(age(path_));
+    known_ = {.tag = packed.tag, .place = {}, .marked = true, .life = packed.life};
+    known_.place.stamp = stamp;
+    known_.place.stamp_counts = true;
+    return ok_status();
+}
+
 Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages) {
     if (!handle_) {
         auto opened = connect_to(api_, path_);
@@ -317,11 +375,7 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
     } else {
         TANIST_TRY(extract(pack, packed, {.path = path_, .marked = true}));
     }
-    const FileStamp stamp = TANIST_TRY(age(path_));
-    known_.tag = packed.tag;
-    known_.place.stamp = stamp;
-    known_.marked = known_.place.stamp_counts = true;
-    return ok_status();
+    return record_closed(packed);
 }
 
 // A file that is no database, or unknown and unreadable, never came from the pack, and stays.

@@ -33,6 +33,8 @@ class FileCopy {
 
     // False: that needs more than `bytes_max` of work, and was not done.
     Result<bool> update(Pack& pack, uint64_t bytes_max);
+    // If no program has the file open, update() then makes a small change without a connection.
+    void avoid_connection() { avoids_connection_ = true; }
     const KnownFile& known() const { return known_; }
     bool is_doubted() const { return doubted_; }
     bool is_open() const { return handle_ != nullptr; }
@@ -47,7 +49,9 @@ class FileCopy {
     Result<bool> refresh(FileView& view);
     Status save(FileView& view, const std::string& folder);
     Status write(Pack& pack, const PackedFile& packed, PageList pages);
+    Result<bool> write_closed(Pack& pack, const PackedFile& packed, const PageList& pages);
     Status record_wal();
+    Status record_closed(const PackedFile& packed);
     Status create(Pack& pack, const PackedFile& packed);
     Status remove(Pack& pack);
     Status set_aside(const std::string& folder);
@@ -59,6 +63,7 @@ class FileCopy {
     const std::string path_;
     KnownFile known_;
     bool doubted_;
+    bool avoids_connection_ = false;
     std::unique_ptr<SqliteHandle> handle_;
 };
 

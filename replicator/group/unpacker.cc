@@ -149,9 +149,13 @@ Status Unpacker::update_files(uint64_t bytes_max) {
         if (behind.due <= now) due.emplace_back(behind.due, name);
     }
     std::ranges::sort(due);
+    // A connection makes later commits cheap, but is slow to open. So a round opens only one.
+    const size_t open_most = std::min(open_.size() + 1, open_max_);
     for (const auto& [since, name] : due) {
         if (does_all || !behind_.at(name).is_long) {
-            updated(name, copy_of(name).update(*pack_, bytes_max));
+            FileCopy& copy = copy_of(name);
+            if (open_.size() > open_most) copy.avoid_connection();
+            updated(name, copy.update(*pack_, bytes_max));
         } else if (!long_work_.valid()) {
             begin_long_work(name);
         }

@@ -1,0 +1,52 @@
+"""Many databases change at once, so a replica writes most of them without a connection."""
+import resource
+import signal
+
+from groups import *
+
+GROW = 'BEGIN; INSERT INTO t VALUES(1); INSERT INTO ballast VALUES(randomblob(20000)); COMMIT'
+
+
+def at_once(lab, names, script):
+    """The packer finds all changes together. Returns the connections, which are still open."""
+    lab.nodes['a'].send_signal(signal.SIGSTOP)
+    dbs = [stock('a/' + name).thing for name in names]
+    for db in dbs:
+        db.executescript(script)
+    lab.nodes['a'].send_signal(signal.SIGCONT)
+    return dbs
+
+
+@case
+def databases_that_grow_or_shrink_at_once_arrive_without_a_connection_each(lab):
+    names = [f'{number}.db' for number in range(40)]
+    for number, name in enumerate(names):
+        create('a/' + name, page=512 << number % 7)
+    lab.cluster()
+    for script in GROW, 'DELETE FROM ballast; VACUUM':
+        eventually(lambda: not glob.glob('b/*-wal'))
+        dbs = at_once(lab, names, script)
+        eventually(lambda: lab.must('verify', 'a')['files']['differing'] == {})
+        lab.streams('a')
+        assert len(glob.glob('b/*-shm')) < len(names)
+        become_equal('a', 'b')
+    assert all(is_read_only('b/' + name) for name in names) and not removed('b') and not lab.saved('b')
+
+
+@case
+def a_replica_that_fails_while_it_writes_a_closed_file_leaves_a_whole_state(lab):
+    create('a/first.db')
+    create('a/large.db', megabytes=20)
+    lab.cluster()
+    resource.prlimit(lab.nodes['b'].pid, resource.RLIMIT_FSIZE, (20000000, 20000000))
+    first_page = lambda: open('b/large.db', 'rb').read(4096)
+    before = first_page()
+    dbs = at_once(lab, ['first.db', 'large.db'], GROW)
+    eventually(lambda: first_page() != before)
+    lab.kill('b')
+    assert os.path.getsize('b/large.db') < len(dbs[1].serialize())  # the file alone is torn
+    assert digest('b/large.db') == digest('a/large.db')
+    lab.start('b')
+    insert(lab.waiting('a/large.db', 'applied:1'), 2)
+    become_equal('a', 'b')
+    assert not removed('b') and not lab.saved('b')
