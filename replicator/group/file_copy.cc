@@ -18,6 +18,7 @@ constexpr uint32_t kWriteBackFrames = 16;
 constexpr uint64_t kWalKeptBytesMax = 4u << 20;
 constexpr size_t kExtractBytes = 1u << 20;
 constexpr uint64_t kClosedWriteBytesMax = 256u << 10;  // new readers wait meanwhile
+constexpr uint32_t kWholeWriteBytesMax = 4096;  // no kill divides a write within one page of memory
 
 class PackedPages final : public PageSource {
   public:
@@ -273,17 +274,21 @@ Result<bool> FileCopy::write_closed(Pack& pack, const PackedFile& packed, const 
     Result<File> file = File::open_unchecked(path_, File::Mode::write);
     if (!file || !try_lock(*file, kDatabaseLocks, LockKind::exclusive) || !is_untouched())
         return false;
-    File wal = TANIST_TRY(File::open_unchecked(path_ + "-wal", File::Mode::create_new));
-    TANIST_TRY(copy_permissions(path_, wal));
-    TANIST_TRY(wal.write_at(0, frames));
+    const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
+    const bool resizes = bytes != known_.place.stamp.bytes;
+    const bool needs_wal = resizes || pages.size() > 1 || packed.page_bytes > kWholeWriteBytesMax;
+    if (needs_wal) {
+        File wal = TANIST_TRY(File::open_unchecked(path_ + "-wal", File::Mode::create_new));
+        TANIST_TRY(copy_permissions(path_, wal));
+        TANIST_TRY(wal.write_at(0, frames));
+    }
     for (uint32_t i = 0; i < pages.size(); ++i) {
         const uint64_t at = wal_frame_offset(i + 1, packed.page_bytes) + kWalFrameHeaderBytes;
         TANIST_TRY(file->write_at(uint64_t{pages[i] - 1} * packed.page_bytes,
                                   ByteView(frames).subspan(at, packed.page_bytes)));
     }
-    const uint64_t bytes = uint64_t{packed.pages} * packed.page_bytes;
-    if (bytes != known_.place.stamp.bytes) TANIST_TRY(file->truncate(bytes));
-    TANIST_TRY(remove_path(wal.path()));
+    if (resizes) TANIST_TRY(file->truncate(bytes));
+    if (needs_wal) TANIST_TRY(remove_path(path_ + "-wal"));
     TANIST_TRY(record_closed(packed));
     return true;
 }

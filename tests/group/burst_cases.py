@@ -23,7 +23,7 @@ def databases_that_grow_or_shrink_at_once_arrive_without_a_connection_each(lab):
     for number, name in enumerate(names):
         create('a/' + name, page=512 << number % 7)
     lab.cluster()
-    for script in GROW, 'DELETE FROM ballast; VACUUM':
+    for script in GROW, 'UPDATE t SET v = 2', 'DELETE FROM ballast; VACUUM':
         eventually(lambda: not glob.glob('b/*-wal'))
         dbs = at_once(lab, names, script)
         eventually(lambda: lab.must('verify', 'a')['files']['differing'] == {})
