@@ -76,6 +76,15 @@ def doctor_names_programs_that_write_without_the_wal_index(lab):
 
 
 @case
+def init_names_a_program_that_writes_by_another_name(lab):
+    create('a/x.db')
+    os.link('a/x.db', 'link.db')
+    linked = shell(lab, 'link.db')
+    said = subprocess.run([lab.build + '/tanist', 'init', 'a'], capture_output=True, text=True)
+    assert said.returncode == 3 and f'process {linked.pid} ' in said.stderr, said
+
+
+@case
 def doctor_names_a_program_that_obeys_no_ack(lab):
     create('a/x.db')
     create('a/y.db')

@@ -1,4 +1,5 @@
 #include "failover/cli/groups.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/sqlite/foreign_writers.h"
@@ -9,9 +10,22 @@ namespace {
 
 constexpr Nanos kUnmarkPatience = std::chrono::seconds(5);
 
+// Call after the set-up: one such file must not keep the others from being replicated.
+Status refuse_foreign_writers_in(const Layout& group) {
+    std::vector<std::string> paths = TANIST_TRY(list_files(group));
+    for (std::string& name : paths) name = group.path_of(name);
+    const ForeignWriters found = find_foreign_writers_of(paths, true);
+    if (found.empty()) return ok_status();
+    return refused("the group is set up, but " +
+                   describe_foreign_writers(found.begin()->first, found.begin()->second));
+}
+
 // Opens the database once through SQLite: proves that it is a database, and leaves it in WAL mode.
 Status prepare_database(const Options& options, const Layout& layout) {
-    if (layout.is_group()) return set_up_group(layout, options);
+    if (layout.is_group()) {
+        TANIST_TRY(set_up_group(layout, options));
+        return refuse_foreign_writers_in(layout);
+    }
     if (!options.patterns.empty() || options.target.ends_with('/'))
         return invalid(options.target + " is no directory; a group needs one that exists");
     if (!path_exists(layout.db) && !options.create) {
