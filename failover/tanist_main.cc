@@ -300,6 +300,11 @@ void define_diverged(Definition& app, Options& o) {
         .argument("name", o.name, "as list shows it")
         .argument("out", o.out, "the database to write; must not exist")
         .runs(run_diverged_export, "  tanist diverged export app.db 1-104512 lost.db\n", kRules);
+    diverged.command("drop", "Delete all that is saved here, and so answer the primary's question")
+        .argument("database", o.target, "the node's database")
+        .flag("--yes", o.yes, "do not ask")
+        .runs(run_diverged_drop, "  tanist diverged drop app.db\n",
+              {Enter::node, FileOfGroup::means_all});
 }
 
 void define_token(Definition& app, Options& o) {

@@ -56,6 +56,13 @@ groups:
           summary: "{{ $labels.instance }} raised a security alarm"
           description: "Read it with tanist status, and see docs/security.md."
 
+      - alert: TanistDivergedCommits
+        expr: tanist_question == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} asks about commits that the primary lacks"
+          description: "Run tanist status there: it names the commands."
+
       - alert: TanistCommitsUnconfirmed
         expr: tanist_degraded == 1
         for: 1m

@@ -76,6 +76,7 @@ Exit run_token_show(const Options& options);
 Exit run_token_verify(const Options& options);
 Exit run_diverged_list(const Options& options);
 Exit run_diverged_show(const Options& options);
+Exit run_diverged_drop(const Options& options);
 Exit run_diverged_export(const Options& options);
 
 }  // namespace tanist

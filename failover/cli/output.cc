@@ -16,9 +16,9 @@ std::string coloured(const std::string& text) {
     static const std::map<std::string, int> kColours = {
         {"ok", kGreen},       {"running", kGreen}, {"streaming", kGreen},   {"connected", kGreen},
         {"equal", kGreen},    {"warn", kYellow},   {"connecting", kYellow}, {"syncing", kYellow},
-        {"waiting", kYellow}, {"notice", kYellow}, {"fail", kRed},          {"problem", kRed},
-        {"alarm", kRed},      {"degraded", kRed},  {"refused", kRed},       {"fenced", kRed},
-        {"silent", kRed},     {"DIFFERS", kRed}};
+        {"waiting", kYellow}, {"notice", kYellow}, {"question", kYellow},   {"fail", kRed},
+        {"problem", kRed},    {"alarm", kRed},     {"degraded", kRed},      {"refused", kRed},
+        {"fenced", kRed},     {"silent", kRed},    {"DIFFERS", kRed}};
     const char* unwanted = std::getenv("NO_COLOR");
     if (!terminal() || (unwanted != nullptr && *unwanted != '\0')) return text;
     std::string out;

@@ -58,6 +58,8 @@ void add_node(Exposition& out, const Json& status) {
               at(at(status, "engine"), "answers"));
     out.gauge("problem", "1 while the status names a problem", !text(status, "problem").empty());
     out.gauge("alarm", "1 while a security alarm stands", !text(status, "alarm").empty());
+    out.gauge("question", "1 while diverged commits wait for an operator",
+              !text(status, "question").empty());
     out.gauge("lease_seconds", "remaining time of the primary's lease", at(status, "lease"));
     const Json& log = at(status, "log");
     out.gauge("log_end_lsn", "last record of the log", at(log, "end"));

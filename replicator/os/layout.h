@@ -22,6 +22,7 @@
 //   log-damaged/  replica: a log that was set aside         replica/replica_state.cc
 //   admin.sock    socket for commands to the node's daemon  node/admin_commands.h
 //   diverged/     commits that a failover discarded         peer/local/diverged_tail.h
+//   asks          primary: members with diverged commits    config/state/diverged.h
 //   archived      how far archive_command has the log       primary/archive_command/
 //   restore.lock  held by restore_if_missing                archive/restore.h
 //   restored      the history that the database came from   archive/lineage.h
@@ -95,6 +96,7 @@ struct Layout {
     std::string intent() const { return directory + "/intent"; }
     std::string recent_pages() const { return directory + "/recent-pages"; }
     std::string diverged() const { return directory + "/diverged"; }
+    std::string asks() const { return directory + "/asks"; }
     std::string layer() const { return directory + "/layer"; }
     std::string waited() const { return directory + "/waited"; }
     std::string promise() const { return directory + "/promise"; }

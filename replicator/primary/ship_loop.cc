@@ -76,6 +76,7 @@ void ShipLoop::stop(Nanos patience, bool rests) {
     stopping_.store(true);
     wake_.signal();
     thread_.join();
+    keep_diverged();
     for (auto& peer : peers_) {
         const Message goodbye{{.session = peer->session,
                                .epoch = options_.self.epoch,
@@ -256,11 +257,14 @@ void ShipLoop::receive_all() {
                 step(peer, replica_progress_event::LinkFailed{kPrimaryIsBehind});
                 continue;
             }
-            notice_lost_records(peer, *welcome);
             peer.is_held = (welcome->capabilities & kIsHeld) != 0;
             peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
             reached_by(peer, welcome->node);
             member_list_sender_->welcomed(*link_, member);
+        }
+        if (const auto* have = std::get_if<DivergedHave>(&*body)) {
+            diverged_heard_[peer.member.name] = have->sets;
+            continue;
         }
         if (const auto* differing = std::get_if<SyncPages>(&*body)) {
             options_.compared(peer.member.endpoint, envelope->lsn, *differing);
@@ -281,17 +285,6 @@ bool ShipLoop::was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) cons
         return welcome.end.epoch == options_.began->epoch && synced > options_.began->lsn;
     const Result<RecordHeader> own = peer.reader->header_of(welcome.end.lsn);
     return own ? own->chain != welcome.end_chain : welcome.end.lsn > log_.end().position.lsn;
-}
-
-// Unsynced records may be missing after a power cut, or in a snapshot of the machine. Nothing tells
-// the two apart, but in a snapshot they may be confirmed commits.
-void ShipLoop::notice_lost_records(const Peer& peer, const Welcome& welcome) {
-    const bool lost = options_.began && welcome.end.epoch == options_.began->epoch &&
-                      welcome.end.epoch != options_.self.epoch && welcome.end > *options_.began;
-    if (!lost || !peer_auth_->may_lead(peer.server)) return;
-    control_.set_notice(
-        "the log has lost unsynced records in a reboot; if this machine was restored, see on " +
-        peer.member.name + ": tanist diverged list");
 }
 
 // A replica that was added with two addresses is one node, and must confirm only once. The endpoint

@@ -11,6 +11,7 @@
 
 #include "replicator/base/lag_history.h"
 #include "replicator/config/node_file.h"
+#include "replicator/config/state/diverged.h"
 #include "replicator/log/record_delta.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/mailbox.h"
@@ -99,7 +100,7 @@ class ShipLoop {
     void complete(MemberList& list) const;
     void ship_to(std::vector<Member> members);
     bool was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const;
-    void notice_lost_records(const Peer& peer, const Welcome& welcome);
+    void keep_diverged();
     void reached_by(Peer& peer, const NodeKey& node);
     void send_posted();
     void send_apart(Peer& peer, Body message);
@@ -158,6 +159,7 @@ class ShipLoop {
     std::vector<Member> witnesses_;
     std::optional<Bytes> members_file_;  // its content when it last needed no change
     bool has_members_ = false;
+    DivergedOfMembers diverged_heard_;  // and not in the file yet; here zero is a value
     Instant members_polled_{0};
     Instant list_polled_{0};
     Instant keys_maintained_{0};

@@ -61,6 +61,7 @@ void ShipLoop::reload_members() {
     const Instant now = boot_now();
     if (members_polled_.ns != 0 && now - members_polled_ < kMembersEvery) return;
     members_polled_ = now;
+    keep_diverged();
     const Layout& layout = options_.layout;
     const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);
     if (bytes && *bytes == members_file_) return;
@@ -86,6 +87,17 @@ void ShipLoop::reload_members() {
     if (may_take_list()) peer_auth_->reload(*link_);
     has_members_ = true;
     ship_to(list.others(peer_auth_->identity().key()));
+}
+
+// A write costs syncs on this thread, so it does not follow each report. After an error the next
+// call writes the reports.
+void ShipLoop::keep_diverged() {
+    if (diverged_heard_.empty()) return;
+    const DivergedOfMembers kept = read_diverged_of_members(options_.layout);
+    DivergedOfMembers next = diverged_heard_;
+    next.insert(kept.begin(), kept.end());
+    std::erase_if(next, [](const auto& member) { return member.second == 0; });
+    if (next == kept || keep_diverged_of_members(options_.layout, next)) diverged_heard_.clear();
 }
 
 // A member that left the list is disconnected, and its slot in the control block stays empty.

@@ -4,6 +4,7 @@
 
 #include "replicator/config/primary_synced.h"
 #include "replicator/config/state/alarm.h"
+#include "replicator/config/state/diverged.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/notes.h"
@@ -14,6 +15,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kNetWait = 1s;
+constexpr Nanos kCountDivergedEvery = 500ms;
 // With this many commands, the store thread starts while more messages are received.
 constexpr size_t kCommandsTogether = 96;
 
@@ -52,7 +54,20 @@ void ReplicaLoop::run() {
         if (tail_check_.waiting()) check_tail();
         step(receiver_event::Tick{});
         publish_view();
+        report_diverged(polled);
     }
+}
+
+// The directory is the truth, because an operator may also move saved commits away by hand.
+void ReplicaLoop::report_diverged(Instant now) {
+    if (now - diverged_counted_ < kCountDivergedEvery) return;
+    diverged_counted_ = now;
+    const ReceiverView view = receiver_->view();
+    if (view.link == 0) return;
+    const std::pair report(view.session, list_diverged(shared_.layout).size());
+    if (std::exchange(diverged_reported_, report) == report) return;
+    send(view.link,
+         {{.session = view.session, .epoch = view.epoch, .lsn = {}}, DivergedHave{report.second}});
 }
 
 // After a failed write the file has an older position, which only detects fewer restores.

@@ -50,6 +50,7 @@ class ReplicaLoop {
     void publish_view();
     void record_primary();
     void keep_synced(Position synced);
+    void report_diverged(Instant now);
     void check_tail();
     void go_on_with_sync();
 
@@ -65,6 +66,8 @@ class ReplicaLoop {
     LagHistory history_;                    // of the primary's log
     std::string published_refusal_;
     Position synced_;  // see primary_synced.h
+    Instant diverged_counted_{0};
+    std::pair<uint64_t, size_t> diverged_reported_;  // session, sets
     Instant promised_poll_;
     std::thread thread_;
     std::atomic<bool> stopping_{false};

@@ -9,6 +9,7 @@
 #include "replicator/config/node_file.h"
 #include "replicator/config/primary_synced.h"
 #include "replicator/config/state/alarm.h"
+#include "replicator/config/state/diverged.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
@@ -376,6 +377,26 @@ Status add_members(Json& json, const Layout& layout, Role role, const Control* c
     return ok_status();
 }
 
+// Diverged commits stop nothing, so they are a question and no problem. Requires: add_members().
+void add_diverged(Json& json, const Layout& layout, Role role) {
+    DivergedOfMembers others;
+    if (role == Role::primary || role == Role::fenced) others = read_diverged_of_members(layout);
+    Json holders = Json::array();
+    std::string names;
+    const auto add = [&](const std::string& name, bool self, uint64_t sets) {
+        if (sets == 0) return;
+        holders.push_back({{"name", name}, {"self", self}, {"sets", sets}});
+        names += (names.empty() ? "" : ", ") + (self ? "this node" : name);
+    };
+    add("", true, list_diverged(layout).size());
+    for (const Json& member : at(json, "members"))
+        add(text(member, "name"), false, others[text(member, "name")]);
+    json["diverged"] = holders;
+    json["question"] = names.empty() ? ""
+                                     : "commits that the primary lacks are saved on " + names +
+                                           ": apply them, or drop them?";
+}
+
 void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
     constexpr size_t kProblemsShown = 20;
     constexpr double kFileLagSeconds = 2;
@@ -529,6 +550,7 @@ Json status_document(const Layout& layout) {
     }
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
     if (!listed) add_problem(json, "members", listed.error().message);
+    add_diverged(json, layout, node->role);
     json.erase("operators");  // the status may be open to strangers
     return json;
 }

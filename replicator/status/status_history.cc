@@ -35,6 +35,7 @@ Facts facts_of(const Json& status) {
         if (!rest.empty()) facts[kCondition + start + rest] = start + rest;
     };
     condition("alarm: ", text(status, "alarm"));
+    condition("question: ", text(status, "question"));
     condition("commits do not wait for ", text(at(status, "commits_confirmed"), "degraded"));
     if (flag(at(failover, "policy"), "paused")) condition("", "failover is paused");
     return facts;

@@ -137,6 +137,7 @@ void transfer(auto& io, Is<MembersHave> auto& m) { io.fields(m.version); }
 void transfer(auto& io, Is<NewKey> auto& m) { io.fields(m.key, m.by_old, m.by_new); }
 void transfer(auto& io, Is<HistoryAsk> auto& m) { io.fields(m.lsn); }
 void transfer(auto& io, Is<RecordsAsk> auto& m) { io.fields(m.after); }
+void transfer(auto& io, Is<DivergedHave> auto& m) { io.fields(m.sets); }
 void transfer(auto& io, Is<Records> auto& m) { transfer_rest(io, m.bytes); }
 
 void transfer(ByteWriter& out, const SyncAsk& m) {
@@ -390,7 +391,7 @@ const char* to_string(MessageType type) {
         "ack",        "need_sync", "sync_begin",     "sync_ask",    "sync_pages", "sync_end",
         "status_ask", "status",    "join",           "joined",      "members",    "members_have",
         "new_key",    "command",   "command_result", "history_ask", "history",    "roster",
-        "vote",       "voters",    "voters_have",    "records_ask", "records"};
+        "vote",       "voters",    "voters_have",    "records_ask", "records",    "diverged_have"};
     return name_in(kNames, type);
 }
 

@@ -59,8 +59,9 @@ enum class MessageType : uint16_t {
     voters_have = 26,     // member -> member: who the sender is, and which voter list it keeps
     records_ask = 27,     // primary -> replica, before a session: asks for records that it has lost
     records = 28,         // replica -> primary
+    diverged_have = 29,   // replica -> primary: how many sets of diverged commits it keeps
 };
-constexpr MessageType kMessageTypeLast = MessageType::records;
+constexpr MessageType kMessageTypeLast = MessageType::diverged_have;
 
 enum class RefuseCode : uint16_t {
     version = 1,  // no common protocol version
@@ -300,10 +301,16 @@ struct Records {
     Bytes bytes;
 };
 
-using Body = std::variant<Hello, Welcome, Refuse, Data, Heartbeat, Ack, NeedSync, SyncBegin,
-                          SyncAsk, SyncPages, SyncEnd, StatusAsk, StatusText, Join, Joined,
-                          MembersList, MembersHave, NewKey, Command, CommandResult, HistoryAsk,
-                          History, Roster, Vote, Voters, VotersHave, RecordsAsk, Records>;
+// Sent once in each session, and again when the number changes. Earlier versions ignore it.
+struct DivergedHave {
+    uint64_t sets = 0;
+};
+
+using Body =
+    std::variant<Hello, Welcome, Refuse, Data, Heartbeat, Ack, NeedSync, SyncBegin, SyncAsk,
+                 SyncPages, SyncEnd, StatusAsk, StatusText, Join, Joined, MembersList, MembersHave,
+                 NewKey, Command, CommandResult, HistoryAsk, History, Roster, Vote, Voters,
+                 VotersHave, RecordsAsk, Records, DivergedHave>;
 
 struct Message {
     Envelope envelope;  // encode() fills type, flags, body_bytes and body_hash

@@ -109,6 +109,20 @@ def a_fenced_file_that_cannot_be_saved_is_not_overwritten_after_a_restart(lab):
 
 
 @case
+def the_primary_asks_about_saved_databases_until_they_are_dropped(lab):
+    create('a/x.db', 1)
+    lab.cluster()
+    lab.kill('a')
+    with stock('a/x.db') as db:
+        insert(db, 2)
+    lab.must('promote', 'b', '--yes', '--force', '--accept-loss', '--assert-fenced', 'a')
+    lab.start('a')
+    eventually(lambda: lab.must('status', 'b')['question'])
+    assert lab.must('diverged', 'drop', 'a', '--yes')['dropped'] and not lab.saved('a')
+    eventually(lambda: not lab.must('status', 'b')['question'])
+
+
+@case
 def a_fence_stops_a_connection_without_a_wal_and_new_files(lab):
     create('a/x.db', journal='delete')
     lab.cluster()

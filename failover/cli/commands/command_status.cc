@@ -207,6 +207,20 @@ std::string render_databases(const Json& all) {
            "\n";
 }
 
+// "" if no diverged commits wait. A group saves whole databases, which need no export.
+std::string render_question(const Json& status) {
+    if (text(status, "question").empty()) return "";
+    std::string out = row("  question   ", text(status, "question"));
+    const auto step = [&](const std::string& line) { out += "             " + line + "\n"; };
+    step("there, to see them:   tanist diverged list DATABASE");
+    step(status.contains("databases")
+             ? "to apply them:        copy their rows from the listed files to the primary"
+             : "to apply them:        tanist diverged export DATABASE NAME out.db, and write its "
+               "rows to the primary");
+    step("then, or instead:     tanist diverged drop DATABASE");
+    return out;
+}
+
 std::string render(const Json& status) {
     const std::string role = text(status, "role");
     const Json& log = at(status, "log");
@@ -226,6 +240,7 @@ std::string render(const Json& status) {
         out += "  way on     " + text(way, "why") + ":\n             on " + text(way, "on") + ": " +
                text(way, "command") + "\n";
     }
+    out += render_question(status);
     out +=
         row("  alarm      ", text(status, "alarm")) + row("  notice     ", text(status, "notice"));
     if (const Json& said = at(status, "application"); said.is_object()) {

@@ -1,12 +1,16 @@
 // Shows the directories in which a node saved the commits that a failover discarded. Layout:
 // replicator/peer/local/diverged_tail.h.
 #include <algorithm>
+#include <filesystem>
 
 #include "failover/cli/diverged/diverged_export.h"
 #include "failover/cli/groups.h"
+#include "replicator/config/state/audit.h"
+#include "replicator/config/state/diverged.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/log/log.h"
 #include "replicator/members/log_key.h"
+#include "replicator/members/setup.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
 
@@ -68,6 +72,20 @@ Result<Json> find(const Options& options) {
                                       "; see: tanist diverged list " + options.target};
 }
 
+// A tail loses its `facts` first, so that a crash leaves none that looks complete.
+Status remove_saved(const Layout& layout, const std::string& path) {
+    if (layout.is_group()) {
+        for (const char* suffix : {"-shm", "-wal"}) TANIST_TRY(remove_path(path + suffix));
+    } else {
+        TANIST_TRY(remove_path(path + "/facts"));
+        TANIST_TRY(sync_directory(path));
+    }
+    std::error_code error;
+    std::filesystem::remove_all(path, error);
+    if (error) return Error{Errc::io, "cannot remove " + path + ": " + error.message()};
+    return sync_directory(directory_of(path));
+}
+
 }  // namespace
 
 Exit run_diverged_list(const Options& options) {
@@ -110,6 +128,28 @@ Exit run_diverged_show(const Options& options) {
         "\nThe two logs had no record in common, so the whole database was saved. The primary may "
         "have some or all of its commits.";
     return print_done(facts, table(rows) + (facts["common_proved"] ? "" : doubt), options.json);
+}
+
+// Only what the operator was shown is dropped, even if the daemon saves more meanwhile.
+Exit run_diverged_drop(const Options& options) {
+    const Layout layout(options.target);
+    TANIST_TRY(read_set_up_node(layout));
+    const std::vector<std::string> paths = list_diverged(layout);
+    if (!paths.empty() && !options.yes) {
+        if (!options.json) {
+            print_line("These commits may exist nowhere else, and would be deleted:");
+            for (const std::string& path : paths) print_line("  " + path);
+        }
+        if (options.json || !operator_agrees())
+            return refused("nothing was dropped: nobody said yes (--yes does not ask)");
+    }
+    for (const std::string& path : paths) {
+        const Status removed = remove_saved(layout, path);
+        audit_outcome(layout, "diverged drop", path, removed);
+        TANIST_TRY(removed);
+    }
+    return print_done({{"database", layout.named()}, {"dropped", paths}},
+                      "Saved sets dropped: " + std::to_string(paths.size()), options.json);
 }
 
 Exit run_diverged_export(const Options& options) {

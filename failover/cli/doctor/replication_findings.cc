@@ -204,6 +204,9 @@ void find_replication(const Layout& layout, Findings& findings) {
                                        std::to_string(node->epoch.value));
     const Json status = status_document(layout);
     find_alarm(layout, text(status, "alarm"), findings);
+    if (const std::string question = text(status, "question"); !question.empty()) {
+        findings.warns("diverged", question, "for the commands: tanist status " + layout.named());
+    }
     find_engine(layout, status, node->role, findings);
     find_failover(status, findings);
     if (node->role == Role::primary) {

@@ -451,13 +451,13 @@ TEST_CASE_FIXTURE(Snapshot,
     CHECK(json("diverged list a.db")["diverged"].size() == 1);
 }
 
-TEST_CASE("way on: a primary goes on without unsynced records that it cannot take") {
+TEST_CASE("way on: a primary goes on without unsynced records that it cannot take, and asks") {
     LostEnd nodes("durable:2");
     nodes.boot_snapshot();
     nodes.start_replicas();
     CHECK(nodes.all_have("1"));
     CHECK(nodes.saved() == 1);
-    CHECK(nodes.run("status a.db").says("if this machine was restored"));
+    CHECK(eventually([&] { return nodes.run("status a.db").says("are saved on b, c: apply"); }));
     CHECK(nodes.a.writes());
 }
 

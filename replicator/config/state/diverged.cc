@@ -1,0 +1,50 @@
+#include "replicator/config/state/diverged.h"
+
+#include "replicator/base/text/json_text.h"
+#include "replicator/os/file.h"
+
+namespace tanist {
+namespace {
+
+constexpr uint64_t kDivergedNoteBytesMax = 64 << 10;
+
+// A tail without `facts` is still being saved. One without commits has only records of epochs.
+bool has_commits(const std::string& tail) {
+    if (!path_exists(tail + "/facts")) return false;
+    const Result<Bytes> facts = read_file(tail + "/facts", kDivergedNoteBytesMax);
+    return !facts || as_text(*facts).find("\ncommits = 0\n") == std::string_view::npos;
+}
+
+}  // namespace
+
+std::vector<std::string> list_diverged(const Layout& layout) {
+    const std::string folder = layout.is_group() ? layout.diverged_files() : layout.diverged();
+    const Result<std::vector<std::string>> names = list_directory(folder);
+    std::vector<std::string> paths;
+    if (!names) return paths;
+    for (const std::string& name : *names) {
+        const std::string path = folder + "/" + name;
+        const bool is_database =
+            name[0] != '.' && !name.ends_with("-wal") && !name.ends_with("-shm");
+        if (layout.is_group() ? is_database : has_commits(path)) paths.push_back(path);
+    }
+    std::ranges::sort(paths);
+    return paths;
+}
+
+DivergedOfMembers read_diverged_of_members(const Layout& layout) {
+    const Result<Bytes> bytes = read_file(layout.asks(), kDivergedNoteBytesMax);
+    const Json json = bytes ? parse_json(as_text(*bytes)) : Json();
+    DivergedOfMembers members;
+    if (!json.is_object()) return members;
+    for (const auto& member : json.items()) {
+        if (const uint64_t sets = number(json, member.key().c_str())) members[member.key()] = sets;
+    }
+    return members;
+}
+
+Status keep_diverged_of_members(const Layout& layout, const DivergedOfMembers& members) {
+    return replace_file(layout.asks(), view_of(json_line(Json(members)) + "\n"));
+}
+
+}  // namespace tanist

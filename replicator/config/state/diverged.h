@@ -1,0 +1,24 @@
+// The diverged commits that wait for an operator's answer. A node's own are in <db>-tanist/diverged
+// (peer/local/diverged_tail.h), and wait until they are removed from there. The primary notes how
+// many saved sets each member last reported, as one JSON object in <db>-tanist/asks.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "replicator/base/result.h"
+#include "replicator/os/layout.h"
+
+namespace tanist {
+
+// The paths of this node's saved tails that have commits. In a group: of its saved databases.
+std::vector<std::string> list_diverged(const Layout& layout);
+
+using DivergedOfMembers = std::map<std::string, uint64_t>;  // by name; no value is zero
+
+// A file that cannot be read is empty. Each member reports again in its next session.
+DivergedOfMembers read_diverged_of_members(const Layout& layout);
+Status keep_diverged_of_members(const Layout& layout, const DivergedOfMembers& members);
+
+}  // namespace tanist
