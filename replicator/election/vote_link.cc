@@ -30,6 +30,7 @@ Status VoteLink::open(const VoterList& list) {
     link_ = TANIST_TRY(Link::create());
     TANIST_TRY(peer_auth_.open(*link_));
     list_id_ = list.config.id;
+    logs_ = VoterLogs(peer_auth_.layout(), list);
     for (const Member& address : list.addresses) {
         if (address.key == identity().key() || failover::is_authority(address.key)) continue;
         Peer& peer = peers_[address.key];
@@ -70,7 +71,9 @@ bool VoteLink::put(Peer& peer, Body body, Instant now) {
         reopen(peer, now);
         if (peer.link == 0) return false;
     }
-    if (send_message(*link_, peer.link, 0, Epoch{}, std::move(body))) {
+    const Position had = logs_.of(peer.address.key);
+    const Envelope envelope{.epoch = had.epoch, .lsn = had.lsn, .offset = tag_of(peer.address.key)};
+    if (send_message(*link_, peer.link, {envelope, std::move(body)})) {
         if (peer.asked.ns == 0) peer.asked = now;
         peer.used = true;
         return true;
@@ -165,6 +168,8 @@ void VoteLink::receive_all(Instant now) {
             if (peer.link != incoming->from || have.node != node) continue;
             peer.has = {have.epoch, have.version};
             peer.sent_list = true;
+            // The position may fall: the voter has compared the earlier one with its log.
+            if (envelope->epoch != Epoch(0)) logs_.keep(node, {envelope->epoch, envelope->lsn});
             heard(node, now);
         }
     }

@@ -14,6 +14,7 @@
 
 #include "failover/core/values/message.h"
 #include "replicator/election/voter_list.h"
+#include "replicator/election/voter_logs.h"
 #include "replicator/members/member_list.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/link.h"
@@ -70,6 +71,7 @@ class VoteLink {
     failover::ConfigId list_id_;  // zero: failover is manual, and the primary alone sends the list
     Instant first_maintained_{0};
     std::map<NodeKey, Peer> peers_;
+    VoterLogs logs_;
     Instant keys_polled_{0};
 };
 

@@ -296,6 +296,7 @@ void Elections::maintain(bool busy) {
         if (boot_now() - needed_ >= kManualHostStays) stop(false);
         return;
     }
+    suspect_restored_log();
     if (!busy) follow_addresses();
     if (!busy) change_voters_when_due();
     watch_application();

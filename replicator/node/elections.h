@@ -72,6 +72,10 @@ class Elections {
     bool seeks_voters() const { return seeks_voters_.load(); }  // see RoleHost
     // Answers with this node's own facts, and passes a newer list to the node thread.
     VotersHave take_voters(const Voters& voters);
+    // Compares the log with the position that another voter remembers of it. False: that voter's
+    // message must not count, because the log is not open or its loss is not in the hard state yet.
+    bool check_log(Position remembered);
+    Position synced_log();  // for other voters to remember; zero: unknown
 
   private:
     Status begin_voting(const failover::Config& list, const NodeKey& founder);
@@ -82,6 +86,7 @@ class Elections {
     void stop_for_new_list();
     void revive();
     Status store_suspicion();
+    void suspect_restored_log();
     Status start_host();
     void watch_application();
 
@@ -121,9 +126,12 @@ class Elections {
     std::atomic<int> votes_queued_{0};
     Instant revived_{0};                  // when the host was last started again
     std::optional<Instant> app_gone_at_;  // nothing: no application has used the primary
-    std::mutex mutex_;  // guards the fields below; only the node thread changes them
+    std::mutex mutex_;  // guards the fields below; only the node thread changes the first two
     std::unique_ptr<FailoverHost> host_;
     failover::ConfigId list_id_;
+    Position log_checked_;       // what others remember up to here needs no comparison
+    Position seen_in_epoch_;     // the first end that was seen in the log's last epoch
+    bool was_restored_ = false;  // and the hard state does not say so yet
 };
 
 }  // namespace tanist

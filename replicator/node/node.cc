@@ -189,14 +189,23 @@ bool Node::Parts::serve(const Incoming& incoming, const Envelope& envelope) {
     const auto answer = [&](Epoch epoch, Body said) {
         send_message(*bound, incoming.from, envelope.session, epoch, std::move(said));
     };
+    // A node that may not lead could otherwise make every data member suspect.
+    const auto may_count = [&](const NodeKey& from) {
+        const bool counts = keys.may_lead(from) && envelope.offset == tag_of(keys.identity().key());
+        return elections.check_log(counts ? Position{envelope.epoch, envelope.lsn} : Position{});
+    };
     if (const auto* hello = std::get_if<Hello>(&*body)) {
         const Epoch ours = role.epoch();
         answer(ours, refusal_of(*hello, envelope.epoch, ours));
     } else if (const auto* vote = std::get_if<Vote>(&*body)) {
-        if (auto message = failover::decode_message(vote->message))
+        if (auto message = failover::decode_message(vote->message);
+            message && may_count(vote->from))
             elections.deliver({vote->from, std::move(*message)});
     } else if (const auto* voters = std::get_if<Voters>(&*body)) {
-        answer(Epoch{}, elections.take_voters(*voters));
+        const Position synced = may_count(voters->from) ? elections.synced_log() : Position{};
+        send_message(*bound, incoming.from,
+                     {{.session = envelope.session, .epoch = synced.epoch, .lsn = synced.lsn},
+                      elections.take_voters(*voters)});
     } else if (const auto* command = std::get_if<Command>(&*body)) {
         commands.take(incoming, envelope.session, *command);
     } else {

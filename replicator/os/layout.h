@@ -33,6 +33,7 @@
 //   waited        a commit has waited for replicas          shm/waited.h
 //   ballot, token this voter's hard state                   failover/adapters/hard_state_store.h
 //   promise       end of this voter's promise to a leader   election/promise_file.h
+//   voter-logs    how far the other voters had synced       election/voter_logs.h
 //   canary        written regularly to test the disk        election/hard_state_keeper.h
 //   primary       last known endpoint of the primary        config/state/primary_endpoint.h
 //   synced        replica: how far the primary had synced   config/primary_synced.h
@@ -100,6 +101,7 @@ struct Layout {
     std::string layer() const { return directory + "/layer"; }
     std::string waited() const { return directory + "/waited"; }
     std::string promise() const { return directory + "/promise"; }
+    std::string voter_logs() const { return directory + "/voter-logs"; }
     std::string canary() const { return directory + "/canary"; }
     std::string primary() const { return directory + "/primary"; }
     std::string primary_synced() const { return directory + "/synced"; }

@@ -138,7 +138,7 @@ Status forget_voters(const Layout& layout) {
         list.voters.clear();
         return ok_status();
     }));
-    for (const char* name : {"/token", "/ballot", "/promise"})
+    for (const char* name : {"/token", "/ballot", "/promise", "/voter-logs"})
         TANIST_TRY(remove_path(layout.directory + name));
     return sync_directory(layout.directory);
 }

@@ -45,6 +45,7 @@ void cut_power(const TempDir& dir, Daemon& a, Daemon& b, const std::string& lost
     application.kill();
     b.kill();
     std::filesystem::remove(Layout(dir.path("b.db")).primary_synced());
+    std::filesystem::remove(Layout(dir.path("b.db")).voter_logs());
     std::filesystem::remove(dir.path("then/a.db-shm"));
     end_boot_of_snapshot(dir);
 }

@@ -1,0 +1,50 @@
+// A voter that was restored from a backup may lack records that it acknowledged, and nothing on its
+// own disk shows that. So each voter tells the others how far it has synced its log
+// (election/voter_logs.h). They repeat that position in every message to it, and it compares the
+// position with its log before it reads the message. So it neither grants to such a node as a data
+// member, nor is elected by it, while it lacks what that node remembers.
+#include "replicator/node/elections.h"
+#include "replicator/peer/local/diverged_tail.h"
+
+namespace tanist {
+
+bool Elections::check_log(Position remembered) {
+    std::lock_guard lock(mutex_);
+    if (was_restored_) return false;
+    if (manual() || remembered <= log_checked_) return true;
+    const std::optional<failover::LogState> log = role_.log_state();
+    if (!host_ || !log) return false;
+    // Records that a later primary lacks were never confirmed, and this node has cut them itself.
+    const auto was_cut = [&] {
+        return remembered.epoch < role_.epoch() && is_saved_after(site_.layout, log->end);
+    };
+    was_restored_ = remembered > log->end.position && !host_->view().suspect && !was_cut();
+    if (!was_restored_) log_checked_ = remembered;
+    return !was_restored_;
+}
+
+// The log's state has only the LSN of its last synced record. That record is of the log's last
+// epoch if a record of this epoch was seen at or before it.
+Position Elections::synced_log() {
+    std::lock_guard lock(mutex_);
+    const std::optional<failover::LogState> log = role_.log_state();
+    if (manual() || !log) return {};
+    const Position end = log->end.position;
+    if (end.epoch != seen_in_epoch_.epoch || end < seen_in_epoch_) seen_in_epoch_ = end;
+    if (log->durable < seen_in_epoch_.lsn) return {};
+    const Position synced{end.epoch, log->durable};
+    log_checked_ = std::max(log_checked_, synced);
+    return synced;
+}
+
+// If the host does not start again, revive() says why.
+void Elections::suspect_restored_log() {
+    if (std::lock_guard lock(mutex_); !was_restored_) return;
+    stop_for_new_list();
+    const bool is_stored = store_suspicion().ok();
+    static_cast<void>(start());
+    std::lock_guard lock(mutex_);
+    was_restored_ = !is_stored;
+}
+
+}  // namespace tanist
