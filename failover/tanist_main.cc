@@ -246,7 +246,7 @@ void define_roles(Definition& app, Options& o) {
                 "Make a replica the primary, when the old one is gone; shows the plan first")
         .node("the replica's database, on its machine")
         .flag("--dry-run", o.dry_run, "show the plan and do nothing")
-        .flag("--force", o.force, "promote although the plan is not safe")
+        .flag("--force", o.force, "promote although the plan is not safe; two nodes may then write")
         .flag("--accept-loss", o.accept_loss, "commits may be lost (with --force)")
         .option("--assert-fenced", o.asserted,
                 "assert that this old primary is down and stays down", "NODE")

@@ -1,5 +1,7 @@
 // The commands that need the operator's consent: promote and recover. Each shows its plan, asks,
 // then carries it out. With --json nobody is asked, and the daemon's answer is printed as it comes.
+#include <cstdio>
+
 #include "failover/cli/node_command.h"
 
 namespace tanist {
@@ -106,6 +108,14 @@ Exit run_promote(const Options& options) {
             invalid(
                 "--force and --accept-loss belong together: a forced promotion may lose commits"),
             options.json, kExitUsage);
+    }
+    // With --yes the plan is printed only afterwards.
+    if (options.force && !options.json) {
+        std::fputs(
+            "RISK: a node that does not answer may be a primary, or be forced, too. Then both take "
+            "writes.\n      When they meet, one discards its commits, even confirmed ones, and "
+            "saves them as diverged.\n",
+            stderr);
     }
     return run_planned(options, {Kind::promote, 60s, print_plan, print_promoted, "not promoted"});
 }

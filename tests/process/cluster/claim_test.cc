@@ -328,6 +328,11 @@ TEST_CASE_FIXTURE(Promotion, "claim: a candidate that dies with only its own vot
     CHECK(Trio::equal_soon(trio.a, {&trio.b}));
 }
 
+TEST_CASE_FIXTURE(Trio, "claim: a forced promotion says its risk before it asks the daemon") {
+    b.daemon.kill();
+    CHECK(run("promote b.db --yes --force --accept-loss --assert-fenced a").says("even confirmed"));
+}
+
 // tests/failover/force_floor shows that both must open.
 TEST_CASE_FIXTURE(Trio, "claim: when two forced nodes meet, one saves its commits and says so") {
     for (TrioNode* node : {&a, &b, &c}) node->daemon.kill();
