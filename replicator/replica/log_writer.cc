@@ -35,7 +35,7 @@ void LogWriter::run() {
         if (keep_is_due_) keep_sync_log();
         shared_.to_net.put_all(to_net_);
         publish_durable();
-        retain();
+        if (!shared_.to_store.closed()) retain();  // writers may wait for this stop
         handled_.fetch_add(commands.size(), std::memory_order_release);
         if (commands.empty() && shared_.to_store.closed()) return;
     }

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "tests/support/eventually.h"
 #include "tests/unit/log/log_fixture.h"
 
 using namespace tanist;
@@ -63,6 +64,7 @@ struct RetainFixture : LogFixture {
         shared.keep_from_lsn.store(1001);
         LogWriter store(shared);
         store.start();
+        REQUIRE(testing::eventually([&] { return shared.control->log_first_lsn.load() != 0; }));
         store.stop();
         return shared.log->stat().first;
     }
