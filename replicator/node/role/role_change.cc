@@ -4,6 +4,7 @@
 #include "replicator/apply/intent.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
+#include "replicator/config/state/primary_endpoint.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
@@ -71,14 +72,17 @@ Status RoleChange::finish_opening() {
         if (untouched) TANIST_TRY(role_.start_engine(true, false));
     }
     if (!role_.engine()) TANIST_TRY(role_.start_engine(false, false));
-    return open_gate();
+    return open_gate(std::nullopt);
 }
 
-Status RoleChange::open_gate() {
+// The endpoint is only a hint for people and programs, so writers do not wait for its syncs.
+Status RoleChange::open_gate(std::optional<WriteHold> hold) {
     NodeFile next = role_.file();
     next.mark_pending = false;
     TANIST_TRY(role_.write(next));
     role_.show(Role::primary);
+    hold.reset();
+    keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
     return ok_status();
 }
 
@@ -363,7 +367,7 @@ Status RoleChange::open_as_primary(Epoch next_epoch) {
     TANIST_TRY(role_.write(next));
     TANIST_TRY(hold.set_writable(true));
     TANIST_TRY(role_.start_engine(true, true));
-    TANIST_TRY(open_gate());
+    TANIST_TRY(open_gate(std::move(hold)));
     note(NoteLevel::warning, "promoted: this node is the primary",
          {{"database", site_.layout.db}, {"epoch", std::to_string(next_epoch.value)}});
     return ok_status();

@@ -63,7 +63,7 @@ class RoleChange {
     Status mark_fenced(Nanos patience);
     Status demote(const Superseded& news);
     Status finish_opening();
-    Status open_gate();
+    Status open_gate(std::optional<WriteHold> hold);
     Result<bool> is_untouched(WriteHold& hold) const;
     Status nothing_higher_is_kept(Epoch next);
     Status open_as_primary(Epoch next);

@@ -56,12 +56,15 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     // The engine begins a new epoch after a reboot.
     if (auto now = read_node_file(site_.layout.node())) file_ = *now;
     epoch_.store(file_.epoch.value);
-    if (file_.role == Role::primary) {
+    if (file_.role == Role::primary && !file_.mark_pending) {
         keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
     }
-    std::lock_guard lock(mutex_);
-    engine_ = std::move(started);
-    role_.store(file_.role);
+    {
+        std::lock_guard lock(mutex_);
+        engine_ = std::move(started);
+        role_.store(file_.role);
+    }
+    site_.host.epoch_guard().notify();  // the answers that begin the lease have waited for a log
     return ok_status();
 }
 
