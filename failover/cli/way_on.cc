@@ -59,8 +59,9 @@ const Asked* best_of(const std::vector<Asked>& answering) {
 }
 
 // Pure. Requires: `answering` has this node. `missing`: the names of the other members.
+// `move`: the way on if this voter does not answer at its own address, else null.
 Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing,
-                bool has_authority, bool authority_elects) {
+                bool has_authority, bool authority_elects, const Json& move) {
     const size_t all = answering.size() + missing.size() + has_authority;
     size_t data = 0;
     size_t data_needed = 0;
@@ -91,6 +92,9 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     const bool safe = is_longest && (answering.size() + authority_elects) * 2 > all &&
                       data >= data_needed && knows_members(best, answering) &&
                       best.said.primary_end <= best.said.log_end.lsn;
+    // Behind some NATs a node cannot reach its own address. So that address is named only if
+    // nothing else explains why the voters do not elect.
+    if (safe && missing.empty() && move.is_object()) return move;
     if (safe) return best.said.leads ? Json() : way(why, best, "promote", "");
     return way(why + ", at the risk of losing commits", best, "promote",
                " --force --accept-loss --assert-fenced " +
@@ -109,6 +113,13 @@ std::vector<Member> members_to_ask(const MemberList& list, const Json& failover)
     return members;
 }
 
+Json way_to_move(const Asked& self, const std::string& listed, const std::string& address) {
+    Json move = way("the voters look for this node at " + listed, self, "members move",
+                    " " + shell_word(self.name) + " " + shell_word(address));
+    move["on"] = "every node";
+    return move;
+}
+
 Json way_without_primary(const Layout& layout, const Json& failover, const MemberList& keys,
                          const Asked& self) {
     const std::vector<Member> members = members_to_ask(keys, failover);
@@ -117,16 +128,17 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
     const std::string listens = text(failover, "endpoint");
     std::vector<Asked> answering = {self};
     std::vector<std::string> missing;
+    Json move;
     for (size_t i = 0; i < members.size(); ++i) {
         const Member& member = members[i];
         const bool reached = answers[i].reached && answers[i].group == self.said.group;
         if (member.name == self.name) {
-            if (reached || listens.empty() || listens == member.endpoint) continue;
-            Json move =
-                way("the voters look for this node at " + member.endpoint, self, "members move",
-                    " " + shell_word(self.name) + " " + shell_word(listens));
-            move["on"] = "every node";
-            return move;
+            if (reached || listens.empty()) continue;
+            if (listens != member.endpoint) return way_to_move(self, member.endpoint, listens);
+            if (flag(at(failover, "policy"), "paused")) continue;
+            move = way_to_move(self, listens + ", where it does not answer; correct `advertise`",
+                               "ADDRESS");
+            continue;
         }
         const bool may_lead = keys.may_lead(member.key);
         if (reached) answering.push_back({member.name, may_lead, answers[i]});
@@ -142,7 +154,8 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
     }
     const Json authority = at(failover, "authority");
     const bool votes = flag(authority, "votes");
-    Json chosen = choose_way(answering, missing, votes, votes && flag(authority, "would_elect"));
+    Json chosen =
+        choose_way(answering, missing, votes, votes && flag(authority, "would_elect"), move);
     // A primary that does not listen cannot be asked.
     if (chosen.is_object() && self.said.role == "replica" && !self.said.votes && missing.empty()) {
         chosen["why"] = "the primary is not heard; start it, or if it is lost";

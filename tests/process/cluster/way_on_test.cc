@@ -323,6 +323,23 @@ TEST_CASE_FIXTURE(Voters, "way on: a restored voter and a lagging one leave a ru
     CHECK(b.ask("SELECT count(*) FROM t WHERE x = 'confirmed'") == "1");
 }
 
+TEST_CASE_FIXTURE(Trio, "way on: the founder has advertised an address that nobody reaches") {
+    a.daemon.kill();
+    for (TrioNode* node : {&b, &c}) {  // else one of them would be elected
+        node->daemon.stop();
+        write_text(Layout(node->db).settings(), "nofailover = true\n");
+        node->start(dir);
+    }
+    write_text(Layout(a.db).settings(),
+               "failover = \"automatic\"\nadvertise = \"" + a.endpoint + "-wrong\"\n");
+    a.start(dir);
+    std::string move = advice(*this, a.db, "members move");
+    move.replace(move.find("ADDRESS"), std::string::npos, a.endpoint);
+    for (const TrioNode* node : {&a, &b, &c})
+        must(std::string(move).replace(move.find(a.db), a.db.size(), node->db));
+    CHECK(eventually([&] { return json("status a.db")["failover"]["gate"] == "open"; }));
+}
+
 TEST_CASE_FIXTURE(Voters, "way on: a former primary without its list is no living primary") {
     for (Voter* node : {&a, &b, &c}) node->daemon.kill();
     std::filesystem::remove(Layout(a.db).members());
