@@ -32,9 +32,8 @@ Result<ShipLock> ShipLock::take(const std::string& path) {
                          ") serves this database already; stop it first, or let it work"};
     }
     close_in_forked_child(lock.file_.fd());
-    lock.pid_ = static_cast<uint32_t>(::getpid());
     TANIST_TRY(lock.file_.truncate(0));
-    TANIST_TRY(lock.file_.write_at(0, view_of(std::to_string(lock.pid_) + "\n")));
+    TANIST_TRY(lock.file_.write_at(0, view_of(std::to_string(::getpid()) + "\n")));
     return lock;
 }
 

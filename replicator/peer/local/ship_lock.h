@@ -5,7 +5,6 @@
 // pid, for display.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -23,7 +22,6 @@ class ShipLock {
     ShipLock& operator=(ShipLock&&) noexcept = default;
     ~ShipLock() { release(); }
     void release();
-    uint32_t pid() const { return pid_; }
     // False: the lock's directory was moved, replaced or deleted. The files at the path now do not
     // belong to this process.
     bool is_in_place() const;
@@ -32,7 +30,6 @@ class ShipLock {
 
   private:
     File file_;
-    uint32_t pid_ = 0;
 };
 
 // The right to wait for ship.lock. If several engines start while another one dies or drains, only
