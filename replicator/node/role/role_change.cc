@@ -88,8 +88,7 @@ Status RoleChange::open_gate(std::optional<WriteHold> hold) {
 
 Result<bool> RoleChange::is_untouched(WriteHold& hold) const {
     if (!role_.was_cut_short()) return false;
-    auto writable = TANIST_TRY(hold.is_writable());
-    return !writable;
+    return hold.is_marked();
 }
 
 // -- fence

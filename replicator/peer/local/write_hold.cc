@@ -12,6 +12,13 @@ namespace {
 constexpr Nanos kRetryFirst = 100us;
 constexpr Nanos kRetryEvery = 1ms;
 
+Result<bool> has_mark(SqliteHandle& handle) {
+    PageReader reader = TANIST_TRY(PageReader::open(handle));
+    Bytes image(reader.page_bytes());
+    TANIST_TRY(reader.read_as_stored(1, image));
+    return is_replica_page_1(image);
+}
+
 }  // namespace
 
 Result<WriteHold> WriteHold::take(const SqliteApi& api, const std::string& db, Nanos patience) {
@@ -56,12 +63,7 @@ Result<bool> WriteHold::set_writable(bool writable) {
     return true;
 }
 
-Result<bool> WriteHold::is_writable() {
-    PageReader reader = TANIST_TRY(PageReader::open(*slots_));
-    Bytes image(reader.page_bytes());
-    TANIST_TRY(reader.read_as_stored(1, image));
-    return !is_replica_page_1(image);
-}
+Result<bool> WriteHold::is_marked() { return has_mark(*slots_); }
 
 Result<uint32_t> WriteHold::visible_change() {
     auto header = TANIST_TRY(slots_->header());
@@ -87,10 +89,7 @@ Status mark_read_only(const SqliteApi& api, const std::string& db, Nanos patienc
 
 Result<bool> is_marked_read_only(const SqliteApi& api, const std::string& db) {
     auto handle = TANIST_TRY(SqliteHandle::open(api, db, {}));
-    PageReader reader = TANIST_TRY(PageReader::open(*handle));
-    Bytes image(reader.page_bytes());
-    TANIST_TRY(reader.read_as_stored(1, image));
-    return is_replica_page_1(image);
+    return has_mark(*handle);
 }
 
 Result<bool> unmark_read_only(const SqliteApi& api, const std::string& db, Nanos patience) {

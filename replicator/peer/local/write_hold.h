@@ -24,8 +24,8 @@ class WriteHold {
     ~WriteHold();
     // The change is durable on return. False: the first page is encrypted and unchanged.
     Result<bool> set_writable(bool writable);
-    // False: the file is marked read-only, so stock processes cannot have written to it.
-    Result<bool> is_writable();
+    // True: the file is marked read-only, so stock processes cannot have written to it.
+    Result<bool> is_marked();
     // Returns SQLite's change counter, which is constant while the lock is held.
     Result<uint32_t> visible_change();
     // Syncs the WAL and the database file.
