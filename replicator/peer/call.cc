@@ -3,16 +3,14 @@
 namespace tanist {
 
 Result<Call> Call::open(const std::string& endpoint, const Identity* self, const NodeKey& key) {
-    auto link = TANIST_TRY(Link::create());
-    const std::optional<CurveKey> server = curve_key_of(key);
-    if (self && !server) return invalid(endpoint + ": that is no public key");
-    if (self) TANIST_TRY(link->secure(self->curve(), {}));
-    const auto to =
-        TANIST_TRY(self ? link->connect_secured(endpoint, *server) : link->connect(endpoint));
     Call call;
     call.endpoint_ = endpoint;
-    call.link_ = std::move(link);
-    call.to_ = to;
+    call.link_ = TANIST_TRY(Link::create());
+    Link& link = *call.link_;
+    const std::optional<CurveKey> server = curve_key_of(key);
+    if (self && !server) return invalid(endpoint + ": that is no public key");
+    if (self) TANIST_TRY(link.secure(self->curve(), {}));
+    call.to_ = TANIST_TRY(self ? link.connect_secured(endpoint, *server) : link.connect(endpoint));
     return call;
 }
 

@@ -5,13 +5,12 @@
 namespace tanist {
 
 Result<LogOptions> log_options(const Layout& layout, const Settings& settings) {
-    auto cipher = TANIST_TRY(log_cipher(layout, settings));
     LogOptions options;
     options.recent_bytes = 8u << 20;
     options.deltas = true;
     options.segment_bytes = settings.log_segment_bytes;
     options.bytes_max = settings.log_bytes_max;
-    options.cipher = std::move(cipher);
+    options.cipher = TANIST_TRY(log_cipher(layout, settings));
     options.seal = settings.encrypt_at_rest;
     return options;
 }

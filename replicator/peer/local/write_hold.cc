@@ -23,10 +23,8 @@ Result<bool> has_mark(SqliteHandle& handle) {
 
 Result<WriteHold> WriteHold::take(const SqliteApi& api, const std::string& db, Nanos patience) {
     WriteHold hold;
-    for (auto* handle : {&hold.slots_, &hold.sql_}) {
-        auto opened = TANIST_TRY(SqliteHandle::open(api, db, {}));
-        *handle = std::move(opened);
-    }
+    hold.slots_ = TANIST_TRY(SqliteHandle::open(api, db, {}));
+    hold.sql_ = TANIST_TRY(SqliteHandle::open(api, db, {}));
     const Instant deadline = boot_now() + patience;
     for (Nanos pause = kRetryFirst;; pause = std::min(2 * pause, kRetryEvery)) {
         Status locked = hold.slots_->lock(kLockWrite, 1, true);
