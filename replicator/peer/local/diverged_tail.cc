@@ -37,9 +37,7 @@ Result<std::unordered_set<uint32_t>> pages_in(Log& log) {
          lsn = lsn.next()) {
         auto record = TANIST_TRY(reader->header_of(lsn));
         if (record.kind == RecordKind::gap) found.clear();
-        if (record.kind != RecordKind::commit) continue;
-        auto aborted = TANIST_TRY(reader->is_aborted(record));
-        if (aborted) continue;
+        if (!TANIST_TRY(reader->takes_effect(record))) continue;
         auto pages = TANIST_TRY(reader->page_list(record));
         for (const Pgno pgno : pages) found.insert(pgno.value);
     }
