@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "replicator/log/log.h"
 #include "replicator/peer/epoch_guard.h"
 #include "replicator/peer/join_handler.h"
+#include "replicator/peer/local/diverged_tail.h"
 #include "replicator/wire/link.h"
 #include "replicator/wire/message.h"
 
@@ -22,15 +22,6 @@ struct Superseded {
 };
 constexpr const char* kPrimaryIsBehind =
     "fenced: a replica has commits that this primary lacks; see `tanist status`";
-
-// The new primary lacks the records after `common` that this node's log has.
-struct Divergence {
-    LogPoint common;
-    // False: the two logs have no record in common. The whole database then counts as diverged.
-    bool proved = false;
-    Epoch primary_epoch;
-    std::string primary;
-};
 
 // A member's answer about itself.
 struct MemberSaid {

@@ -417,19 +417,14 @@ Result<std::unique_ptr<Log>> RoleChange::open_log() const {
 Status RoleChange::save_tail(const Divergence& found) {
     role_.stop(Nanos(0));
     auto log = TANIST_TRY(open_log());
-    DivergedTail tail;
-    tail.common = found.common;
-    tail.proved = found.proved;
-    tail.primary_epoch = found.primary_epoch;
-    tail.primary = found.primary;
     // All logs share the point before the first record, so that point says nothing about later
     // ones.
     const bool cuts = found.proved && found.common != LogPoint{};
     const bool has_files = site_.layout.is_group() && check_pack(site_.api, site_.layout.db);
     // Without a cut, the saved tail alone marks the end of this work. So the files come first.
     if (has_files && !cuts) TANIST_TRY(save_changed_files(site_.api, site_.layout, INT64_MAX));
-    auto saved = TANIST_TRY(
-        save_diverged_tail(site_.api, site_.layout, site_.settings, *log, std::move(tail)));
+    auto saved =
+        TANIST_TRY(save_diverged_tail(site_.api, site_.layout, site_.settings, *log, found));
     if (has_files && cuts) {
         TANIST_TRY(save_changed_files(site_.api, site_.layout,
                                       saved.has_all_commits ? saved.commits : INT64_MAX));

@@ -171,7 +171,9 @@ std::string facts_text(const DivergedTail& tail) {
 }
 
 Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layout,
-                                        const Settings& settings, Log& log, DivergedTail tail) {
+                                        const Settings& settings, Log& log,
+                                        const Divergence& found) {
+    DivergedTail tail(found);
     tail.end = log.end();
     tail.has_all_commits = tail.proved;
     tail.name = name_for(layout, tail);

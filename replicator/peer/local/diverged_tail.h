@@ -16,24 +16,30 @@
 
 namespace tanist {
 
-struct DivergedTail {
+// The new primary lacks the records after `common` that this node's log has.
+struct Divergence {
+    LogPoint common;
+    // False: the two logs have no record in common. The whole database then counts as diverged.
+    bool proved = false;
+    Epoch primary_epoch;
+    std::string primary;
+};
+
+struct DivergedTail : Divergence {
+    explicit DivergedTail(const Divergence& found) : Divergence(found) {}
     std::string name;  // of the directory
-    LogPoint common;   // the last record that the new primary also has
-    bool proved = true;
     LogPoint end;
     uint64_t commits = 0;
     bool has_all_commits = true;  // `common` is proved, and no GAP follows it
     uint64_t bytes = 0;
     int64_t saved_unix_ns = 0;
-    Epoch primary_epoch;
-    std::string primary;
 };
 
-// Copies the records of `log` after `tail.common`. Requires: nothing writes to the database. Fills
-// name, end, commits, bytes and time. Durable on return. A tail that was saved before is left
-// unchanged.
+// Copies the records of `log` after `found.common`. Requires: nothing writes to the database.
+// Durable on return. A tail that was saved before is left unchanged.
 Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layout,
-                                        const Settings& settings, Log& log, DivergedTail tail);
+                                        const Settings& settings, Log& log,
+                                        const Divergence& found);
 // Whether the whole database was saved when its log ended at `end`.
 bool is_database_saved(const Layout& layout, const LogPoint& end);
 // Whether `common` was proved to be a primary's last record of this log, and the rest was saved.

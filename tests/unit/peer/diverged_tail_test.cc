@@ -15,8 +15,9 @@ TEST_CASE_FIXTURE(LogFixture, "diverged tail: a second cut further back saves th
         points.push_back(log->end());
     }
     for (const size_t common : {8u, 5u}) {
-        DivergedTail tail;
-        tail.common = points[common - 1];
-        CHECK(save_diverged_tail(linked_sqlite(), layout, {}, *log, tail)->commits == 10 - common);
+        Divergence found;
+        found.common = points[common - 1];
+        found.proved = true;
+        CHECK(save_diverged_tail(linked_sqlite(), layout, {}, *log, found)->commits == 10 - common);
     }
 }
