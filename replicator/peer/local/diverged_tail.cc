@@ -155,8 +155,6 @@ std::string name_for(const Layout& layout, const DivergedTail& tail) {
     }
 }
 
-}  // namespace
-
 std::string facts_text(const DivergedTail& tail) {
     std::string text =
         "# Commits of this node that its cluster does not have. See `tanist diverged`.\n";
@@ -169,6 +167,8 @@ std::string facts_text(const DivergedTail& tail) {
     text += "primary = " + toml_quote(tail.primary) + "\n";
     return text;
 }
+
+}  // namespace
 
 Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layout,
                                         const Settings& settings, Log& log,

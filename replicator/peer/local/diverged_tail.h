@@ -44,6 +44,5 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
 bool is_database_saved(const Layout& layout, const LogPoint& end);
 // Whether `common` was proved to be a primary's last record of this log, and the rest was saved.
 bool is_saved_after(const Layout& layout, const LogPoint& common);
-std::string facts_text(const DivergedTail& tail);
 
 }  // namespace tanist
