@@ -9,9 +9,8 @@ constexpr Nanos kWitnessBeat = 1s;  // heartbeat interval
 
 }  // namespace
 
-Status Witness::start(ClusterId cluster) {
-    cluster_ = cluster;
-    control_ = TANIST_TRY(Control::open(layout_.control(), true, false));
+Witness::Witness(Control& control, RoleHost& host, ClusterId cluster)
+    : control_(control), host_(host), cluster_(cluster) {
     control_->engine_state.store(static_cast<uint32_t>(EngineState::running));
     control_->engine_pid.store(static_cast<uint32_t>(process_id()));
     control_->engine_beat_ns.store(boot_now().ns);
@@ -19,11 +18,9 @@ Status Witness::start(ClusterId cluster) {
     control_.set_problem("");
     control_.set_notice("");
     thread_ = std::thread([this] { run(); });
-    return ok_status();
 }
 
-void Witness::stop() {
-    if (!thread_.joinable()) return;
+Witness::~Witness() {
     stopping_.store(true);
     wake_.signal();
     thread_.join();

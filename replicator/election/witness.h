@@ -12,19 +12,17 @@ namespace tanist {
 
 class Witness {
   public:
-    Witness(Layout layout, RoleHost& host) : layout_(std::move(layout)), host_(host) {}
-    ~Witness() { stop(); }
-    Status start(ClusterId cluster);
-    void stop();
+    // Serves until it is destroyed. Both references must outlive this object.
+    Witness(Control& control, RoleHost& host, ClusterId cluster);
+    ~Witness();
 
   private:
     void run();
     void receive_all();
 
-    Layout layout_;
+    Control& control_;
     RoleHost& host_;
     ClusterId cluster_;
-    Control control_;
     Event wake_;
     std::atomic<bool> stopping_{false};
     std::thread thread_;

@@ -92,8 +92,7 @@ Status RunningRole::start_shipper() {
 }
 
 Status RunningRole::start_witness() {
-    auto started = std::make_unique<Witness>(site_.layout, site_.host);
-    TANIST_TRY(started->start(file_.cluster));
+    auto started = std::make_unique<Witness>(site_.control, site_.host, file_.cluster);
     std::lock_guard lock(mutex_);
     witness_ = std::move(started);
     role_.store(Role::witness);
