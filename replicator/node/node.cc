@@ -39,7 +39,7 @@ struct Node::Parts final : RoleHost {
     std::unique_ptr<Link> bound;
     std::vector<std::string> bound_endpoints;
     PeerAuth keys{layout, options.settings};
-    JoinHandler joins{keys, layout.db};
+    JoinHandler joins{keys};
     std::vector<std::string> invitations;
     EpochGuard votes;
     HookRunner hooks{options.settings.hooks};  // called by the node thread, or before it runs

@@ -67,7 +67,7 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
     if (!breach_.empty()) raise_alarm(peer_auth_.layout(), who, breach_);
     Status kept = audit(peer_auth_.layout(), {.who = who,
                                               .what = "join",
-                                              .target = name_,
+                                              .target = peer_auth_.layout().db,
                                               .result = joined ? "done" : joined.error().message,
                                               .by_peer = true});
     if (!kept) note(NoteLevel::warning, "the audit log cannot be written", {});

@@ -13,8 +13,7 @@ namespace tanist {
 
 class JoinHandler {
   public:
-    JoinHandler(PeerAuth& peer_auth, std::string name)
-        : peer_auth_(peer_auth), name_(std::move(name)) {}
+    explicit JoinHandler(PeerAuth& peer_auth) : peer_auth_(peer_auth) {}
 
     // Creates an invitation if an endpoint uses keys and this node has no member list. Returns the
     // addresses to print, one for each secured endpoint, or none without an invitation.
@@ -48,7 +47,6 @@ class JoinHandler {
     void announce(Link& link);
 
     PeerAuth& peer_auth_;
-    std::string name_;
     std::optional<Invitation> invitation_;
     InviteFailures guesses_;  // joins with a wrong secret or another error
     InviteFailures late_;     // joins with the right secret that were refused
