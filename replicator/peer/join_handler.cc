@@ -56,15 +56,21 @@ bool JoinHandler::takes(Link& link, const Incoming& incoming, const Envelope& en
 void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& envelope,
                        const Join& join, const Followed& followed) {
     const std::string who = "key " + to_string(join.node);
-    breach_.clear();
-    bool knows_secret = false;
-    Status joined = why_not_invited(incoming, join, knows_secret);
+    InviteAnswer answer = InviteAnswer::none;
+    Status joined = why_not_invited(incoming, join, answer);
     if (joined) joined = take_first_list(link, incoming, join, followed);
     // A flood of joins must cost neither disk nor answers. Wrong secrets have their own limit, so
     // that nodes with the right secret still get answers.
+    const bool knows_secret = answer != InviteAnswer::wrong_secret && answer != InviteAnswer::none;
     InviteFailures& failures = knows_secret ? late_ : guesses_;
     if (!joined && !failures.answer(unix_now_ns())) return;
-    if (!breach_.empty()) raise_alarm(peer_auth_.layout(), who, breach_);
+    const bool used = answer == InviteAnswer::used;
+    if (used) {
+        raise_alarm(peer_auth_.layout(), who,
+                    "the invitation of this node was presented a second time, by key " +
+                        to_string(join.node) + ", after key " + to_string(invitation_->used_by) +
+                        " had used it; one of the two was not meant to have it");
+    }
     Status kept = audit(peer_auth_.layout(), {.who = who,
                                               .what = "join",
                                               .target = peer_auth_.layout().db,
@@ -72,10 +78,9 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
                                               .by_peer = true});
     if (!kept) note(NoteLevel::warning, "the audit log cannot be written", {});
     if (!joined) {
-        return peer_auth_.refuse(
-            link, incoming.from, envelope,
-            breach_.empty() ? RefuseCode::invitation : RefuseCode::invitation_used,
-            joined.error().message);
+        return peer_auth_.refuse(link, incoming.from, envelope,
+                                 used ? RefuseCode::invitation_used : RefuseCode::invitation,
+                                 joined.error().message);
     }
     note(NoteLevel::info, "joined a cluster", {{"by", who}});
     send_message(link, incoming.from, envelope.session, Epoch{},
@@ -84,20 +89,14 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
 
 // A member that may admit needs no invitation. It repeats a join whose answer may have been lost.
 Status JoinHandler::why_not_invited(const Incoming& incoming, const Join& join,
-                                    bool& knows_secret) {
+                                    InviteAnswer& answer) {
     if (curve_key_of(join.node) != std::optional<CurveKey>(incoming.caller.curve)) {
         return refused("the message names another node as its sender");
     }
     if (incoming.caller.kind == Caller::Kind::member) return ok_status();
     const Invitation* invitation = invitation_ ? &*invitation_ : nullptr;
-    const InviteAnswer answer = present(invitation, join.secret, unix_now_ns());
-    knows_secret = answer != InviteAnswer::wrong_secret && answer != InviteAnswer::none;
+    answer = present(invitation, join.secret, unix_now_ns());
     if (answer == InviteAnswer::taken) return ok_status();
-    if (answer == InviteAnswer::used) {
-        breach_ = "the invitation of this node was presented a second time, by key " +
-                  to_string(join.node) + ", after key " + to_string(invitation->used_by) +
-                  " had used it; one of the two was not meant to have it";
-    }
     return refused(say(answer, invitation));
 }
 

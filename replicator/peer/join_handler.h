@@ -35,7 +35,7 @@ class JoinHandler {
   private:
     void join(Link& link, const Incoming& incoming, const Envelope& envelope, const Join& join,
               const Followed& followed);
-    Status why_not_invited(const Incoming& incoming, const Join& join, bool& knows_secret);
+    Status why_not_invited(const Incoming& incoming, const Join& join, InviteAnswer& answer);
     Status take_first_list(Link& link, const Incoming& incoming, const Join& join,
                            const Followed& followed);
     void take_list(Link& link, const Incoming& incoming, const Envelope& envelope,
@@ -54,7 +54,6 @@ class JoinHandler {
     uint64_t session_ = 0;
     NodeKey announced_;
     Instant polled_{0};
-    std::string breach_;  // alarm that the current join causes; "": none
 };
 
 }  // namespace tanist
