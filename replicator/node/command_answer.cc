@@ -4,8 +4,6 @@ namespace tanist {
 
 Json success() { return {{"done", true}}; }
 
-Json success(bool already) { return {{"done", true}, {"already", already}}; }
-
 Json failure(const Error& error) {
     return {{"done", false},
             {"error", error.message},

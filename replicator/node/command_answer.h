@@ -9,7 +9,6 @@
 namespace tanist {
 
 Json success();
-Json success(bool already);  // true: nothing was to be done
 // {"done": false, "error": ..., "code": ...}; "refused" becomes exit code 3 of the command line.
 Json failure(const Error& error);
 

@@ -34,7 +34,8 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
     const bool already = is_held(site.layout) == held;
     const Result<Lsn> at = role.replica()->hold(held);
     if (!at) return failure(at.error());
-    Json json = success(already);
+    Json json = success();
+    json["already"] = already;
     json["applied"] = at->value;
     return json;
 }
