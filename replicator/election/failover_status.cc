@@ -216,8 +216,4 @@ std::string failover_status(const FailoverFacts& facts) {
     return json_line(json);
 }
 
-std::string founding_status(const std::string& problem) {
-    return json_line(Json{{"problem", problem}});
-}
-
 }  // namespace tanist

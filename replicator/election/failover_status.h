@@ -27,7 +27,4 @@ struct FailoverFacts {
 
 std::string failover_status(const FailoverFacts& facts);
 
-// The status of a primary that cannot create the list of voters.
-std::string founding_status(const std::string& problem);
-
 }  // namespace tanist

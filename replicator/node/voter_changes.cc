@@ -4,7 +4,6 @@
 // remaining data members hold the whole log. So no commit depends on the removed voter, or on too
 // few copies.
 #include "replicator/config/host_name.h"
-#include "replicator/election/failover_status.h"
 #include "replicator/node/elections.h"
 #include "replicator/node/role/own_voters.h"
 #include "replicator/os/event.h"
@@ -27,7 +26,8 @@ void Elections::publish_outcome(const std::string& problem, const Status& done) 
     if (!manual()) {
         site_.control.set_notice(why);
     } else {
-        site_.control.set_failover(founding_status(why));
+        // Without voters no host runs, so this is the whole status of the elections.
+        site_.control.set_failover(json_line(Json{{"problem", why}}));
     }
     if (!why.empty()) note(NoteLevel::warning, why);
 }
