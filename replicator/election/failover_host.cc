@@ -302,10 +302,8 @@ void FailoverHost::publish(Instant now) {
     published_ = now;
     if (gate_.state != failover::GateState::open) show_gate(now);
     std::vector<NodeKey> held;
-    for (const failover::Member& voter : start_.list.config.members) {
-        const Member* address = start_.list.find(voter.node);
-        if (address != nullptr && control_.peer_at(address->endpoint).value_or(PeerReport{}).held)
-            held.push_back(voter.node);
+    for (const Member& voter : start_.list.addresses) {
+        if (control_.peer_at(voter.endpoint).value_or(PeerReport{}).held) held.push_back(voter.key);
     }
     control_.set_failover(failover_status(
         {start_.list, link_, seen, self(), gate_, log_.value_or(failover::LogState{}),
