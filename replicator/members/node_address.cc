@@ -9,7 +9,6 @@ namespace {
 constexpr std::string_view kScheme = "tanist://";
 constexpr std::string_view kInvite = "invite=";
 constexpr size_t kKeyDigits = 2 * sizeof(NodeKey::bytes);
-constexpr size_t kSecretDigits = 2 * sizeof(InviteSecret);
 constexpr size_t kAddressBytesMax = 512;
 
 Error invalid_address(const std::string& why) {
@@ -37,7 +36,7 @@ Result<NodeAddress> parse_node_address(const std::string& text) {
         std::string_view invite = rest.substr(query + 1);
         rest = rest.substr(0, query);
         InviteSecret secret{};
-        if (!invite.starts_with(kInvite) || invite.size() != kInvite.size() + kSecretDigits ||
+        if (!invite.starts_with(kInvite) ||
             !parse_hex(invite.substr(kInvite.size()), secret.data(), secret.size())) {
             return invalid_address("after ? there is no invite= with 32 hex digits");
         }
