@@ -195,10 +195,10 @@ PromotionPlan Handover::plan_promotion() {
     if (elections_.list().binds(elections_.self()) &&
         !elections_.list().may_lead(elections_.self()))
         plan.impossible = kMayNotLead;
-    // The nonce includes this node's index in the list, so two concurrent forced promotions get
-    // different epochs.
-    const std::vector<Member>& nodes = elections_.list().nodes;
-    const auto place = std::ranges::find(nodes, elections_.self(), &Member::key) - nodes.begin();
+    // The nonce includes the rank of this node's key, so two concurrent forced promotions get
+    // different epochs. The order of the list may differ between nodes after `members move`.
+    const auto place = std::ranges::count_if(
+        elections_.list().nodes, [&](const Member& node) { return node.key < elections_.self(); });
     const auto next =
         failover::forced_epoch(highest, static_cast<uint16_t>(random_u64() << 7 | place));
     if (!next) plan.impossible = "there is no higher epoch left";
