@@ -191,11 +191,14 @@ void Handover::maintain() {
     if (elections_.manual()) {
         const failover::event::Greeted greeted = site_.host.epoch_guard().greeted();
         elected(greeted.epoch, greeted.leader);
-        if (!elections_.host())
-            finish(Error{Errc::unknown_outcome,
-                         "the election has ended on this node; see: tanist status"});
     }
-    if (!pending_ || !elections_.host()) return;
+    if (!pending_) return;
+    if (!elections_.host()) {
+        // With automatic failover the host starts again, unless its files keep it from that.
+        if (!elections_.manual() && boot_now() < pending_->give_up) return;
+        return finish(Error{Errc::unknown_outcome,
+                            "the election has ended on this node; see: tanist status"});
+    }
     if (is_done()) return finish(ok_status());
     if (boot_now() >= pending_->give_up) give_up();
 }
