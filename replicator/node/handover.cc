@@ -91,7 +91,7 @@ Status Handover::execute(PendingCommand& begun) {
             return ok_status();
         }
         case Kind::unfence:
-            begun.result["already"] = role_.file().role == Role::primary;
+            begun.result["already"] = !change_.is_fenced();
             return change_.unfence(command.who);
         case Kind::pause:
         case Kind::resume:

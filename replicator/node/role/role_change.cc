@@ -117,7 +117,9 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     role_.show(Role::fenced);
     NodeFile next = role_.file();
     next.role = Role::fenced;
+    unwritten_fence_ = next.epoch;
     TANIST_TRY(role_.write(next));
+    unwritten_fence_.reset();
     if (auto marked = mark_fenced(kRoleChangePatience); !marked) {
         mark_pending_ = true;
         done.still_write = "not fenced yet: " + marked.error().message;
@@ -128,9 +130,13 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     return done;
 }
 
+bool RoleChange::is_fenced() const {
+    return role_.file().role != Role::primary || unwritten_fence_ == role_.file().epoch;
+}
+
 Status RoleChange::unfence(const std::string& who) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
-    if (role_.file().role == Role::primary) return ok_status();
+    if (!is_fenced()) return ok_status();
     auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file()));
     if (news) {
         site_.host.superseded(*news);
@@ -151,6 +157,7 @@ Status RoleChange::unfence(const std::string& who) {
     // The status reports a file that keeps its mark.
     if (role_.engine()) static_cast<void>(role_.engine()->set_files_writable(true));
     mark_pending_ = false;
+    unwritten_fence_.reset();
     role_.show(Role::primary);
     note(NoteLevel::info, "unfenced", {{"database", site_.layout.db}, {"by", who}});
     return ok_status();

@@ -29,6 +29,7 @@ class RoleChange {
     // `who`: the operator who orders it, for the audit log.
     Result<Fenced> fence(const std::string& who);
     Status unfence(const std::string& who);
+    bool is_fenced() const;  // false: unfence() has nothing to do
 
     // A node of this cluster has a higher epoch. Becomes a replica.
     void supersede(const Superseded& news);
@@ -74,7 +75,9 @@ class RoleChange {
 
     const Site& site_;
     RunningRole& role_;
-    bool mark_pending_ = false;         // fenced, but stock processes are not blocked yet
+    bool mark_pending_ = false;  // fenced, but stock processes are not blocked yet
+    // The epoch in which fence() closed the gate, and then could not write the node file.
+    std::optional<Epoch> unwritten_fence_;
     std::optional<WriteHold> drained_;  // blocks writers while the elections hand the epoch over
     bool demotion_due_ = false;
     std::string demotion_logged_;  // why the demotion is still due

@@ -291,6 +291,16 @@ TEST_CASE_FIXTURE(Trio, "claim: a manual promotion leaves a token with the votes
     CHECK(run("token verify b.db").code == 0);
 }
 
+TEST_CASE_FIXTURE(Trio, "claim: unfence opens the gate that a failed fence has closed") {
+    if (shell(dir, "chattr +i a.db-tanist/node").code != 0) return;  // needs root
+    const Outcome fenced = run("fence a.db");
+    const auto gate = Control::open(Layout(a.db).control(), false, false);
+    shell(dir, "chattr -i a.db-tanist/node");
+    REQUIRE((fenced.code != 0 && static_cast<Role>((*gate)->role.load()) == Role::fenced));
+    CHECK(run("unfence a.db").says("takes writes again"));
+    CHECK(static_cast<Role>((*gate)->role.load()) == Role::primary);
+}
+
 TEST_CASE_FIXTURE(Trio, "claim: a fenced primary votes, and its vote ends its role") {
     c.daemon.kill();
     must("fence a.db");
