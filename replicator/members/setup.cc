@@ -133,7 +133,8 @@ Result<File> lock_directory(const std::string& directory) {
         if (!file) return file;
         const bool locked = TANIST_TRY(file->try_lock(true));
         const Result<FileStat> here = stat_path(directory);
-        if (locked && here && here->inode == file->stat()->inode) return file;
+        const FileStat opened = TANIST_TRY(file->stat());
+        if (locked && here && here->inode == opened.inode) return file;
         std::this_thread::sleep_for(kSetUpRetry);
     }
     return Error{Errc::busy, directory + " is being set up by another process"};
@@ -183,6 +184,8 @@ Result<NodeFile> set_up_primary(const Layout& layout) {
 Result<NodeFile> set_up_replica(const Layout& layout, bool replace) {
     const NodeFile node = TANIST_TRY(find_node(layout));
     if (node.role == Role::replica) return settle(layout, node);
+    if (node.role == Role::witness)
+        return refused(layout.db + " is a witness; choose another path");
     if (node.role != Role::unknown) {
         return refused(layout.db +
                        " is the primary of its cluster and is never "

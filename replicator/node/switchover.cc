@@ -38,13 +38,13 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     const OperatorCommand& asked = begun.asked;
     // The target must apply the last commit before it leads, so it must not gather commits now.
     site_.control->applied_wanted_ns.store(boot_now().ns);
-    auto target = TANIST_TRY(elections_.successor(asked.to));
-    const Member* voter = elections_.host()->list().at(target.endpoint);
     if (!role_.engine() || elections_.host()->view().leader != failover::LeaderPhase::open) {
         return refused(site_.layout.db +
                        " is no primary that takes writes; run this on "
                        "the primary");
     }
+    auto target = TANIST_TRY(elections_.successor(asked.to));
+    const Member* voter = elections_.host()->list().at(target.endpoint);
     if (site_.host.endpoints().empty()) {
         return refused("this primary listens nowhere, so it could not follow " + target.name +
                        "; start its tanistd with --listen");

@@ -110,8 +110,9 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
 Status change_as_primary(const Layout& layout, const OperatorCommand& command) {
     const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     if (node.role != Role::primary) {
-        return refused(layout.db +
-                       " is a replica; its members are kept by the primary, run it there");
+        return refused(layout.db + " is " + (node.role == Role::fenced ? "" : "a ") +
+                       to_string(node.role) +
+                       "; its members are kept by the primary, run it there");
     }
     if (command.kind == OperatorCommand::Kind::members_add && is_node_address(command.node))
         return add_by_address(layout, command);
