@@ -136,8 +136,7 @@ std::optional<GroupFile> find_group(const Layout& file) {
         const std::string pack = path.substr(0, end) + Layout::kPack;
         if (!path_exists(pack + "-tanist")) continue;
         GroupFile found{Layout(path.substr(0, end)), path.substr(end + 1)};
-        // No group is set up in a shared directory, and a planted one must not stop every file in
-        // it.
+        // No group is set up in a shared directory. A planted one must not stop all its files.
         if (!found.group.is_group() ||
             judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign)
             continue;
