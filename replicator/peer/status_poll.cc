@@ -124,6 +124,8 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     // An earlier version reports no "data". It has "sync" while it copies pages.
     into.whole = into.role != "witness" &&
                  (json.contains("data") ? text(json, "data") == "whole" : !json.contains("sync"));
+    // With manual failover nothing else shows that its log has lost records.
+    if (!into.whole && into.applied > into.log_end.lsn) into.suspect = true;
     into.open = into.role == "primary" && at(json, "lease") != 0;
     into.primary_end = Lsn(number(json, "primary_end"));
     if (const auto at = parse_position(text(json, "primary_synced"))) into.primary_synced = *at;

@@ -291,6 +291,18 @@ TEST_CASE_FIXTURE(Trio, "claim: a manual promotion leaves a token with the votes
     CHECK(run("token verify b.db").code == 0);
 }
 
+TEST_CASE_FIXTURE(Trio, "claim: a replica that has lost its log makes no promotion safe") {
+    REQUIRE(a.writes());
+    REQUIRE(equal_soon(a, {&b, &c}));
+    a.daemon.kill();
+    REQUIRE(run("promote c.db --dry-run").code == 0);
+    REQUIRE(b.daemon.stop() == 0);
+    std::filesystem::remove_all(Layout(b.db).log());
+    b.start(dir);
+    const Outcome refused = run("promote c.db --yes");
+    CHECK_MESSAGE((refused.code == 3 && refused.says("too few")), refused.text);
+}
+
 TEST_CASE_FIXTURE(Trio, "claim: unfence opens the gate that a failed fence has closed") {
     if (shell(dir, "chattr +i a.db-tanist/node").code != 0) return;  // needs root
     const Outcome fenced = run("fence a.db");
