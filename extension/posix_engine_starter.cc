@@ -100,11 +100,12 @@ class SpawnPlan {
 
 // The daemon's environment lacks LD_PRELOAD, which would put the VFS into the engine. It also lacks
 // this application's settings for commits, because the engine serves all applications. The
-// archive's settings come from a file, in which the URI has overridden the environment.
+// archive's settings come from a file, in which the URI has overridden the environment. The
+// replicas come from the member list, because TANIST_REPLICAS may mean another database.
 std::vector<char*> daemon_environment() {
     static char path[] = "PATH=/usr/local/bin:/usr/bin:/bin";
     if (exceeds_caller()) return {path, nullptr};
-    std::vector<std::string> without = {"LD_PRELOAD="};
+    std::vector<std::string> without = {"LD_PRELOAD=", "TANIST_REPLICAS="};
     for (const char* name : kCommitSettings) without.push_back(environment_name(name) + "=");
     for (const char* name : kArchiveSettings) without.push_back(environment_name(name) + "=");
     std::vector<char*> out;
