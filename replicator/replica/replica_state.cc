@@ -1,7 +1,6 @@
 #include "replicator/replica/replica_state.h"
 
 #include <algorithm>
-#include <filesystem>
 
 #include "replicator/os/notes.h"
 #include "replicator/replica/replica_archive.h"
@@ -13,9 +12,9 @@ namespace {
 // then counts as lost, and the primary's log replaces it. The files may still have the only copy of
 // a confirmed commit, so they are kept.
 Status set_log_aside(const Layout& layout) {
-    const std::string aside = layout.damaged_log();
-    std::error_code ignored;  // the rename reports what is in the way
-    std::filesystem::remove_all(aside, ignored);
+    std::string aside = layout.damaged_log();
+    for (int more = 2; path_exists(aside); ++more)
+        aside = layout.damaged_log() + "-" + std::to_string(more);
     TANIST_TRY(rename_path(layout.log(), aside));
     note(NoteLevel::error, "the log is damaged and was set aside; the replica syncs",
          {{"see", "tanist log verify " + aside}});
@@ -27,7 +26,8 @@ Status set_log_aside(const Layout& layout) {
 Status ReplicaShared::open_log(GroupId group) {
     const LogOptions options = TANIST_TRY(log_options(layout, settings));
     Result<std::unique_ptr<Log>> opened = Log::open(layout.log(), group, options);
-    if (!opened && opened.error().code == Errc::corrupt) {
+    // A sync would end the lag that an operator has asked for, so that operator decides.
+    if (!opened && opened.error().code == Errc::corrupt && !applies_late()) {
         TANIST_TRY(set_log_aside(layout));
         opened = Log::open(layout.log(), group, options);
     }

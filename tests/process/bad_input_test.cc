@@ -205,8 +205,8 @@ struct StoppedPair : Pair {
         REQUIRE(!names.empty());
         return *std::min_element(names.begin(), names.end());
     }
-    Outcome start(const std::string& db) {
-        return shell(dir, kTanistd + " --db " + db + (db == replica ? kListen : ""));
+    Outcome start(const std::string& db, const std::string& of_replica = "") {
+        return shell(dir, kTanistd + " --db " + db + (db == replica ? kListen + of_replica : ""));
     }
 };
 
@@ -226,7 +226,8 @@ TEST_CASE("bad input: a damaged log is described to the byte and never cut") {
         write_text(segment, damaged);
         const Outcome verify = shell(pair.dir, kTanist + " log verify " + db);
         check(verify, 1, {segment, "LSN ", " at byte ", " bytes are "});
-        check(pair.start(db), 1, {segment, " at byte ", "tanist log verify", "move"});
+        check(pair.start(db, " --apply-delay 1h"), 1,
+              {segment, " at byte ", "tanist log verify", "move"});
         CHECK(file_text(segment) == damaged);
         // The remedy of the message.
         fs::rename(pair.log_of(db), pair.dir.path("aside-" + fs::path(db).filename().string()));
@@ -235,6 +236,20 @@ TEST_CASE("bad input: a damaged log is described to the byte and never cut") {
     pair.start_engine();
     Application(pair.primary).run("INSERT INTO t VALUES('after')");
     CHECK(pair.equal_soon());
+}
+
+TEST_CASE("bad input: a replica that does not lag on purpose keeps its damaged log, and syncs") {
+    StoppedPair pair;
+    const fs::path segment = pair.segment_of(pair.replica);
+    const std::string damaged = flip(file_text(segment), 20000, 100);
+    write_text(segment, damaged);
+    pair.start_replica();
+    pair.start_engine();
+    Application(pair.primary).run("INSERT INTO t VALUES('after')");
+    CHECK(pair.equal_soon());
+    const fs::path aside = Layout(pair.replica).damaged_log();
+    CHECK(file_text(aside / segment.filename()) == damaged);
+    check(shell(pair.dir, kTanist + " log verify " + aside.string()), 1, {" at byte "});
 }
 
 TEST_CASE("bad input: a log of a newer version is left alone") {
