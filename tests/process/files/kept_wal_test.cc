@@ -20,6 +20,8 @@ void back_up_and_go_on(Cluster& cluster) {
     REQUIRE(is_one_file(cluster.primary()));
     std::filesystem::copy_file(cluster.primary(), cluster.path("backup.db"));
     cluster.shell("UPDATE t SET x = 'replaced'");
+    // An engine that opens the file for the first sync seems to be at rest, and must not be frozen.
+    REQUIRE(cluster.replica_answers("SELECT x FROM t", "replaced"));
     REQUIRE(is_one_file(cluster.primary()));
 }
 
