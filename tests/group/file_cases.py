@@ -388,12 +388,15 @@ def a_packer_that_hangs_is_reported_and_counts_for_max_lag(lab):
                      for path in glob.glob(f'/proc/{lab.nodes["a"].pid}/task/*/io')}
     create('a/y.db', page=512, megabytes=20)  # the thread that reads this page by page is the packer
     shows('b/y.db')
+    lab.streams('a')
     packer = int(max(calls(), key=calls().get).split('/')[4])
     ptrace = lambda request: ctypes.CDLL(None).ptrace(request, packer, None, None)
     assert ptrace(PTRACE_ATTACH) == 0
     try:
-        eventually(lambda: 'packed nothing' in lab.must('status', 'a')['problem'])
-        assert 'packed nothing' in str(lab.tanist('doctor', 'a'))
+        # A packer that is stopped while it captures stops the whole engine.
+        tells = lambda said: 'has packed nothing' in said or 'has done nothing' in said
+        eventually(lambda: tells(lab.must('status', 'a')['problem']))
+        assert tells(str(lab.tanist('doctor', 'a')))
         assert failure(lab.connect('a/x.db').execute('PRAGMA busy_timeout=0'), 'DELETE FROM t')
     finally:
         ptrace(PTRACE_DETACH)
