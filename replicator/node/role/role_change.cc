@@ -16,6 +16,10 @@
 namespace tanist {
 namespace {
 
+constexpr const char* kFenceIsUnwritten =
+    "a fence could not be written, and stops only writes through the extension; run `tanist fence` "
+    "again, or `tanist unfence`";
+
 constexpr Nanos kRoleChangePatience = 10s;
 constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;
@@ -117,9 +121,12 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     role_.show(Role::fenced);
     NodeFile next = role_.file();
     next.role = Role::fenced;
-    unwritten_fence_ = next.epoch;
-    TANIST_TRY(role_.write(next));
-    unwritten_fence_.reset();
+    if (Status written = role_.write(next); !written) {
+        unwritten_fence_ = next.epoch;
+        site_.control.set_problem(kFenceIsUnwritten);
+        return written.error();
+    }
+    forget_unwritten_fence();
     if (auto marked = mark_fenced(kRoleChangePatience); !marked) {
         mark_pending_ = true;
         done.still_write = "not fenced yet: " + marked.error().message;
@@ -128,6 +135,11 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
          {{"database", site_.layout.db}, {"by", who}});
     if (!done.already) role_.run_hook(HookEvent::fence, "", "operator", 0);
     return done;
+}
+
+void RoleChange::forget_unwritten_fence() {
+    unwritten_fence_.reset();
+    if (site_.control.problem() == kFenceIsUnwritten) site_.control.set_problem("");
 }
 
 bool RoleChange::is_fenced() const {
@@ -157,7 +169,7 @@ Status RoleChange::unfence(const std::string& who) {
     // The status reports a file that keeps its mark.
     if (role_.engine()) static_cast<void>(role_.engine()->set_files_writable(true));
     mark_pending_ = false;
-    unwritten_fence_.reset();
+    forget_unwritten_fence();
     role_.show(Role::primary);
     note(NoteLevel::info, "unfenced", {{"database", site_.layout.db}, {"by", who}});
     return ok_status();

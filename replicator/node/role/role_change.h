@@ -63,6 +63,7 @@ class RoleChange {
     void cannot_follow(const std::string& why, const Error& error);
     Status mark_fenced(Nanos patience);
     Status demote(const Superseded& news);
+    void forget_unwritten_fence();
     Status finish_opening();
     Status open_gate(std::optional<WriteHold> hold);
     Result<bool> is_untouched(WriteHold& hold) const;

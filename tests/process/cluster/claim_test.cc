@@ -304,12 +304,17 @@ TEST_CASE_FIXTURE(Trio, "claim: a replica that has lost its log makes no promoti
 }
 
 TEST_CASE_FIXTURE(Trio, "claim: unfence opens the gate that a failed fence has closed") {
-    if (shell(dir, "chattr +i a.db-tanist/node").code != 0) return;  // needs root
+    if (shell(dir, "chattr +i a.db-tanist/node").code != 0) {
+        MESSAGE("not tested: needs root and a file system with chattr");
+        return;
+    }
     const Outcome fenced = run("fence a.db");
     const auto gate = Control::open(Layout(a.db).control(), false, false);
     shell(dir, "chattr -i a.db-tanist/node");
     REQUIRE((fenced.code != 0 && static_cast<Role>((*gate)->role.load()) == Role::fenced));
+    CHECK(run("status a.db").says("a fence could not be written"));
     CHECK(run("unfence a.db").says("takes writes again"));
+    CHECK(json("status a.db")["problem"] == "");
     CHECK(static_cast<Role>((*gate)->role.load()) == Role::primary);
 }
 
