@@ -173,6 +173,7 @@ TEST_CASE_FIXTURE(Machine, "trust: a database that has changed its owner takes n
     }
     const Outcome refused = sql("home/app.db", "INSERT INTO t VALUES(1)");
     CHECK_MESSAGE((refused.code != 0 && refused.says("user 65534")), refused.text);
+    CHECK_MESSAGE((refused.says("chown") || refused.says("one owner")), refused.text);
 }
 
 TEST_CASE_FIXTURE(Machine, "trust: no link in a user's directory makes root write elsewhere") {
