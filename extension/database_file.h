@@ -142,7 +142,7 @@ using UriSource = std::function<std::optional<std::string>(const std::string& na
 // `name`: a file name that SQLite has made, or null. It must outlive the result.
 UriSource uri_of(const char* name);
 
-// Who asks for replicas or an archive, whether or not the database is set up.
+// The sources that ask for replicas or an archive, whether or not the database is set up.
 struct Asked {
     bool in_uri;
     bool in_environment;  // counts only for a main database

@@ -129,7 +129,7 @@ class Elections {
     std::mutex mutex_;  // guards the fields below; only the node thread changes the first two
     std::unique_ptr<FailoverHost> host_;
     failover::ConfigId list_id_;
-    Position log_checked_;       // what others remember up to here needs no comparison
+    Position log_checked_;       // a remembered position up to here needs no comparison
     Position seen_in_epoch_;     // the first end that was seen in the log's last epoch
     bool was_restored_ = false;  // and the hard state does not say so yet
 };
