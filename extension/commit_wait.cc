@@ -1,7 +1,6 @@
 #include "extension/commit_wait.h"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include "extension/database_file.h"
@@ -28,8 +27,20 @@ constexpr uint64_t kEarlySyncBytes = 256u << 10;
 
 constexpr std::array<uint8_t, kWalFrameHeaderBytes> kNoHeader{};
 
-int write_real(sqlite3_file* real, const void* data, size_t count, int64_t offset) {
-    return real->pMethods->xWrite(real, data, static_cast<int>(count), offset);
+int write_real(sqlite3_file* real, ByteView bytes, int64_t offset) {
+    return real->pMethods->xWrite(real, bytes.data(), static_cast<int>(bytes.size()), offset);
+}
+
+// A call costs more than a copy: one write for both makes a small commit a tenth faster.
+int write_frame(sqlite3_file* real, ByteView header, ByteView page, int64_t offset) {
+    constexpr size_t kJoinedPageBytesMax = 8192;  // on the application's stack
+    if (page.size() > kJoinedPageBytesMax) {
+        const int rc = write_real(real, header, offset);
+        return rc == SQLITE_OK ? write_real(real, page, offset + kWalFrameHeaderBytes) : rc;
+    }
+    uint8_t frame[kWalFrameHeaderBytes + kJoinedPageBytesMax];
+    uint8_t* end = std::ranges::copy(page, std::ranges::copy(header, frame).out).out;
+    return write_real(real, {frame, end}, offset);
 }
 
 // Zeros the header of the last frame that the slot describes.
@@ -37,7 +48,7 @@ bool take_header_back(DatabaseFile& file, const ControlPrepare& slot) {
     if (file.wal == nullptr) return false;
     const uint32_t frame = slot.last_frame.load(std::memory_order_relaxed);
     const uint32_t page_bytes = slot.page_bytes.load(std::memory_order_relaxed);
-    return write_real(file.wal, kNoHeader.data(), kNoHeader.size(),
+    return write_real(file.wal, kNoHeader,
                       static_cast<int64_t>(wal_frame_offset(frame, page_bytes))) == SQLITE_OK;
 }
 
@@ -201,7 +212,7 @@ void CommitWait::resolve_leftover(DatabaseFile& file) {
 }
 
 void CommitWait::ending(DatabaseFile& file, bool committed) {
-    withholds_ = false;
+    withholds_ = header_held_ = false;
     if (!std::exchange(writing_, false)) return;
     if (word_ != 0 && committed) {
         publish_commit(file.control->prepare, word_);
@@ -242,36 +253,42 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
 
 // -- from the -wal file
 
-int CommitWait::write(DatabaseFile& file, sqlite3_file* real, const void* data, int count,
-                      int64_t offset) {
+int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, int64_t offset) {
     synced_ = false;
-    const auto* bytes = static_cast<const uint8_t*>(data);
+    if (header_held_ && offset == header_at_ + int64_t{kWalFrameHeaderBytes}) {
+        header_held_ = false;
+        if (!ended_ || !withholds_) return write_frame(real, header_, bytes, header_at_);
+        const int rc = write_frame(real, kNoHeader, bytes, header_at_);
+        return rc == SQLITE_OK ? decide(file, real, static_cast<uint32_t>(bytes.size())) : rc;
+    }
+    if (const int rc = write_held_header(real); rc != SQLITE_OK) return rc;
+    if (bytes.size() == kWalHeaderBytes && offset == 0)
+        new_wal_ = WalMoment{.salt1 = load_be32(&bytes[16]), .salt2 = load_be32(&bytes[20])};
+    if (bytes.size() != kWalFrameHeaderBytes) return write_real(real, bytes, offset);
     // The size of the database after the transaction. Only a transaction's last frame has one.
-    const bool ends = count == static_cast<int>(kWalFrameHeaderBytes) && load_be32(bytes + 4) != 0;
-    ended_ = ended_ || ends;
+    const bool ends = load_be32(&bytes[4]) != 0;
     // In locking_mode=EXCLUSIVE SQLite takes no WRITE lock, so the gate has not run.
     if (ends && !writing_ && file.in_group()) {
         file.last_error = "a database of a group takes no write in locking_mode=EXCLUSIVE";
         return kUnreplicated;
     }
-    if (count == static_cast<int>(kWalHeaderBytes) && offset == 0) {
-        new_wal_ = WalMoment{.salt1 = load_be32(bytes + 16), .salt2 = load_be32(bytes + 20)};
+    // The lease may have run out since the transaction began.
+    if (ends && writing_ && !withholds_ && !file.may_commit()) {
+        file.last_error = "rolled back: this node is not, or no longer, the primary";
+        return kNotConfirmed;
     }
-    if (!withholds_) {
-        // The lease may have run out since the transaction began.
-        if (ends && writing_ && !file.may_commit()) {
-            file.last_error = "rolled back: this node is not, or no longer, the primary";
-            return kNotConfirmed;
-        }
-        return write_real(real, data, static_cast<size_t>(count), offset);
-    }
-    if (header_held_) {
-        header_held_ = false;
-        const int rc = write_real(real, data, static_cast<size_t>(count), offset);
-        return rc == SQLITE_OK ? decide(file, real, static_cast<uint32_t>(count)) : rc;
-    }
-    if (ends) return withhold(real, data, offset);
-    return write_real(real, data, static_cast<size_t>(count), offset);
+    // After the last frame, SQLite may correct headers without writing their pages again.
+    if (!writing_ || ended_) return write_real(real, bytes, offset);
+    ended_ = ends;
+    std::ranges::copy(bytes, header_.begin());
+    header_at_ = offset;
+    header_held_ = true;
+    return SQLITE_OK;
+}
+
+int CommitWait::write_held_header(sqlite3_file* real) {
+    if (!header_held_) return SQLITE_OK;
+    return write_real(real, ended_ && withholds_ ? kNoHeader : header_, header_at_);
 }
 
 int CommitWait::decide_before_visible(DatabaseFile& file) {
@@ -287,14 +304,6 @@ int CommitWait::decide_before_visible(DatabaseFile& file) {
     if (std::exchange(policy_.mode, CommitMode::before_visible) == CommitMode::pipelined)
         withholds_ = true;
     return SQLITE_OK;
-}
-
-int CommitWait::withhold(sqlite3_file* real, const void* data, int64_t offset) {
-    std::memcpy(header_.data(), data, header_.size());
-    header_at_ = offset;
-    const int rc = write_real(real, kNoHeader.data(), kNoHeader.size(), offset);
-    header_held_ = rc == SQLITE_OK;
-    return rc;
 }
 
 // Neither the sync of a new WAL's header (before any frame) nor a checkpointer's may be postponed.
@@ -349,7 +358,7 @@ int CommitWait::decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_byt
     }
     degraded_ = end == End::unconfirmed;
     // If this write fails, SQLite rolls back, and ending() withdraws the commit.
-    return write_real(real, header_.data(), header_.size(), header_at_);
+    return write_real(real, header_, header_at_);
 }
 
 uint64_t CommitWait::held_frames(const DatabaseFile& file) {
@@ -466,7 +475,7 @@ bool CommitWait::decide_slot(Control& control, PreparePhase phase) {
 // header may be in the WAL, where a recovery would find it.
 void CommitWait::withdraw(DatabaseFile& file) {
     if (file.wal != nullptr) {
-        write_real(file.wal, kNoHeader.data(), kNoHeader.size(), header_at_);
+        write_real(file.wal, kNoHeader, header_at_);
         file.wal->pMethods->xSync(file.wal, SQLITE_SYNC_NORMAL);
     }
     withdraw_commit(file.control->prepare, word_);

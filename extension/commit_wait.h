@@ -23,6 +23,7 @@
 #include <optional>
 
 #include "replicator/base/ack_rule.h"
+#include "replicator/base/bytes.h"
 #include "replicator/base/ids.h"
 #include "replicator/os/group_sync.h"
 #include "replicator/shm/control_block.h"
@@ -63,7 +64,11 @@ class CommitWait {
     bool was_held_back() const { return urgent_ && policy_.mode == CommitMode::before_visible; }
 
     // -- called by the -wal file; a writer holds WRITE, or a checkpointer syncs.
-    int write(DatabaseFile& file, sqlite3_file* real, const void* data, int count, int64_t offset);
+    //
+    // SQLite writes a frame's header and then its page. The header is held until the page comes.
+    int write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, int64_t offset);
+    // Call before a read: a VFS above this one may read the header between the two writes.
+    int write_held_header(sqlite3_file* real);
     int sync(sqlite3_file* real, int flags);
     // Call before the writes of a commit whose COMMIT_PHASETWO cannot fail. A pipelined commit is
     // then held back. kRuleImpossible: its rule can be met only after it is visible.
@@ -93,7 +98,6 @@ class CommitWait {
 
     int may_wait(DatabaseFile& file);
     bool may_sync_later() const;
-    int withhold(sqlite3_file* real, const void* data, int64_t offset);
     int decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_bytes);
     bool post(DatabaseFile& file, uint32_t page_bytes, Instant deadline);
     static uint64_t held_frames(const DatabaseFile& file);  // of the posted attempt
@@ -128,7 +132,7 @@ class CommitWait {
     // SQLite synced after the last commit of this connection: synchronous is FULL or EXTRA. False
     // is always safe: the engine then syncs this node's log for a commit that is held back.
     bool synchronous_full_ = false;
-    bool header_held_ = false;  // the zeros are written, the page is not
+    bool header_held_ = false;  // `header_` waits for its page
     std::array<uint8_t, 24> header_{};
     int64_t header_at_ = 0;
     std::optional<WalMoment> new_wal_;  // salts of a WAL that this transaction began

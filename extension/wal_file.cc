@@ -21,8 +21,10 @@ int wal_close(sqlite3_file* file) noexcept {
     return real_methods(file).xClose(real_of(file));
 }
 int wal_read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) noexcept {
-    const int rc = real_methods(file).xRead(real_of(file), out, count, offset);
-    if (rc == SQLITE_OK) wrapped(file)->database->write_version.show_from_wal(out, count);
+    DatabaseFile& db = *wrapped(file)->database;
+    int rc = db.commits.write_held_header(real_of(file));
+    if (rc == SQLITE_OK) rc = real_methods(file).xRead(real_of(file), out, count, offset);
+    if (rc == SQLITE_OK) db.write_version.show_from_wal(out, count);
     return rc;
 }
 int wal_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offset) noexcept {
@@ -32,7 +34,8 @@ int wal_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offse
             if (const int rc = db.commits.decide_before_visible(db); rc != SQLITE_OK) return rc;
         }
         if (offset == 0 && count >= static_cast<int>(kWalHeaderBytes)) db.gate.wal_begins(db, in);
-        return db.commits.write(db, real_of(file), in, count, offset);
+        const ByteView bytes(static_cast<const uint8_t*>(in), static_cast<size_t>(count));
+        return db.commits.write(db, real_of(file), bytes, offset);
     } catch (...) {
         return SQLITE_NOMEM;
     }

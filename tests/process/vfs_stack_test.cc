@@ -6,7 +6,10 @@
 
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
+#include <fstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "replicator/os/layout.h"
@@ -83,6 +86,58 @@ int run_through(const char* vfs, const std::string& path, const std::string& sql
 
 constexpr int kNotConfirmed = SQLITE_IOERR | (84 << 8);
 
+// As a VFS that encrypts does: it reads a frame's page number before it writes the page.
+sqlite3_vfs reading_vfs() {
+    static sqlite3_io_methods below, methods;
+    sqlite3_vfs vfs = *sqlite3_vfs_find("tanist");
+    vfs.zName = "reading";
+    vfs.xOpen = [](sqlite3_vfs*, const char* name, sqlite3_file* file, int flags, int* out) {
+        sqlite3_vfs* tanist = sqlite3_vfs_find("tanist");
+        const int rc = tanist->xOpen(tanist, name, file, flags, out);
+        if (rc != SQLITE_OK || (flags & SQLITE_OPEN_WAL) == 0) return rc;
+        methods = below = *std::exchange(file->pMethods, &methods);
+        methods.xWrite = [](sqlite3_file* wal, const void* in, int count, sqlite3_int64 at) {
+            uint32_t pgno = 0;
+            if (count >= 512) below.xRead(wal, &pgno, sizeof pgno, at - 24);
+            return count >= 512 && pgno == 0 ? SQLITE_CORRUPT : below.xWrite(wal, in, count, at);
+        };
+        return rc;
+    };
+    return vfs;
+}
+
+// A replicated database with the table t(x), open through `vfs`.
+struct Replicated {
+    explicit Replicated(const char* vfs, int page_bytes = 4096) {
+        const std::string made = "PRAGMA page_size=" + std::to_string(page_bytes) +
+                                 "; PRAGMA journal_mode=WAL; CREATE TABLE t(x)";
+        REQUIRE(run_through(nullptr, path, made) == SQLITE_OK);
+        const std::string uri = "file:" + path + "?replicas=tcp://127.0.0.1:1";
+        REQUIRE(sqlite3_open_v2(uri.c_str(), &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, vfs) ==
+                SQLITE_OK);
+    }
+    ~Replicated() { sqlite3_close(db); }
+    int run(const char* sql) { return sqlite3_exec(db, sql, nullptr, nullptr, nullptr); }
+    // Runs `sql` on what SQLite recovers from the file and its WAL.
+    int run_on_recovered(const std::string& sql) {
+        for (const std::string end : {"", "-wal"})
+            std::filesystem::copy_file(path + end, dir.path("copy.db") + end);
+        return run_through(nullptr, dir.path("copy.db"), sql);
+    }
+
+    TempDir dir;
+    const std::string path = dir.path("app.db");
+    sqlite3* db = nullptr;
+};
+
+uint64_t writes_of_this_thread() {
+    std::ifstream io("/proc/thread-self/io");
+    uint64_t count = 0;
+    for (std::string name; io >> name >> count && name != "syscw:";) {
+    }
+    return count;
+}
+
 }  // namespace
 
 TEST_CASE("vfs stack: a VFS above may name the files itself") {
@@ -105,5 +160,32 @@ TEST_CASE("vfs stack: a VFS above may name the files itself") {
                           "PRAGMA tanist_ack_timeout='10ms'; PRAGMA tanist_ack='durable:1'; "
                           "INSERT INTO t VALUES(2)") == kNotConfirmed);
         sqlite3_vfs_unregister(&naming);
+    }
+}
+
+TEST_CASE("vfs stack: a frame's header and page are one write") {
+    load_extension();
+    Replicated app("tanist");
+    REQUIRE(app.run("INSERT INTO t VALUES(1)") == SQLITE_OK);
+    const uint64_t before = writes_of_this_thread();
+    for (int i = 0; i < 20; ++i) REQUIRE(app.run("INSERT INTO t VALUES(1)") == SQLITE_OK);
+    CHECK(writes_of_this_thread() - before < 30);
+}
+
+TEST_CASE("vfs stack: a VFS above reads the header that it has just written") {
+    load_extension();
+    static sqlite3_vfs reading = reading_vfs();
+    REQUIRE(sqlite3_vfs_register(&reading, 0) == SQLITE_OK);
+    CHECK(Replicated("reading").run("INSERT INTO t VALUES(1)") == SQLITE_OK);
+}
+
+TEST_CASE("vfs stack: a commit that rewrites spilled frames can be recovered") {
+    load_extension();
+    for (const int page_bytes : {512, 8192, 65536}) {
+        Replicated app("tanist", page_bytes);
+        REQUIRE(app.run("PRAGMA cache_size=1; BEGIN; INSERT INTO t VALUES(zeroblob(200000)); "
+                        "UPDATE t SET x = randomblob(200000); CREATE TABLE last(x); COMMIT") ==
+                SQLITE_OK);
+        CHECK(app.run_on_recovered("SELECT * FROM last") == SQLITE_OK);
     }
 }
