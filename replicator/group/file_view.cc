@@ -45,21 +45,6 @@ Status open_once(File& file, const std::string& path, File::Mode mode) {
     return opened || opened.error().code == Errc::not_found ? ok_status() : opened.error();
 }
 
-// If a writer restarts the WAL while a checkpoint begins, SQLite before 3.51.3 loses commits. No
-// writer can do that while we hold CHECKPOINT and some frame is not written back.
-Status write_back_safely(const SqliteApi& api, SqliteHandle& owner) {
-    const auto second = TANIST_TRY(SqliteHandle::open(api, owner.path(), {.busy_timeout_ms = 0}));
-    second->share_exclusive_locks_of(owner);
-    TANIST_TRY(owner.lock(kLockCheckpoint, 1, true));
-    const auto header = owner.header();
-    const Result<WalCheckpointInfo> info = owner.checkpoint_info();
-    Result<SqliteHandle::Checkpointed> done = SqliteHandle::Checkpointed{};
-    if (header && *header && info && info->backfilled < (*header)->max_frame)
-        done = second->checkpoint_passive();
-    owner.unlock(kLockCheckpoint, 1, true);
-    return done ? ok_status() : done.error();
-}
-
 // Only a checkpoint writes the file, and it says so in the wal-index first.
 bool was_overwritten(const FilePlace& known, const FilePlace& now) {
     const bool no_checkpoint = known.wal.salt == now.wal.salt &&

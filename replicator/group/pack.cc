@@ -5,6 +5,7 @@
 
 #include "replicator/base/limits.h"
 #include "replicator/os/file.h"
+#include "replicator/os/priority.h"
 #include "replicator/os/random.h"
 
 namespace tanist {
@@ -25,6 +26,7 @@ constexpr std::string_view kPackSchema =
 constexpr int64_t kChangesKept = 65536;
 constexpr int64_t kChangesDroppedTogether = 256;
 constexpr size_t kListedPagesMax = 1u << 18;
+constexpr uint32_t kWriteBackEvery = 1000;  // frames
 constexpr int64_t kTidyBytes = 1 << 20;
 
 // A staged page has the negative key.
@@ -70,6 +72,21 @@ void add_range(PageList& list, uint32_t after, uint32_t last) {
     while (after < last) list.push_back(++after);
 }
 
+// If a writer restarts the WAL while a checkpoint begins, SQLite before 3.51.3 loses commits. No
+// writer can do that while we hold CHECKPOINT and some frame is not written back.
+Status write_back_safely(const SqliteApi& api, SqliteHandle& owner) {
+    const auto second = TANIST_TRY(SqliteHandle::open(api, owner.path(), {.busy_timeout_ms = 0}));
+    second->share_exclusive_locks_of(owner);
+    TANIST_TRY(owner.lock(kLockCheckpoint, 1, true));
+    const auto header = owner.header();
+    const Result<WalCheckpointInfo> info = owner.checkpoint_info();
+    Result<SqliteHandle::Checkpointed> done = SqliteHandle::Checkpointed{};
+    if (header && *header && info && info->backfilled < (*header)->max_frame)
+        done = second->checkpoint_passive();
+    owner.unlock(kLockCheckpoint, 1, true);
+    return done ? ok_status() : done.error();
+}
+
 Status Pack::create(const SqliteApi& api, const std::string& path) {
     TANIST_TRY(File::open(path, File::Mode::create_new));  // private, as any of the files may be
     auto handle = TANIST_TRY(SqliteHandle::open(api, path, {.switch_to_wal = true}));
@@ -82,12 +99,13 @@ Result<std::unique_ptr<Pack>> Pack::open(const SqliteApi& api, const std::string
     const bool had_wal = path_exists(path + "-wal");
     auto handle = TANIST_TRY(SqliteHandle::open(api, path, {}));
     if (!had_wal) handle->leave_no_wal();
-    // The engine takes the checkpoints over once it has seen one (capture_restart.cc).
+    // SQLite's own checkpoint runs only if write_back_when_due() does not keep up.
     TANIST_TRY(handle->run(
-        "PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=1000; PRAGMA busy_timeout=50;"
+        "PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=6000; PRAGMA busy_timeout=50;"
         "PRAGMA cache_size=-16384; PRAGMA temp_store=MEMORY; PRAGMA cell_size_check=ON;"
         "PRAGMA secure_delete=ON"));
-    return std::unique_ptr<Pack>(new Pack(api, std::move(handle)));
+    const FileStat file = TANIST_TRY(stat_path(path));
+    return std::unique_ptr<Pack>(new Pack(api, std::move(handle), file.inode));
 }
 
 // A view or trigger of another node's choice must never run here.
@@ -112,6 +130,26 @@ Status Pack::begin_write() {
 }
 
 Status Pack::commit() { return sql_.run("COMMIT"); }
+
+// After a failure the frames stay in the WAL, and the engine's restart reports the cause.
+void Pack::write_back_when_due() {
+    if (write_back_.valid() && write_back_.wait_for(Nanos(0)) != std::future_status::ready) return;
+    const auto header = handle_->header();
+    if (!header || !*header) return;
+    const uint32_t frames = (*header)->max_frame;
+    if (frames < write_back_began_at_) write_back_began_at_ = 0;  // the WAL was restarted
+    if (frames < write_back_began_at_ + kWriteBackEvery) return;
+    write_back_began_at_ = frames;
+    // A file that has replaced the pack must not get this WAL.
+    if (const Result<FileStat> file = stat_path(handle_->path()); !file || file->inode != inode_)
+        return;
+    write_back_ = std::async(std::launch::async, [&api = api_, path = handle_->path()] {
+        give_way(kShippingGivesWay);
+        // The second pass leaves only a few frames for the restart, which commits wait for.
+        const auto own = SqliteHandle::open(api, path, {.busy_timeout_ms = 0});
+        if (own && write_back_safely(api, **own)) static_cast<void>(write_back_safely(api, **own));
+    });
+}
 
 Error Pack::damaged() const {
     return corrupt(handle_->path() +

@@ -10,9 +10,11 @@
 // to many databases write a few pages of it instead of two each.
 //
 // A pack may come from another node or from an archive, so its schema, names and sizes are checked.
-// All functions but open(), begin_…() and sync() require a transaction. One thread at a time.
+// All functions but open(), begin_…(), sync() and write_back_when_due() require a transaction. One
+// thread at a time.
 #pragma once
 
+#include <future>
 #include <map>
 #include <memory>
 #include <optional>
@@ -30,6 +32,9 @@ using PageList = std::vector<uint32_t>;
 void normalize(PageList& list, uint32_t last);
 // Adds the pages after `after`, up to `last`.
 void add_range(PageList& list, uint32_t after, uint32_t last);
+
+// A passive checkpoint of the database that `owner` has open.
+Status write_back_safely(const SqliteApi& api, SqliteHandle& owner);
 
 struct PackedFile {
     int64_t id = 0;
@@ -62,6 +67,8 @@ class Pack {
     Status begin_write();
     Status commit();
     Status sync() { return handle_->sync_wal(); }
+    // Begins a passive checkpoint on another thread if the WAL has grown. No commit waits for it.
+    void write_back_when_due();
     // If this is true, close the pack. That rolls its transaction back.
     bool failed() const { return sql_.failed(); }
 
@@ -100,8 +107,8 @@ class Pack {
     Result<std::optional<int64_t>> fold(int64_t after, int count);
 
   private:
-    Pack(const SqliteApi& api, std::unique_ptr<SqliteHandle> handle)
-        : handle_(std::move(handle)), sql_(api, *handle_) {}
+    Pack(const SqliteApi& api, std::unique_ptr<SqliteHandle> handle, uint64_t inode)
+        : api_(api), handle_(std::move(handle)), sql_(api, *handle_), inode_(inode) {}
     Status check_schema();
     Error damaged() const;
     Result<int64_t> integer(const char* sql, Statements::Values values = {});
@@ -109,9 +116,13 @@ class Pack {
     Status put(int64_t key, ByteView image);
     Result<int64_t> add_change(const Change& change, const PackedFile& before, ByteView pages);
 
+    const SqliteApi& api_;
     std::unique_ptr<SqliteHandle> handle_;
     Statements sql_;
-    int64_t transaction_ = 0;  // the number of this one; 0: it has made no change yet
+    const uint64_t inode_;
+    std::future<void> write_back_;
+    uint32_t write_back_began_at_ = 0;  // the length of the WAL then, in frames
+    int64_t transaction_ = 0;           // the number of this one; 0: it has made no change yet
 };
 
 }  // namespace tanist

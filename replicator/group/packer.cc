@@ -185,6 +185,7 @@ void Packer::round() {
     const Status done = packs ? pack_what_is_due() : mark_all();
     if (done && packs) {
         answer();
+        pack_->write_back_when_due();
     } else {
         pack_.reset();
         for (auto& [name, work] : work_) start_over(name);
@@ -262,7 +263,7 @@ Status Packer::pack_what_is_due() {
         folded_ = TANIST_TRY(pack_->fold(*folded_, due.empty() ? kFoldsWhenIdle : 1));
     }
     TANIST_TRY(pack_->commit());
-    if (const std::optional<Lsn> lsn = stepped ? capture_() : std::nullopt) {
+    if (const std::optional<Lsn> lsn = stepped ? capture_(false) : std::nullopt) {
         if (std::exchange(long_step_lsn_, *lsn) != *lsn) long_step_at_ = boot_now();
     }
     return ok_status();
@@ -292,10 +293,9 @@ bool Packer::replicas_keep_up() const {
 // first, while the replicas sync their logs.
 void Packer::answer() {
     const std::vector<uint32_t> tickets = std::exchange(tickets_, {});
-    if (tickets.empty()) return static_cast<void>(control_.wake_engine(false));
-    const std::optional<Lsn> lsn = capture_();
+    const std::optional<Lsn> lsn = capture_(!tickets.empty());
     // The kernel forgets what it could not write, so a later sync would prove nothing.
-    if (ledger_.problems().contains(".group")) return;
+    if (tickets.empty() || ledger_.problems().contains(".group")) return;
     if (Status synced = pack_->sync(); !synced)
         return ledger_.set_problem(
             ".group",

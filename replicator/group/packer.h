@@ -2,7 +2,7 @@
 // works in rounds. A round takes one step for each file that has changed, in one transaction of the
 // pack. A file that does not change costs an entry in the ledger and nothing else.
 //
-// The packer has one thread, and at most two more for checkpoints. Any other thread may call the
+// The packer has one thread, and at most three more for checkpoints. Any other thread may call the
 // public functions.
 #pragma once
 
@@ -19,8 +19,9 @@ namespace tanist {
 
 class Packer {
   public:
-    // Returns the LSN that covers the pack's commits so far. Nothing: the log does not have all.
-    using Capture = std::function<std::optional<Lsn>()>;
+    // Called after each round. Returns the LSN that covers the pack's commits so far. Nothing: the
+    // log does not have all.
+    using Capture = std::function<std::optional<Lsn>(bool is_awaited)>;
 
     // `control` must outlive this object.
     Packer(const SqliteApi& api, const Layout& layout, Patterns patterns, Control& control,

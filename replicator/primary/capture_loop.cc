@@ -252,13 +252,14 @@ void CaptureLoop::keep_open(bool keeps) {
     if (keeps && !capturer_ && !attach({.busy_timeout_ms = 5000})) detach();
 }
 
-std::optional<Lsn> CaptureLoop::capture_now() {
-    // The caller's next commit then wakes no thread that would compete with it for the capture.
-    notified_ns_.store(boot_now().ns, std::memory_order_relaxed);
+std::optional<Lsn> CaptureLoop::capture_now(bool is_awaited) {
+    const Instant now = boot_now();
+    if (is_awaited) notified_ns_.store(now.ns, std::memory_order_relaxed);
+    const bool sleeps_long = now - Instant{view_.last_commit_ns.load()} > kMaintainEvery;
     const std::lock_guard lock(poll_mutex_);
     // A restart of the WAL during the first look needs a second one.
     for (int polls = 0; polls < 2 && capturer_ && !view_.lost_sync.load(); ++polls) {
-        poll_and_notify();
+        if (poll_and_notify() && sleeps_long) wake();
         if (capturer_->took_all()) return capturer_->committed();
     }
     return {};
@@ -394,7 +395,7 @@ void CaptureLoop::rest(bool captured) {
         const std::lock_guard lock(poll_mutex_);
         needs_polling = capturer_->needs_polling();
         interval = needs_polling ? kPollShortest : poll_interval_;
-        is_rare = commits_are_rare_;
+        is_rare = commits_are_rare_ || options_.layout.is_group();
         is_stock = !options_.layout.is_group() && control_.nobody_present();
     }
     const int enough = is_rare ? 0 : is_notified_for() ? 1 : kQuietPolls;
@@ -414,7 +415,9 @@ bool CaptureLoop::is_notified_for() const {
 }
 
 void CaptureLoop::sleep_until_woken() {
-    if (is_notified_for()) {
+    // The packer captures each of its commits itself, so a pack needs neither polls nor a watch.
+    const bool is_pack = options_.layout.is_group();
+    if (!is_pack && is_notified_for()) {
         control_->wake_mode.store(static_cast<uint32_t>(WakeMode::asleep));
         futex_wait(&control_->wake_word, wake_word_seen_, kPollBetweenNotifications);
         control_->wake_mode.store(static_cast<uint32_t>(WakeMode::awake));
@@ -426,7 +429,7 @@ void CaptureLoop::sleep_until_woken() {
     }
     const uint32_t wake_word = control_->wake_word.load();
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::asleep));
-    watch_.arm(options_.layout.db + "-wal");
+    if (!is_pack) watch_.arm(options_.layout.db + "-wal");
     watch_.arm_for_any_access(options_.layout.db);
     Nanos longest = kSleepLongest;
     if (poll_again(longest)) {

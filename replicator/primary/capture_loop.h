@@ -91,8 +91,8 @@ class CaptureLoop {
     // slowly. Waits for a close that is under way.
     void keep_open(bool keeps);
     // Captures on the calling thread. Returns the LSN that covers every visible commit, if there is
-    // one.
-    std::optional<Lsn> capture_now();
+    // one. `is_awaited`: a commit waits for that LSN.
+    std::optional<Lsn> capture_now(bool is_awaited);
     // See Capturer::settle_under_write_lock().
     Status settle_under_write_lock();
     FileWatch& watch() { return watch_; }

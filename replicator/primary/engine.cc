@@ -309,8 +309,9 @@ void Engine::State::follow_settings_file() {
 
 Status Engine::State::start_packer(const SqliteApi& api) {
     Patterns patterns = TANIST_TRY(patterns_of_primary(api, layout));
-    packer = std::make_unique<Packer>(api, layout, std::move(patterns), control,
-                                      [this] { return capture->capture_now(); });
+    packer = std::make_unique<Packer>(
+        api, layout, std::move(patterns), control,
+        [this](bool is_awaited) { return capture->capture_now(is_awaited); });
     return packer->start(node.role == Role::primary);
 }
 

@@ -50,3 +50,14 @@ def a_replica_that_fails_while_it_writes_a_closed_file_leaves_a_whole_state(lab)
     insert(lab.waiting('a/large.db', 'applied:1'), 2)
     become_equal('a', 'b')
     assert not removed('b') and not lab.saved('b')
+
+
+@case
+def the_wal_of_the_pack_restarts_under_a_writer_that_never_pauses(lab):
+    create('a/x.db')
+    lab.cluster()
+    db = lab.waiting('a/x.db')
+    for _ in range(600):
+        db.execute('REPLACE INTO ballast(rowid, b) VALUES(1, randomblob(100000))')
+    assert max(os.path.getsize(node + '/.group-wal') for node in 'ab') < 32 << 20
+    become_equal('a', 'b')

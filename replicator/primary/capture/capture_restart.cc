@@ -136,14 +136,15 @@ bool Capturer::State::writer_is_fast(Instant now) const {
     return wal_was_long_at - wal_began_at < kFastWithin;
 }
 
-// Whether to leave a restart to the extension.
-bool Capturer::State::extension_restarts(Instant now) {
+// Whether to leave the write-back to the writer: the extension, or a group's packer.
+bool Capturer::State::writer_writes_back(Instant now) {
+    if (handle.path().ends_with(Layout::kPack)) return true;
     if (writer_is_fast(now)) return false;
     if (extension_restarted_at.ns != 0 && now - extension_restarted_at < kExtensionIsActiveFor)
         return true;
     if (now - presence_polled_at > kPresenceEvery) {
         presence_polled_at = now;
-        extension_is_present = !handle.path().ends_with(Layout::kPack) && !control.nobody_present();
+        extension_is_present = !control.nobody_present();
     }
     return extension_is_present && known.wal.frame < kLongFrames;
 }
@@ -157,7 +158,7 @@ Result<bool> Capturer::State::restart_is_due(Instant now) {
     }
     if (wal_bytes() > options.wal_bytes_max) return true;
     if (wal_file_is_too_long && max_frame < kHoldFrames) return true;
-    if (!extension_restarts(now)) return hold_checkpoint(now, info);
+    if (!writer_writes_back(now)) return hold_checkpoint(now, info);
     // With many concurrent writers the WAL is never quite written back.
     const uint32_t left = max_frame - info.backfilled;
     if (left <= kFewFrames && max_frame >= kLongFrames) return true;

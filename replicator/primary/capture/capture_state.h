@@ -160,7 +160,7 @@ struct Capturer::State {
     // -- capture_restart.cc
     Status restart_when_due(Instant now);
     Result<bool> restart_is_due(Instant now);
-    bool extension_restarts(Instant now);
+    bool writer_writes_back(Instant now);
     void record_pace(Instant now);
     bool writer_is_fast(Instant now) const;
     Result<bool> hold_checkpoint(Instant now, const WalCheckpointInfo& info);
