@@ -121,10 +121,8 @@ Status Node::Parts::open() {
     // creates the socket.
     Status listening = ok_status();
     std::thread([&] {
-        if (role.file().role != Role::replica)
-            give_way(kShippingGivesWay);
-        else if (stays_on_this_machine(options.settings.listen))
-            give_way(kReplicaGivesWay);
+        give_way(role.file().role == Role::replica ? replica_gives_way(layout, options.settings)
+                                                   : kShippingGivesWay);
         listening = refuse_second_instance(layout, options.settings, key);
         if (listening) listening = bind();
     }).join();

@@ -17,11 +17,18 @@ namespace {
 constexpr Nanos kIdle = 1s;     // then settle the database
 constexpr Nanos kRetry = 50ms;  // after a failed apply or install
 constexpr Nanos kPollEvery = 1s;
+constexpr Nanos kDiskBusyFor = 60ms;  // after a slow sync of the log
+constexpr Nanos kMaintainWithin = 700ms;
 constexpr Nanos kTimeIsDurableAfter = 60s;  // Linux writes an inode back within 35 s
-// If records keep coming quickly, all that arrive within kApplyTogether form one local commit.
-constexpr Nanos kQuickTurn = 700us;
+// If records keep coming quickly, all that arrive within a pause form one local commit.
+// In a group a turn costs more, because it also writes the files.
+struct Pace {
+    Nanos quick_turn;
+    Nanos apply_together;
+};
+constexpr Pace kPace{700us, 2ms};
+constexpr Pace kPaceOfGroup{2ms, 6ms};
 constexpr int kQuickTurns = 3;
-constexpr Nanos kApplyTogether = 2ms;
 constexpr uint64_t kWorthAPause = 2;  // records
 
 // A sync replaces a damaged file, such as a partial copy. It must not replace a file that only
@@ -241,6 +248,7 @@ void ApplyLoop::run() {
     give_way(shared_.gives_way);
     if (unpacker_) publish_applied();
     end_turn();
+    const Pace pace = shared_.layout.is_group() ? kPaceOfGroup : kPace;
     for (int quick_turns = 0;;) {
         const Nanos for_files = unpacker_ && !syncing_ ? unpacker_->until_due() : kIdle;
         const Nanos next =
@@ -248,7 +256,8 @@ void ApplyLoop::run() {
         const uint64_t published = publications_;
         const Instant ready = boot_now();
         std::deque<ApplyCommand> commands = shared_.to_apply.wait(retry_ ? kRetry : next);
-        quick_turns = boot_now() - ready < kQuickTurn ? std::min(quick_turns + 1, kQuickTurns) : 0;
+        quick_turns =
+            boot_now() - ready < pace.quick_turn ? std::min(quick_turns + 1, kQuickTurns) : 0;
         if (commands.empty() && shared_.to_apply.closed()) break;
         begin_turn();
         for (ApplyCommand& command : commands) std::visit([&](auto& c) { handle(c); }, command);
@@ -265,7 +274,7 @@ void ApplyLoop::run() {
         const bool nobody_waits = !syncing_ && boot_now() < shared_.net_polls_at.load();
         if (quick_turns == kQuickTurns && nobody_waits) {
             const uint64_t before = shared_.durable_lsn.load();
-            pause_for(kApplyTogether);
+            pause_for(pace.apply_together);
             if (shared_.durable_lsn.load() - before < kWorthAPause) quick_turns = 0;
         }
     }
@@ -283,6 +292,11 @@ void ApplyLoop::run() {
 }
 
 void ApplyLoop::maintain(bool idle) {
+    // Nothing is applied during these syncs, so they wait a little for a disk that is busy.
+    const Instant now = boot_now();
+    const bool disk_is_busy = now - shared_.slow_sync_at.load() < kDiskBusyFor;
+    if (!idle && disk_is_busy && now - maintained_at_ < kMaintainWithin) return;
+    maintained_at_ = now;
     if (auto maintained = idle ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
         !maintained) {
         if (maintained.error().code == Errc::busy) return;

@@ -82,6 +82,7 @@ class ApplyLoop {
     SharedLock file_;                       // of the applier; it shows readers, and is never taken
     OutsideWrites outside_{shared_.control};
     SharedLock former_file_;  // was replaced, and has readers
+    Instant maintained_at_;
     Instant polled_at_;
     bool compares_all_ = false;  // at the next poll: another program has run a checkpoint
     bool syncing_ = false;

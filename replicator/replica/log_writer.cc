@@ -15,6 +15,7 @@ constexpr Nanos kPauseUnderLoad = 8ms;
 // The net thread answers heartbeats, so neither a slow disk nor heavy load may delay it.
 constexpr uint64_t kHereBytesMax = 64u << 10;
 constexpr Nanos kHereSyncMax = 3ms;
+constexpr Nanos kSlowSync = 6ms;
 
 }  // namespace
 
@@ -227,6 +228,7 @@ Status LogWriter::sync_appended() {
     appended_ = false;
     synced_ = boot_now();
     sync_took_ = synced_ - begun;
+    if (sync_took_ > kSlowSync) shared_.slow_sync_at.store(synced_);
     batch_bytes_ = std::exchange(unsynced_bytes_, 0);
     const uint64_t lsn = synced.position.lsn.value;
     const bool of_sync = shared_.sync_log != nullptr;

@@ -23,11 +23,12 @@ constexpr Nanos kHoldPoll = 1ms;
 
 }  // namespace
 
-bool stays_on_this_machine(const std::vector<std::string>& endpoints) {
-    return std::all_of(endpoints.begin(), endpoints.end(), [](const std::string& endpoint) {
+int replica_gives_way(const Layout& layout, const Settings& settings) {
+    const bool is_local = std::ranges::all_of(settings.listen, [](const std::string& endpoint) {
         return endpoint.starts_with("ipc://") || endpoint.starts_with("tcp://127.") ||
                endpoint.starts_with("tcp://localhost:") || endpoint.starts_with("tcp://[::1]:");
     });
+    return is_local && !layout.is_group() ? kReplicaGivesWay : 0;
 }
 
 struct Replica::State {
@@ -96,7 +97,7 @@ Status Replica::State::check_log() {
 }
 
 Status Replica::State::run() {
-    if (stays_on_this_machine(shared.settings.listen)) shared.gives_way = kReplicaGivesWay;
+    shared.gives_way = replica_gives_way(shared.layout, shared.settings);
     std::string sync_reason;
     TANIST_TRY(apply.open(&sync_reason));
     LogPoint end = shared.log ? shared.log->end() : LogPoint{};

@@ -26,9 +26,10 @@ struct ReplicaOptions {
     RoleHost* host = nullptr;  // lends its link and flock; must outlive the replica
 };
 
-// Whether only programs on this machine can reach the node, so that it shares the machine with
-// them.
-bool stays_on_this_machine(const std::vector<std::string>& endpoints);
+// The steps for give_way(). A replica that only this machine can reach shares it with the
+// application. A group's replica keeps its priority: the kernel's write-back of its many files
+// would starve it.
+int replica_gives_way(const Layout& layout, const Settings& settings);
 
 class Replica {
   public:

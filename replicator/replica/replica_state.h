@@ -81,6 +81,7 @@ struct ReplicaShared {
     std::atomic<uint64_t> committed_lsn{0};     // net writes
     // net writes: when the net thread next polls to_net. Zero: a commit waits, so wake it at once.
     std::atomic<Instant> net_polls_at{};
+    std::atomic<Instant> slow_sync_at{};     // store writes: the end of the last slow sync
     std::atomic<uint64_t> keep_from_lsn{0};  // apply writes: the log is needed from here on
     // apply writes: the database is moving from the log to the sync's log.
     std::atomic<bool> installing{false};
