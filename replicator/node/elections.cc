@@ -137,8 +137,9 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
                         const MemberList* received) {
     if (config.id <= list_id_ || config.id < at_least_) return ok_status();
     const bool was_manual = manual();
-    site_.host.epoch_guard().begin();
-    stop_for_new_list();
+    // No other node has the founder's list yet. So after a failed write it stays a manual primary.
+    if (received != nullptr) site_.host.epoch_guard().begin();
+    manual() ? stop(false) : stop_for_new_list();
     if (was_manual) TANIST_TRY(remove_hard_state(site_.layout));
     if (!path_exists(site_.layout.directory + "/ballot")) TANIST_TRY(begin_voting(config, founder));
     if (received == nullptr) {
@@ -147,6 +148,8 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
         const File lock = TANIST_TRY(lock_directory(site_.layout.directory));
         TANIST_TRY(write_member_list(site_.layout, *received));
     }
+    site_.host.epoch_guard().begin();
+    stop_for_new_list();
     {
         std::lock_guard lock(mutex_);
         list_id_ = config.id;

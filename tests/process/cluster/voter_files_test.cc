@@ -222,3 +222,14 @@ TEST_CASE_FIXTURE(Electorate, "voter files: a group that forgets its voters is f
     REQUIRE(elected({&a}) != nullptr);
     CHECK(failover(a)["policy"]["configured_k"] == 2);
 }
+
+TEST_CASE_FIXTURE(Electorate, "voter files: a primary that cannot found the voters takes writes") {
+    for (Voter* node : {&c, &b, &a}) node->daemon.kill();
+    for (Voter* node : {&c, &b, &a}) must("members forget-voters " + node->db);
+    fs::create_directory(Layout(a.db).promise());
+    for (Voter* node : {&c, &b, &a}) start(*node);
+    REQUIRE(eventually([&] { return status(a).dump().find("/promise") != std::string::npos; }));
+    CHECK_MESSAGE(writes_soon(a, "manual"), story());
+    fs::remove(Layout(a.db).promise());
+    CHECK_MESSAGE(elected({&a}) != nullptr, story());
+}
