@@ -20,7 +20,7 @@ Result<NodeFields> read_node_fields(const std::string& path) {
     for (const char* name : {"role", "name", "cluster", "group", "place", "boot", "before_boot"})
         fields[name] = std::string();
     for (const char* name :
-         {"version", "epoch", "superseded_by", "mark_pending", "moved", "behind"})
+         {"version", "epoch", "superseded_by", "mark_pending", "moved", "made_anew", "behind"})
         fields[name] = int64_t{0};
     const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(path));
     for (const TomlEntry& entry : entries) {
@@ -67,6 +67,7 @@ Result<NodeFile> read_node_file(const std::string& path) {
     node.superseded_by = Epoch(static_cast<uint64_t>(number("superseded_by")));
     node.mark_pending = number("mark_pending") != 0;
     node.moved = number("moved") != 0;
+    node.made_anew = number("made_anew") != 0;
     node.behind = number("behind") != 0;
     node.before_boot = parse_position(text("before_boot")).value_or(Position{});
     node.place = text("place");
@@ -87,6 +88,7 @@ Status write_node_file(const std::string& path, const NodeFile& node) {
     }
     if (node.mark_pending) text += "mark_pending = 1\n";
     if (node.moved) text += "moved = 1\n";
+    if (node.made_anew) text += "made_anew = 1\n";
     if (node.behind) text += "behind = 1\n";
     if (node.before_boot != Position{})
         text += "before_boot = " + toml_quote(to_string(node.before_boot)) + "\n";

@@ -77,4 +77,8 @@ bool is_place(const std::string& directory, const std::string& recorded) {
     return !proof.empty() && recorded.ends_with(" " + proof);
 }
 
+bool is_other_directory(const std::string& place, const std::string& later_place) {
+    return !place.empty() && !later_place.starts_with(place.substr(0, place.find(' ') + 1));
+}
+
 }  // namespace tanist

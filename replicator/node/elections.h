@@ -86,6 +86,7 @@ class Elections {
     void stop_for_new_list();
     void revive();
     Status store_suspicion();
+    Status suspect_restored_directory(bool votes);
     void suspect_restored_log();
     Status start_host();
     void watch_application();

@@ -1,5 +1,5 @@
-// A voter that was restored from a backup may lack records that it acknowledged, and nothing on its
-// own disk shows that. So each voter tells the others how far it has synced its log
+// A voter that was restored from a backup may lack records that it acknowledged, and its own disk
+// may not show that. So each voter tells the others how far it has synced its log
 // (election/voter_logs.h). They repeat that position in every message to it, and it compares the
 // position with its log before it reads the message. So it neither grants to such a node as a data
 // member, nor is elected by it, while it lacks what that node remembers.
@@ -7,6 +7,14 @@
 #include "replicator/peer/local/diverged_tail.h"
 
 namespace tanist {
+
+// Most restores also make the directory anew. That shows even if no other voter remembers more.
+Status Elections::suspect_restored_directory(bool votes) {
+    NodeFile node = role_.file();
+    if (!std::exchange(node.made_anew, false)) return ok_status();
+    if (votes && node.role != Role::witness) TANIST_TRY(store_suspicion());
+    return role_.write(node);
+}
 
 bool Elections::check_log(Position remembered) {
     std::lock_guard lock(mutex_);

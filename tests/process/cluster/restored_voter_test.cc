@@ -59,6 +59,20 @@ TEST_CASE_FIXTURE(RestoredVoter,
     CHECK(eventually([&] { return has_confirmed_commit(a) && failover(a)["suspect"] == false; }));
 }
 
+TEST_CASE_FIXTURE(RestoredVoter, "restored voter: it is suspect if its directory was made anew") {
+    SUBCASE("a former primary") { snapshot(), lead(a, b); }
+    SUBCASE("a replica") { lead(a, b), snapshot(); }
+    lose_confirmed_commit();
+    std::filesystem::remove(Layout(c.db).voter_logs());
+    REQUIRE(shell(dir, "sh -c 'mv a.db-tanist old; cp -a old a.db-tanist'").code == 0);
+    must("init --keep " + a.db);
+    for (Voter* node : {&a, &c}) start(*node);
+    REQUIRE(eventually([&] { return failover(a)["suspect"] == true || is_primary(c); }));
+    start(b);
+    REQUIRE_MESSAGE(writes_soon(b, "later"), story());
+    CHECK(eventually([&] { return has_confirmed_commit(a) && failover(a)["suspect"] == false; }));
+}
+
 TEST_CASE_FIXTURE(RestoredVoter, "restored voter: an operator can go on without the absent node") {
     lead(a, b);
     snapshot();
