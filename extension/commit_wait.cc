@@ -31,18 +31,6 @@ int write_real(sqlite3_file* real, ByteView bytes, int64_t offset) {
     return real->pMethods->xWrite(real, bytes.data(), static_cast<int>(bytes.size()), offset);
 }
 
-// A call costs more than a copy: one write for both makes a small commit a tenth faster.
-int write_frame(sqlite3_file* real, ByteView header, ByteView page, int64_t offset) {
-    constexpr size_t kJoinedPageBytesMax = 8192;  // on the application's stack
-    if (page.size() > kJoinedPageBytesMax) {
-        const int rc = write_real(real, header, offset);
-        return rc == SQLITE_OK ? write_real(real, page, offset + kWalFrameHeaderBytes) : rc;
-    }
-    uint8_t frame[kWalFrameHeaderBytes + kJoinedPageBytesMax];
-    uint8_t* end = std::ranges::copy(page, std::ranges::copy(header, frame).out).out;
-    return write_real(real, {frame, end}, offset);
-}
-
 // Zeros the header of the last frame that the slot describes.
 bool take_header_back(DatabaseFile& file, const ControlPrepare& slot) {
     if (file.wal == nullptr) return false;
@@ -257,8 +245,8 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, in
     synced_ = false;
     if (header_held_ && offset == header_at_ + int64_t{kWalFrameHeaderBytes}) {
         header_held_ = false;
-        if (!ended_ || !withholds_) return write_frame(real, header_, bytes, header_at_);
-        const int rc = write_frame(real, kNoHeader, bytes, header_at_);
+        if (!ended_ || !withholds_) return write_frame(real, header_, bytes);
+        const int rc = write_frame(real, kNoHeader, bytes);
         return rc == SQLITE_OK ? decide(file, real, static_cast<uint32_t>(bytes.size())) : rc;
     }
     if (const int rc = write_held_header(real); rc != SQLITE_OK) return rc;
@@ -284,6 +272,18 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, in
     header_at_ = offset;
     header_held_ = true;
     return SQLITE_OK;
+}
+
+// A call costs more than a copy: one write for both makes a small commit a tenth faster.
+int CommitWait::write_frame(sqlite3_file* real, ByteView header, ByteView page) const {
+    constexpr size_t kJoinedPageBytesMax = 8192;  // on the application's stack
+    if (!joins_writes_ || page.size() > kJoinedPageBytesMax) {
+        const int rc = write_real(real, header, header_at_);
+        return rc == SQLITE_OK ? write_real(real, page, header_at_ + kWalFrameHeaderBytes) : rc;
+    }
+    uint8_t frame[kWalFrameHeaderBytes + kJoinedPageBytesMax];
+    uint8_t* end = std::ranges::copy(page, std::ranges::copy(header, frame).out).out;
+    return write_real(real, {frame, end}, header_at_);
 }
 
 int CommitWait::write_held_header(sqlite3_file* real) {

@@ -78,8 +78,11 @@ class CommitWait {
     // kCommittedUnconfirmed.
     int confirm(DatabaseFile& file);
 
-    // Call when the connection has opened a WAL.
-    void wal_opened() { wal_name_synced_ = false; }
+    // Call when the connection has opened a WAL. `is_on_unix`: no other VFS lies beneath ours.
+    void wal_opened(bool is_on_unix) {
+        wal_name_synced_ = false;
+        joins_writes_ = is_on_unix;
+    }
 
     bool has_waited() const { return marked_; }
     LastCommit last() const { return writing_ ? LastCommit::open : last_; }
@@ -98,6 +101,7 @@ class CommitWait {
 
     int may_wait(DatabaseFile& file);
     bool may_sync_later() const;
+    int write_frame(sqlite3_file* real, ByteView header, ByteView page) const;
     int decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_bytes);
     bool post(DatabaseFile& file, uint32_t page_bytes, Instant deadline);
     static uint64_t held_frames(const DatabaseFile& file);  // of the posted attempt
@@ -132,6 +136,8 @@ class CommitWait {
     // SQLite synced after the last commit of this connection: synchronous is FULL or EXTRA. False
     // is always safe: the engine then syncs this node's log for a commit that is held back.
     bool synchronous_full_ = false;
+    // Another VFS beneath ours may tell a page from a header by the length of a write.
+    bool joins_writes_ = false;
     bool header_held_ = false;  // `header_` waits for its page
     std::array<uint8_t, 24> header_{};
     int64_t header_at_ = 0;

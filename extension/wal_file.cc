@@ -1,5 +1,6 @@
 #include "extension/wal_file.h"
 
+#include <string_view>
 #include <utility>
 
 #include "extension/database_file.h"
@@ -99,7 +100,7 @@ int open_wal_file(sqlite3_vfs* root, const char* name, sqlite3_file* file, int f
     wrapped(file)->database = &database;
     file->pMethods = &kWalMethods;
     database.wal = real_of(file);
-    database.commits.wal_opened();
+    database.commits.wal_opened(std::string_view(root->zName) == "unix");
     return SQLITE_OK;
 }
 
