@@ -294,11 +294,14 @@ Status Log::State::make_room(uint64_t payload) {
     const uint64_t record_bytes =
         std::max(form().stored_bytes(payload), new_form().stored_bytes(payload));
     const uint64_t needed = (kRecordsAt + record_bytes + 4095) & ~uint64_t{4095};
-    if (end.end_offset > kRecordsAt) return roll(std::max(needed, options.segment_bytes));
-    // An empty segment must grow: a new segment would have the same name.
-    TANIST_TRY(tail.allocate(needed));
+    const uint64_t bytes = std::max(needed, options.segment_bytes);
+    // A short segment grows to the usual size. An empty one must grow: a new segment would have the
+    // same name.
+    const bool fits = filled + record_bytes <= options.segment_bytes;
+    if (!fits && end.end_offset > kRecordsAt) return roll(bytes);
+    TANIST_TRY(tail.allocate(bytes));
     std::lock_guard lock(mutex);
-    segments.back().file_bytes = needed;
+    segments.back().file_bytes = bytes;
     return ok_status();
 }
 

@@ -11,6 +11,7 @@ namespace {
 
 constexpr size_t kSparesMax = 3;
 constexpr size_t kReusedSegments = 8;
+constexpr uint64_t kFirstBytes = 256u << 10;  // of a new log; make_room() allocates the rest
 constexpr uint64_t kZeroBytes = 1u << 20;
 constexpr uint64_t kCopiedTogether = 1u << 20;
 constexpr uint64_t kSmallSync = 64u << 10;
@@ -83,9 +84,9 @@ Result<File> Log::State::make_segment(const std::string& name, const LogPoint& p
 
 Status Log::State::create_first(const LogPoint& base) {
     durable = base.position.lsn;
-    tail = TANIST_TRY(
-        make_segment(segment_name(base.position.lsn.next()), base, options.segment_bytes));
-    segments = {{base, options.segment_bytes, kRecordsAt, new_form()}};
+    const uint64_t bytes = std::min(kFirstBytes, options.segment_bytes);
+    tail = TANIST_TRY(make_segment(segment_name(base.position.lsn.next()), base, bytes));
+    segments = {{base, bytes, kRecordsAt, new_form()}};
     published = finished = base;
     last.reset();
     buffer.clear();
@@ -131,10 +132,6 @@ Status Log::State::adopt(FoundLog&& found) {
     tail = TANIST_TRY(File::open(segment_path(end.first()), File::Mode::write));
     buffer_at = synced_at = blocks_to = end.end_offset;
     if (found.torn_bytes > 0) TANIST_TRY(cut_tail(found));
-    if (end.file_bytes < options.segment_bytes) {
-        // If the disk is full, the log opens all the same. Appending then reports the error.
-        if (tail.allocate(options.segment_bytes).ok()) end.file_bytes = options.segment_bytes;
-    }
     // A killed process may have left records only in memory. Later records build on them, so they
     // are synced first. The new mark then has the id of this boot.
     if (found.mark) mark_place = (found.mark->place + 1) % kMarks;

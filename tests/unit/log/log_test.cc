@@ -19,6 +19,19 @@ TEST_CASE_FIXTURE(LogFixture, "log: a new log is empty and says so") {
     CHECK(!log->recovery().created);
 }
 
+TEST_CASE_FIXTURE(LogFixture, "log: the first segment gets its size when records need it") {
+    TempDir other;
+    options.segment_bytes = 4u << 20;
+    log = *Log::open(other.path("log"), GroupId{{1}}, options);
+    const auto file_bytes = [&] {
+        return stat_path(other.path("log/" + segment_name(Lsn(1))))->bytes;
+    };
+    append(1);
+    CHECK(file_bytes() < options.segment_bytes / 8);
+    append(1000);
+    CHECK(file_bytes() == options.segment_bytes);
+}
+
 TEST_CASE_FIXTURE(LogFixture, "log: without a group nothing is created") {
     TempDir other;
     Result<std::unique_ptr<Log>> got = Log::open(other.path("log"), GroupId{}, options);
