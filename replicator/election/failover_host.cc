@@ -10,6 +10,7 @@ namespace {
 
 constexpr Nanos kElectionWait = 250ms;
 constexpr Nanos kRolePoll = 2ms;  // while a role changes and events wait
+constexpr Nanos kNoWait{0};       // for the status: this thread also renews the lease
 constexpr Nanos kPublishEvery = 200ms;
 // After a start, a voter that is silent for this time and kAskRounds counts as unreachable.
 constexpr Nanos kAskListsFor = 1s;
@@ -278,7 +279,7 @@ std::vector<NodeKey> FailoverHost::following(Instant now) const {
         const Member* address = start_.list.find(voter);
         if (address == nullptr) return true;
         if (start_.list.config.find(voter)->witness) return false;
-        const std::optional<PeerReport> report = control_.peer_at(address->endpoint);
+        const std::optional<PeerReport> report = control_.peer_at(address->endpoint, kNoWait);
         return !report || report->state != PeerState::streaming;
     });
     if (authority_) voters.push_back(node_->config().authority()->node);  // see authority_problem()
@@ -303,7 +304,8 @@ void FailoverHost::publish(Instant now) {
     if (gate_.state != failover::GateState::open) show_gate(now);
     std::vector<NodeKey> held;
     for (const Member& voter : start_.list.addresses) {
-        if (control_.peer_at(voter.endpoint).value_or(PeerReport{}).held) held.push_back(voter.key);
+        if (control_.peer_at(voter.endpoint, kNoWait).value_or(PeerReport{}).held)
+            held.push_back(voter.key);
     }
     control_.set_failover(failover_status(
         {start_.list, link_, seen, self(), gate_, log_.value_or(failover::LogState{}),

@@ -10,7 +10,7 @@ namespace tanist {
 namespace {
 
 // How often a reader tries again while a writer is at work. A write is some dozen stores, so if it
-// takes longer the writer has died.
+// takes longer the writer has died, or has lost its processor.
 constexpr int kReadTries = 10'000;
 constexpr Nanos kPackerSilent = std::chrono::seconds(3);
 
@@ -40,6 +40,16 @@ bool read_consistently(const std::atomic<uint32_t>& word, Read read) {
         if (word.load(std::memory_order_acquire) == before) return true;
     }
     return false;
+}
+
+// For reports. An empty one would read as "no problem" or "no replica", and no commit waits here.
+template <class Read>
+bool read_patiently(const std::atomic<uint32_t>& word, Nanos patience, Read read) {
+    for (const Instant give_up = boot_now() + patience; !read_consistently(word, read);
+         pause_for(std::chrono::milliseconds(1))) {
+        if (boot_now() >= give_up) return false;
+    }
+    return true;
 }
 
 template <class T>
@@ -78,7 +88,8 @@ void write_text(std::atomic<uint32_t>& word, TextField field, const std::string&
 // "": its writer has died.
 std::string read_text(const std::atomic<uint32_t>& word, TextField field) {
     std::string text;
-    return read_consistently(word, [&] { text = get_text(field); }) ? text : "";
+    return read_patiently(word, Control::kWriterRunsWithin, [&] { text = get_text(field); }) ? text
+                                                                                             : "";
 }
 
 // Stores before this call (SQLite's commit, in its shared memory) become visible before loads after
@@ -394,7 +405,7 @@ std::optional<ArchiveReport> Control::archive(ArchiveKind kind) const {
     const ControlArchive& slot = block_->archive[static_cast<size_t>(kind)];
     if (get(slot.active) == 0) return {};
     ArchiveReport report;
-    const bool whole = read_consistently(slot.sequence, [&] {
+    const bool whole = read_patiently(slot.sequence, kWriterRunsWithin, [&] {
         report = {Lsn(get(slot.through)),    Lsn(get(slot.base)), get(slot.files),
                   get(slot.failures),        get(slot.lost),      get_text(slot.failing),
                   Instant{get(slot.due_ns)}, get(slot.settings)};
@@ -443,10 +454,10 @@ void Control::set_peer(size_t index, const PeerReport& report) {
     put(block_->peer_is_held[index], uint8_t{report.held});
 }
 
-PeerReport Control::peer(size_t index) const {
+PeerReport Control::peer(size_t index, Nanos patience) const {
     const ControlPeer& entry = block_->peer[index];
     PeerReport report;
-    const bool whole = read_consistently(entry.sequence, [&] {
+    const bool whole = read_patiently(entry.sequence, patience, [&] {
         report.state = static_cast<PeerState>(get(entry.state));
         report.received = Lsn{get(entry.received_lsn)};
         report.durable = Lsn{get(entry.durable_lsn)};
@@ -463,9 +474,9 @@ PeerReport Control::peer(size_t index) const {
     return whole ? report : PeerReport{};
 }
 
-std::optional<PeerReport> Control::peer_at(const std::string& endpoint) const {
+std::optional<PeerReport> Control::peer_at(const std::string& endpoint, Nanos patience) const {
     for (size_t i = 0; i < block_->peers.load() && i < limits::kMembersMax; ++i) {
-        PeerReport report = peer(i);
+        PeerReport report = peer(i, patience);
         if (report.endpoint == endpoint) return report;
     }
     return std::nullopt;

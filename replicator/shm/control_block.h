@@ -453,6 +453,9 @@ struct PeerReport {
 // in use.
 class Control {
   public:
+    // How long the reader of a report waits for a writer that has lost its processor.
+    static constexpr Nanos kWriterRunsWithin = std::chrono::milliseconds(200);
+
     // `make`: create the block if it is absent or of another boot or version (mode 0600, or as the
     // database's mode allows its group). `presence`: hold the shared flock. Errors: not_found (only
     // without `make`), version (programs of another version use the block), busy, io.
@@ -520,9 +523,11 @@ class Control {
     std::optional<ArchiveReport> archive(ArchiveKind kind) const;
     // Requires: index < limits::kMembersMax. Does not change `peers`.
     void set_peer(size_t index, const PeerReport& report);  // engine
-    PeerReport peer(size_t index) const;
+    // Empty if the engine does not finish writing the report within `patience`.
+    PeerReport peer(size_t index, Nanos patience = kWriterRunsWithin) const;
     // The engine's last report on this endpoint; nothing if there is none.
-    std::optional<PeerReport> peer_at(const std::string& endpoint) const;
+    std::optional<PeerReport> peer_at(const std::string& endpoint,
+                                      Nanos patience = kWriterRunsWithin) const;
     // Engine: true when no client holds its presence flock.
     bool nobody_present();
     // Client: true if no other client was present at open().

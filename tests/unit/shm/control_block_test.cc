@@ -133,6 +133,20 @@ TEST_CASE("control: texts are cut to their field and end with a zero") {
     CHECK(engine.problem() == "the disk is full");
 }
 
+TEST_CASE("control: a peer's report is read when its interrupted writer goes on") {
+    TempDir dir;
+    Control engine = made(dir.path("control"), false);
+    PeerReport report;
+    report.state = PeerState::streaming;
+    engine.set_peer(0, report);
+    ++engine->peer[0].sequence;
+    std::jthread writer([&] {
+        std::this_thread::sleep_for(std::chrono::milliseconds(2));  // the interruption
+        ++engine->peer[0].sequence;
+    });
+    CHECK(engine.peer(0).state == PeerState::streaming);
+}
+
 TEST_CASE("control: a peer's report is read as it was written") {
     TempDir dir;
     Control engine = made(dir.path("control"), false);
