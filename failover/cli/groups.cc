@@ -90,7 +90,9 @@ Exit list_saved_databases(const Options& options) {
         rows.push_back({name, to_string(utc_time_of(saved_ns)), path});
     }
     return print_done({{"database", layout.named()}, {"diverged", list}},
-                      list.empty() ? "No database of this node was saved." : table(rows),
+                      !list.empty()          ? table(rows)
+                      : options.only.empty() ? "No database of this node was saved."
+                                             : options.only + " was not saved on this node.",
                       options.json);
 }
 
