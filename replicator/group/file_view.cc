@@ -101,6 +101,7 @@ Status FileView::open_files(uint64_t inode) {
 }
 
 Status FileView::refresh() {
+    if (recovery_.valid()) TANIST_TRY(keep());
     is_open_ = is_left_over_ = false;
     const int64_t clock_ns = file_clock_ns();
     const Result<FileStamp> stamp = stamp_of(path_);
@@ -341,15 +342,30 @@ Status FileView::copy_to(File& out, const PageList& pages) {
 
 Status FileView::keep() {
     if (connection_) return ok_status();
-    if (held_ != Held::wal) close();
+    if (held_ != Held::wal && !recovery_.valid()) close();
     TANIST_TRY(open_once(file_, path_, File::Mode::read));
-    auto opened = connect_to(api_, path_);
+    auto opened = recovery_.valid() ? recovery_.get() : connect_to(api_, path_);
     // SQLite has played a journal back, and there is no WAL to keep.
     if (!opened && !is_wal_mode_) return Error{Errc::busy, opened.error().message};
     if (!opened) return opened.error();
     connection_ = std::move(*opened);
     TANIST_TRY(open_once(index_, path_ + "-shm", File::Mode::write));
     return open_once(wal_, path_ + "-wal", File::Mode::read);
+}
+
+bool FileView::is_slow_to_recover() const {
+    const auto is_large = [&](const char* suffix) {
+        const Result<FileStamp> stamp = stamp_of(path_ + suffix);
+        return stamp && stamp->bytes > limits::kLargeFileBytes;
+    };
+    return is_left_over_ && !is_kept() && (is_large("-wal") || is_large("-journal"));
+}
+
+bool FileView::begin_recovery() {
+    close();
+    if (open_once(file_, path_, File::Mode::read))
+        recovery_ = run_in_background([this] { return connect_to(api_, path_); });
+    return recovery_.valid();
 }
 
 Status FileView::pin() {
@@ -373,12 +389,8 @@ void FileView::begin_write_back() {
     unpin();
     if (!connection_ || !file_.is_in_place()) return;
     write_back_ = {};
-    write_back_ = std::async(std::launch::async,
-                             [this] { static_cast<void>(write_back_safely(api_, *connection_)); });
-}
-
-bool FileView::writes_back() const {
-    return write_back_.valid() && write_back_.wait_for(Nanos(0)) != std::future_status::ready;
+    write_back_ =
+        run_in_background([this] { static_cast<void>(write_back_safely(api_, *connection_)); });
 }
 
 // With the locks of a connection, no close deletes the wal-index, and no open clears it.
@@ -469,6 +481,7 @@ Status FileView::commit_moved() {
 // If the file was renamed or replaced, SQLite leaves its WAL under the old name. Without this
 // connection, the program's own close would have written that WAL back and deleted it.
 void FileView::close() {
+    recovery_ = {};
     write_back_ = {};
     unpin();
     release();
@@ -477,7 +490,12 @@ void FileView::close() {
         !is_locked_by_other_process(index_, kConnectedLock)) {
         static_cast<void>(remove_wal_of(path_));  // the next refresh() meets what is left
     }
-    connection_.reset();
+    // The last descriptor of a deleted file frees its pages. A WAL has no locks that could be lost.
+    const bool was_kept = std::exchange(connection_, nullptr) != nullptr;
+    if (was_kept && !wal_.is_in_place()) {
+        if (const auto wal = wal_.stat(); wal && wal->bytes > limits::kLargeFileBytes)
+            destroy_in_background(std::exchange(wal_, {}));
+    }
     file_.close();
     wal_.close();
     index_.close();

@@ -13,7 +13,6 @@
 // copy), busy (try again; keep() and pin() help), refused (try again; a connection would do harm).
 #pragma once
 
-#include <future>
 #include <memory>
 #include <optional>
 #include <unordered_map>
@@ -75,13 +74,17 @@ class FileView {
 
     // Recovers what a killed program left. While the connection lasts, SQLite deletes no WAL.
     Status keep();
-    bool is_kept() const { return connection_ != nullptr; }
+    bool is_kept() const { return connection_ != nullptr || recovery_.valid(); }
+    bool is_slow_to_recover() const;  // what a killed program left is large
+    // Begins keep() on another thread; refresh() and close() wait for it. False: it has not begun.
+    bool begin_recovery();
+    bool recovers() const { return is_running(recovery_); }
     Status pin();  // requires is_open(); refresh() again
     void unpin();
     // A passive checkpoint on another thread. Only refresh() and reading do not wait for it.
     // Requires: keep().
     void begin_write_back();
-    bool writes_back() const;
+    bool writes_back() const { return is_running(write_back_); }
     // Stops writers until release() or close(), and looks. If no connection uses a WAL, this stops
     // readers, too.
     Status hold();
@@ -115,6 +118,7 @@ class FileView {
     File wal_;
     File index_;
     std::unique_ptr<SqliteHandle> connection_;
+    std::future<Result<std::unique_ptr<SqliteHandle>>> recovery_;
     std::future<void> write_back_;
     bool pinned_ = false;
     enum class Held { nothing, wal, file } held_ = Held::nothing;

@@ -133,7 +133,7 @@ Status Pack::commit() { return sql_.run("COMMIT"); }
 
 // After a failure the frames stay in the WAL, and the engine's restart reports the cause.
 void Pack::write_back_when_due() {
-    if (write_back_.valid() && write_back_.wait_for(Nanos(0)) != std::future_status::ready) return;
+    if (is_running(write_back_)) return;
     const auto header = handle_->header();
     if (!header || !*header) return;
     const uint32_t frames = (*header)->max_frame;
@@ -143,7 +143,7 @@ void Pack::write_back_when_due() {
     // A file that has replaced the pack must not get this WAL.
     if (const Result<FileStat> file = stat_path(handle_->path()); !file || file->inode != inode_)
         return;
-    write_back_ = std::async(std::launch::async, [&api = api_, path = handle_->path()] {
+    write_back_ = run_in_background([&api = api_, path = handle_->path()] {
         give_way(kShippingGivesWay);
         // The second pass leaves only a few frames for the restart, which commits wait for.
         const auto own = SqliteHandle::open(api, path, {.busy_timeout_ms = 0});

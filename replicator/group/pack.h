@@ -14,7 +14,6 @@
 // thread at a time.
 #pragma once
 
-#include <future>
 #include <map>
 #include <memory>
 #include <optional>
@@ -22,6 +21,7 @@
 #include <vector>
 
 #include "replicator/config/patterns.h"
+#include "replicator/os/background.h"
 #include "replicator/sqlite/sqlite_statements.h"
 
 namespace tanist {

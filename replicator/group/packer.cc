@@ -235,11 +235,11 @@ Status Packer::pack_what_is_due() {
     TANIST_TRY(take_backlog());
     const Instant now = boot_now();
     std::vector<std::pair<Instant, std::string>> due;
-    jobs_ = writing_back_ = 0;
+    jobs_ = in_background_ = 0;
     for (const auto& [name, work] : work_) {
         if (work.due <= now) due.emplace_back(work.due, name);
         jobs_ += work.job.has_value();
-        writing_back_ += work.view.writes_back();
+        in_background_ += work.view.writes_back() || work.view.recovers();
     }
     std::ranges::sort(due);
     round_files_ = due.size();
@@ -284,7 +284,7 @@ bool Packer::replicas_keep_up() const {
     if (boot_now() - long_step_at_ >= kReplicasKeepUpWithin) return true;
     if (control_.acks().durable_somewhere() >= long_step_lsn_) return true;
     for (size_t i = 0; i < std::min<size_t>(control_->peers.load(), limits::kMembersMax); ++i) {
-        if (control_.peer(i).state == PeerState::streaming) return false;
+        if (control_.peer(i, 0ns).state == PeerState::streaming) return false;
     }
     return true;
 }

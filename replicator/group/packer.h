@@ -2,8 +2,8 @@
 // works in rounds. A round takes one step for each file that has changed, in one transaction of the
 // pack. A file that does not change costs an entry in the ledger and nothing else.
 //
-// The packer has one thread, and at most three more for checkpoints. Any other thread may call the
-// public functions.
+// The packer has one thread, and at most three more for checkpoints and recoveries. Any other
+// thread may call the public functions.
 #pragma once
 
 #include <deque>
@@ -128,7 +128,7 @@ class Packer {
     Lsn long_step_lsn_;   // the end of the log after the last step of a long job
     Instant long_step_at_;
     size_t jobs_ = 0;
-    size_t writing_back_ = 0;
+    size_t in_background_ = 0;
     bool writable_ = false;
     bool draining_ = false;
     std::thread thread_;

@@ -18,7 +18,7 @@ constexpr Nanos kKeepFor = 300ms;
 constexpr Nanos kReportAfter = 1s;
 constexpr int kBrokenReadsMax = 3;
 constexpr size_t kLongJobsMax = 32;
-constexpr size_t kWriteBacksMax = 2;
+constexpr size_t kInBackgroundMax = 2;  // checkpoints and recoveries
 
 // The longer something has lasted, the less it matters when its end is seen.
 Instant next_poll(Instant since) {
@@ -77,9 +77,13 @@ Status Packer::refresh(const std::string& name, Work& work) {
     const bool is_busy = work.failing_since.ns != 0 && work.failure.code == Errc::busy;
     const Nanos busy_for = is_busy ? now - work.failing_since : 0ns;
     const bool starves = busy_for >= (view.is_left_over() ? kRecoverAfter : kPinAfter);
+    // A large recovery would delay the other files.
+    if (view.recovers() || (starves && !draining_ && view.is_slow_to_recover() &&
+                            (++in_background_ > kInBackgroundMax || view.begin_recovery())))
+        return Error{Errc::busy, name + " has a WAL or journal that is not recovered yet"};
     work.releases |= view.is_kept() && now - work.committed_at >= kKeepFor;
     if (work.releases && view.is_kept() && !work.began_write_back && !starves && !draining_ &&
-        !view.writes_back() && ++writing_back_ <= kWriteBacksMax) {
+        !view.writes_back() && ++in_background_ <= kInBackgroundMax) {
         view.begin_write_back();
         work.began_write_back = true;
     }

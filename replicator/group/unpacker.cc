@@ -40,7 +40,7 @@ Unpacker::~Unpacker() {
 }
 
 Lsn Unpacker::catch_up(Lsn applied, LateFiles& late) {
-    if (long_work_.valid() && long_work_.wait_for(0s) == std::future_status::ready) end_long_work();
+    if (!is_running(long_work_)) end_long_work();
     round(applied, follows_ ? limits::kLargeFileBytes : UINT64_MAX);
     if (boot_now() >= close_due_) close_idle();
     if (boot_now() >= delete_due_) {
@@ -274,11 +274,14 @@ void Unpacker::updated(const std::string& name, const Result<bool>& outcome) {
 void Unpacker::begin_long_work(const std::string& name) {
     long_name_ = name;
     long_began_ = seen_;
-    long_work_ = std::async(std::launch::async, [this, &copy = copy_of(name)]() -> Result<bool> {
+    long_work_ = run_in_background([this, &copy = copy_of(name)]() -> Result<bool> {
         const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
         TANIST_TRY(pack->begin_read());
         return copy.update(*pack, UINT64_MAX);
     });
+    if (long_work_.valid()) return;
+    updated(std::exchange(long_name_, ""),
+            Error{Errc::io, name + " needs a thread, and the system gives none; raise its limit"});
 }
 
 void Unpacker::end_long_work() {

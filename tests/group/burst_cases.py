@@ -61,3 +61,22 @@ def the_wal_of_the_pack_restarts_under_a_writer_that_never_pauses(lab):
         db.execute('REPLACE INTO ballast(rowid, b) VALUES(1, randomblob(100000))')
     assert max(os.path.getsize(node + '/.group-wal') for node in 'ab') < 32 << 20
     become_equal('a', 'b')
+
+
+@case
+def the_large_wals_of_a_killed_writer_are_recovered(lab):
+    names = [f'a/{number}.db' for number in range(5)]
+    for name in names:
+        create(name)
+    lab.cluster()
+    lab.nodes['a'].send_signal(signal.SIGSTOP)
+    subprocess.run([sys.executable, '-c', f"""if 1:
+        import os, sqlite3
+        dbs = [sqlite3.connect(name) for name in {names}]
+        for db in dbs:
+            db.executescript('PRAGMA wal_autocheckpoint=0; INSERT INTO t VALUES(randomblob(6000000))')
+        os._exit(0)"""], check=True)
+    lab.nodes['a'].send_signal(signal.SIGCONT)
+    eventually(lambda: all(values('b' + name[1:]) for name in names) and not glob.glob('a/*-wal'))
+    become_equal('a', 'b')
+    assert not removed('b') and not lab.saved('a')
