@@ -101,8 +101,8 @@ Status FileView::open_files(uint64_t inode) {
 }
 
 Status FileView::refresh() {
-    if (recovery_.valid()) TANIST_TRY(keep());
     is_open_ = is_left_over_ = false;
+    if (recovery_.valid()) TANIST_TRY(keep());
     const int64_t clock_ns = file_clock_ns();
     const Result<FileStamp> stamp = stamp_of(path_);
     if (!stamp || stamp->bytes == 0) {
@@ -343,7 +343,7 @@ Status FileView::copy_to(File& out, const PageList& pages) {
 Status FileView::keep() {
     if (connection_) return ok_status();
     if (held_ != Held::wal && !recovery_.valid()) close();
-    TANIST_TRY(open_once(file_, path_, File::Mode::read));
+    if (!recovery_.valid()) TANIST_TRY(open_once(file_, path_, File::Mode::read));
     auto opened = recovery_.valid() ? recovery_.get() : connect_to(api_, path_);
     // SQLite has played a journal back, and there is no WAL to keep.
     if (!opened && !is_wal_mode_) return Error{Errc::busy, opened.error().message};
@@ -353,12 +353,13 @@ Status FileView::keep() {
     return open_once(wal_, path_ + "-wal", File::Mode::read);
 }
 
-bool FileView::is_slow_to_recover() const {
+bool FileView::is_slow_to_recover() {
     const auto is_large = [&](const char* suffix) {
         const Result<FileStamp> stamp = stamp_of(path_ + suffix);
         return stamp && stamp->bytes > limits::kLargeFileBytes;
     };
-    return is_left_over_ && !is_kept() && (is_large("-wal") || is_large("-journal"));
+    if (is_kept() || !(is_large("-wal") || is_large("-journal"))) return false;
+    return !refresh() && is_left_over_;
 }
 
 bool FileView::begin_recovery() {
@@ -481,7 +482,7 @@ Status FileView::commit_moved() {
 // If the file was renamed or replaced, SQLite leaves its WAL under the old name. Without this
 // connection, the program's own close would have written that WAL back and deleted it.
 void FileView::close() {
-    recovery_ = {};
+    if (recovery_.valid()) static_cast<void>(keep());
     write_back_ = {};
     unpin();
     release();

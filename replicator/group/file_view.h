@@ -75,7 +75,7 @@ class FileView {
     // Recovers what a killed program left. While the connection lasts, SQLite deletes no WAL.
     Status keep();
     bool is_kept() const { return connection_ != nullptr || recovery_.valid(); }
-    bool is_slow_to_recover() const;  // what a killed program left is large
+    bool is_slow_to_recover();  // looks again: what a killed program left is large
     // Begins keep() on another thread; refresh() and close() wait for it. False: it has not begun.
     bool begin_recovery();
     bool recovers() const { return is_running(recovery_); }
