@@ -299,7 +299,10 @@ Status Log::State::make_room(uint64_t payload) {
     // same name.
     const bool fits = filled + record_bytes <= options.segment_bytes;
     if (!fits && end.end_offset > kRecordsAt) return roll(bytes);
-    TANIST_TRY(tail.allocate(bytes));
+    if (Status grown = tail.allocate(bytes); !grown) {
+        static_cast<void>(tail.truncate(end.file_bytes));  // ext4 keeps what it could allocate
+        return grown;
+    }
     std::lock_guard lock(mutex);
     segments.back().file_bytes = bytes;
     return ok_status();

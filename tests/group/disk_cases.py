@@ -165,3 +165,18 @@ def a_commit_that_a_power_cut_takes_from_its_file_is_saved(lab):
     lab.start('a')
     shows('b/x.db', 1)
     assert [1, 2] in lab.saved('a') + lab.saved('b')
+
+
+@case
+def a_log_that_cannot_grow_leaves_the_free_space_to_the_databases(lab):
+    lab.own_machine('a')
+    create('a/x.db')
+    lab.cluster()
+    with open('a/filler', 'wb') as filler:
+        os.posix_fallocate(filler.fileno(), 0, os.statvfs('a').f_bfree * 4096 - (26 << 20))  # ext4 keeps 16
+    run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(400000))')
+    reports_full_disk(lab, 'a')
+    [segment] = glob.glob('a/.group-tanist/log/0*.log')
+    eventually(lambda: os.stat(segment).st_blocks * 512 < 1 << 20)
+    os.remove('a/filler')
+    become_equal('a', 'b')
