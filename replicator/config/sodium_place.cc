@@ -78,7 +78,11 @@ bool is_place(const std::string& directory, const std::string& recorded) {
 }
 
 bool is_other_directory(const std::string& place, const std::string& later_place) {
-    return !place.empty() && !later_place.starts_with(place.substr(0, place.find(' ') + 1));
+    const auto birth = [](const std::string& of) {
+        const std::string with_link = of.substr(0, of.find(' '));
+        return with_link.substr(with_link.rfind('>') + 1);
+    };
+    return !place.empty() && birth(place) != birth(later_place);
 }
 
 }  // namespace tanist

@@ -107,6 +107,7 @@ Status Node::Parts::open() {
     if (found && found->role != Role::replica) TANIST_TRY(refuse_copy(layout, *found));
     if (fresh || found->role == Role::replica) found = set_up_replica(layout, options.replace);
     if (found && found->role == Role::witness) found = set_up_witness(layout);
+    if (found && found->role != Role::replica) found = keep_directory(layout);  // notes a restore
     if (!found) return std::move(found).error();
     ship_lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     // A killed process may have renamed files here. They must be durable from now on.

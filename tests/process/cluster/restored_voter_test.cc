@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "replicator/base/bytes.h"
+#include "replicator/config/trust.h"
 #include "tests/support/electorate.h"
 #include "tests/support/snapshot.h"
 
@@ -65,7 +66,7 @@ TEST_CASE_FIXTURE(RestoredVoter, "restored voter: it is suspect if its directory
     lose_confirmed_commit();
     std::filesystem::remove(Layout(c.db).voter_logs());
     REQUIRE(shell(dir, "sh -c 'mv a.db-tanist old; cp -a old a.db-tanist'").code == 0);
-    must("init --keep " + a.db);
+    if (file_text("/etc/machine-id").empty()) must("init --keep " + a.db);  // no proof of the place
     for (Voter* node : {&a, &c}) start(*node);
     REQUIRE(eventually([&] { return failover(a)["suspect"] == true || is_primary(c); }));
     start(b);
@@ -95,4 +96,9 @@ TEST_CASE_FIXTURE(RestoredVoter, "restored voter: if nobody remembers, the next 
     CHECK_FALSE(has_confirmed_commit(c));
     start(b);
     CHECK(eventually([&] { return status(c)["diverged"].size() == 1; }));
+}
+
+TEST_CASE("restored voter: a new link to the same directory is no restore") {
+    CHECK_FALSE(is_other_directory("1.1>7.7 path proof", "2.2>7.7 path proof"));
+    CHECK(is_other_directory("7.7 path proof", "8.8 path proof"));
 }
