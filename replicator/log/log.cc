@@ -299,8 +299,10 @@ Status Log::State::make_room(uint64_t payload) {
     // same name.
     const bool fits = filled + record_bytes <= options.segment_bytes;
     if (!fits && end.end_offset > kRecordsAt) return roll(bytes);
-    if (Status grown = tail.allocate(bytes); !grown) {
-        static_cast<void>(tail.truncate(end.file_bytes));  // ext4 keeps what it could allocate
+    // An error of `tail` would have the name under which the segment was made.
+    File file = TANIST_TRY(File::open(segment_path(end.first()), File::Mode::write));
+    if (Status grown = file.allocate(bytes); !grown) {
+        static_cast<void>(file.truncate(end.file_bytes));  // ext4 keeps what it could allocate
         return grown;
     }
     std::lock_guard lock(mutex);
