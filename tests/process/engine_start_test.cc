@@ -108,7 +108,7 @@ TEST_CASE("engine: an inherited limit on the size of files is reported, and kill
     const SyncCluster cluster;
     output_of({TANIST_BUILD_DIR "/tanist", "init", "--create", cluster.primary()});
     const Child limited(
-        {"prlimit", "--fsize=1000000", TANIST_BUILD_DIR "/tanistd", "--db", cluster.primary()},
+        {"prlimit", "--fsize=200000", TANIST_BUILD_DIR "/tanistd", "--db", cluster.primary()},
         ChildOptions{.log = cluster.path("service.log")});
     CHECK(eventually(
         [&] { return cluster.status_of("app.db").find("too large") != std::string::npos; }));

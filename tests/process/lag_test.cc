@@ -78,6 +78,8 @@ TEST_CASE("lag: what a replica lacks still counts after a reboot") {
     cluster.reboot();
     App app(cluster.uri());
     insert(app, 1);
+    // Until the engine has published the age, the WAL alone counts.
+    REQUIRE(eventually([&] { return cluster.control()->unsafe_since_ns != 0; }));
     REQUIRE(eventually([&] { return at_risk(app)["bytes"] > 1.004e6; }));
     CHECK(at_risk(app)["seconds"] > 2);
     CHECK(at_risk(app)["transactions"] < 10);

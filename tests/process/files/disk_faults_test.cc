@@ -98,6 +98,8 @@ TEST_CASE_FIXTURE(DiskFaults,
     if (!disk.is_mounted()) return;
     pair.start_replica();
     pair.start_engine();
+    CHECK(commit_is_replicated());
+    REQUIRE(app.run("UPDATE t SET x = randomblob(500000)") == SQLITE_OK);  // the log must grow
     CHECK(says(pair.replica(), "16.7 MB are needed"));
     CHECK(says(pair.primary(), "16.7 MB are needed"));
     REQUIRE(::mount("none", directory.c_str(), nullptr, MS_REMOUNT, "size=64m") == 0);
