@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "replicator/config/patterns.h"
-#include "replicator/os/background.h"
+#include "replicator/group/background.h"
 #include "replicator/sqlite/sqlite_statements.h"
 
 namespace tanist {
