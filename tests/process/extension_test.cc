@@ -15,6 +15,7 @@
 #include "replicator/primary/capture/wal_pin.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_handle.h"
+#include "tests/support/load_without_daemon.h"
 #include "tests/support/stock_sqlite.h"
 #include "tests/support/temp_dir.h"
 
@@ -25,19 +26,9 @@ using namespace tanist;
 
 namespace {
 
-void load_once() {
-    ::setenv("TANIST_DAEMON", "/nonexistent/tanistd", 1);
-    sqlite3* db = nullptr;
-    REQUIRE(sqlite3_open(":memory:", &db) == SQLITE_OK);
-    sqlite3_enable_load_extension(db, 1);
-    REQUIRE(sqlite3_load_extension(db, TANIST_BUILD_DIR "/tanist.so", nullptr, nullptr) ==
-            SQLITE_OK);
-    sqlite3_close(db);
-}
-
 struct Connection {
     explicit Connection(const std::string& path, const std::string& more) {
-        load_once();
+        tanist::testing::load_without_daemon();
         const std::string uri = "file:" + path + "?" + more;
         opened =
             sqlite3_open_v2(uri.c_str(), &db,
@@ -88,7 +79,7 @@ const std::string kReplicas = "&ship=daemon&replicas=tcp://127.0.0.1:1";
 
 // The table of functions that it was given is what a second copy of SQLite differs by.
 TEST_CASE("extension: a second copy of SQLite in one process is refused") {
-    load_once();
+    tanist::testing::load_without_daemon();
     static sqlite3_api_routines second;
     const auto copy = [](sqlite3*, char**, const sqlite3_api_routines* api) {
         second = *api;

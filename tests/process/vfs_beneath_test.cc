@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "tests/support/load_without_daemon.h"
 #include "tests/support/temp_dir.h"
 
 namespace {
@@ -31,22 +32,12 @@ void register_measuring_vfs() {
     REQUIRE(sqlite3_vfs_register(&vfs, 1) == SQLITE_OK);
 }
 
-void load_extension() {
-    ::setenv("TANIST_DAEMON", "/nonexistent/tanistd", 1);
-    sqlite3* db = nullptr;
-    REQUIRE(sqlite3_open(":memory:", &db) == SQLITE_OK);
-    sqlite3_enable_load_extension(db, 1);
-    REQUIRE(sqlite3_load_extension(db, TANIST_BUILD_DIR "/tanist.so", nullptr, nullptr) ==
-            SQLITE_OK);
-    sqlite3_close(db);
-}
-
 }  // namespace
 
 // SQLite's cksumvfs takes every longer write for a page, and ends it with a checksum.
 TEST_CASE("vfs beneath: it gets a frame's header and page apart, as from SQLite") {
     register_measuring_vfs();
-    load_extension();
+    tanist::testing::load_without_daemon();
     const tanist::TempDir dir;
     const std::string uri = "file:" + dir.path("a.db") + "?vfs=tanist&replicas=tcp://127.0.0.1:1";
     const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI;

@@ -14,6 +14,7 @@
 
 #include "replicator/os/layout.h"
 #include "replicator/shm/control_block.h"
+#include "tests/support/load_without_daemon.h"
 #include "tests/support/temp_dir.h"
 
 using namespace tanist;
@@ -61,16 +62,6 @@ sqlite3_vfs naming_vfs(const char* vfs_name, LoneName::At at) {
         return tanist->xOpen(tanist, own, file, flags & ~SQLITE_OPEN_URI, out);
     };
     return vfs;
-}
-
-void load_extension() {
-    ::setenv("TANIST_DAEMON", "/nonexistent/tanistd", 1);
-    sqlite3* db = nullptr;
-    REQUIRE(sqlite3_open(":memory:", &db) == SQLITE_OK);
-    sqlite3_enable_load_extension(db, 1);
-    REQUIRE(sqlite3_load_extension(db, TANIST_BUILD_DIR "/tanist.so", nullptr, nullptr) ==
-            SQLITE_OK);
-    sqlite3_close(db);
 }
 
 // The extended code of the first statement that fails, or SQLITE_OK.
@@ -141,7 +132,7 @@ uint64_t writes_of_this_thread() {
 }  // namespace
 
 TEST_CASE("vfs stack: a VFS above may name the files itself") {
-    load_extension();
+    tanist::testing::load_without_daemon();
     for (const auto at : {LoneName::At::start, LoneName::At::end}) {
         sqlite3_vfs naming = naming_vfs("naming", at);
         REQUIRE(sqlite3_vfs_register(&naming, 0) == SQLITE_OK);
@@ -164,7 +155,7 @@ TEST_CASE("vfs stack: a VFS above may name the files itself") {
 }
 
 TEST_CASE("vfs stack: a frame's header and page are one write") {
-    load_extension();
+    tanist::testing::load_without_daemon();
     Replicated app("tanist");
     REQUIRE(app.run("INSERT INTO t VALUES(1)") == SQLITE_OK);
     const uint64_t before = writes_of_this_thread();
@@ -173,14 +164,14 @@ TEST_CASE("vfs stack: a frame's header and page are one write") {
 }
 
 TEST_CASE("vfs stack: a VFS above reads the header that it has just written") {
-    load_extension();
+    tanist::testing::load_without_daemon();
     static sqlite3_vfs reading = reading_vfs();
     REQUIRE(sqlite3_vfs_register(&reading, 0) == SQLITE_OK);
     CHECK(Replicated("reading").run("INSERT INTO t VALUES(1)") == SQLITE_OK);
 }
 
 TEST_CASE("vfs stack: a commit that rewrites spilled frames can be recovered") {
-    load_extension();
+    tanist::testing::load_without_daemon();
     for (const int page_bytes : {512, 8192, 65536}) {
         Replicated app("tanist", page_bytes);
         REQUIRE(app.run("PRAGMA cache_size=1; BEGIN; INSERT INTO t VALUES(zeroblob(200000)); "
