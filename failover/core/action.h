@@ -1,8 +1,7 @@
 // The pure code returns actions. The adapter performs them in order and decides nothing.
 //
-// If an action must wait for a hard state on disk, its type says so. SendAfterPersist leaves only
-// when the hard state with that serial (or a later one) is durable. Persists may be merged: only
-// the newest must reach the disk.
+// No action waits for another one. If a message depends on a hard state, the node returns it only
+// after event::Persisted. Persists may be merged: only the newest must reach the disk.
 #pragma once
 
 #include <string>
@@ -36,11 +35,6 @@ struct Persist {
     std::optional<Token> token;
 };
 struct Send {
-    NodeKey to;
-    Message message;
-};
-struct SendAfterPersist {
-    uint64_t serial = 0;
     NodeKey to;
     Message message;
 };
@@ -92,11 +86,10 @@ struct Report {
 
 }  // namespace action
 
-using Action =
-    std::variant<action::Persist, action::Send, action::SendAfterPersist, action::NotePromise,
-                 action::SetGate, action::BeginEpoch, action::AppendBarrier, action::Committed,
-                 action::StepDown, action::Follow, action::Drain, action::Resume,
-                 action::AskAuthority, action::Report>;
+using Action = std::variant<action::Persist, action::Send, action::NotePromise, action::SetGate,
+                            action::BeginEpoch, action::AppendBarrier, action::Committed,
+                            action::StepDown, action::Follow, action::Drain, action::Resume,
+                            action::AskAuthority, action::Report>;
 using Actions = std::vector<Action>;
 
 }  // namespace tanist::failover

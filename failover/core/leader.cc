@@ -88,7 +88,6 @@ void Leader::step_down(const std::string& reason) {
     lease_until_ = Instant{0};
     act(action::SetGate{Gate{GateState::closed, over, Instant{0}}});
     act(action::StepDown{over, reason});
-    token_.reset();
 }
 
 void Leader::yield_to(Epoch promised) {

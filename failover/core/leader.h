@@ -49,7 +49,7 @@ class Leader : NodePart {
     void on_policy_stored(const NodeKey& from, const PolicyStored& stored);
     void on_need_token(const NodeKey& from);
     void on_log_moved();
-    void on_persisted();
+    void on_released() { phase_ = LeaderPhase::none; }  // its own release is durable
     void on_tick();
     void step_down(const std::string& reason);
     void yield_to(Epoch promised);  // steps down if `promised` is higher
@@ -134,7 +134,6 @@ class Leader : NodePart {
     NodeKey target_;
     Instant drain_until_{0};
     bool drained_ = false;
-    uint64_t release_serial_ = 0;
 };
 
 }  // namespace tanist::failover

@@ -80,16 +80,8 @@ void Leader::release(const NodeKey& successor, const std::string& reason) {
     const uint64_t serial = voter_.release_own(epoch());
     for (const NodeKey& voter : config_.voters()) {
         if (config_.manual() && voter != successor && voter != cert.leader) continue;
-        act(action::SendAfterPersist{serial, voter, Release{cert}});
+        voter_.reply(serial, voter, Release{cert});
     }
-    release_serial_ = serial;
-}
-
-// The release is durable: this node is an ordinary voter now.
-void Leader::on_persisted() {
-    if (phase_ != LeaderPhase::releasing || !voter_.durable(release_serial_)) return;
-    phase_ = LeaderPhase::none;
-    token_.reset();
 }
 
 }  // namespace tanist::failover

@@ -56,7 +56,8 @@ Actions Node::step(const Event& event, Instant now) {
     if (!stopped_) {
         maintain();
         settle();
-        check_invariants();
+        voter_.check_invariants();
+        leader_.check_invariants();
     }
     return std::exchange(context_.out, {});
 }
@@ -103,48 +104,26 @@ void Node::settle() {
                 act(action::Follow{*token});
             }
         }
-    } while (deliver_to_self() || deliver_to_authority());
+    } while (deliver_locally());
 }
 
-// Moves the messages to this node out of the actions, and delivers those that need not wait.
-bool Node::deliver_to_self() {
-    for (Action& action : std::exchange(context_.out, {})) {
-        auto* plain = std::get_if<action::Send>(&action);
-        auto* after = std::get_if<action::SendAfterPersist>(&action);
-        if (plain != nullptr && plain->to == self()) {
-            own_.push_back({0, self(), std::move(plain->message)});
-        } else if (after != nullptr && after->to == self()) {
-            own_.push_back(std::move(*after));
-        } else {
-            act(std::move(action));
-        }
-    }
-    bool heard = false;
-    for (size_t i = 0; i < own_.size();) {
-        if (!voter_.durable(own_[i].serial)) {
-            ++i;
-            continue;
-        }
-        const Message message = std::move(own_[i].message);
-        own_.erase(own_.begin() + static_cast<std::ptrdiff_t>(i));
-        receive(self(), message);
-        heard = true;
-    }
-    return heard;
+std::vector<Message> Node::take_messages_to(const NodeKey& to) {
+    std::vector<Message> taken;
+    std::erase_if(context_.out, [&](const Action& action) {
+        const auto* send = std::get_if<action::Send>(&action);
+        if (send != nullptr && send->to == to) taken.push_back(send->message);
+        return send != nullptr && send->to == to;
+    });
+    return taken;
 }
 
-// Delivers the messages to the authority. It needs none of those that wait for a hard state.
-bool Node::deliver_to_authority() {
-    if (!authority_) return false;
-    for (Action& action : std::exchange(context_.out, {})) {
-        const auto* plain = std::get_if<action::Send>(&action);
-        const auto* after = std::get_if<action::SendAfterPersist>(&action);
-        if (plain != nullptr && is_authority(plain->to)) {
-            authority_->on_message(plain->message);
-        } else if (after == nullptr || !is_authority(after->to)) {
-            act(std::move(action));
-        }
-    }
+// Delivers the messages of this node to itself, or else those to its authority and the replies.
+bool Node::deliver_locally() {
+    const std::vector<Message> own = take_messages_to(self());
+    for (const Message& message : own) receive(self(), message);
+    if (!own.empty() || !authority_) return !own.empty();
+    for (const Message& message : take_messages_to(authority_->key()))
+        authority_->on_message(message);
     std::vector<Message> replies = authority_->take_replies();
     if (replies.empty()) {
         authority_->on_tick();
@@ -163,10 +142,7 @@ void Node::handle(const Event& event) {
             if (e.from != self() && config_.votes(e.from) && !is_authority(e.from))
                 receive(e.from, e.message);
         },
-        [&](const event::Persisted& e) {
-            voter_.on_persisted(e.serial);
-            leader_.on_persisted();
-        },
+        [&](const event::Persisted& e) { voter_.on_persisted(e.serial); },
         [&](const event::PersistFailed& e) { halt(e.reason); },
         [&](const event::LogMoved& e) {
             if (e.log.durable > log_.durable) context_.progress = now_;
@@ -284,6 +260,7 @@ void Node::on_refuse(const NodeKey& from, const Refuse& m) {
 }
 
 void Node::on_release(const NodeKey& from, const ReleaseCert& cert) {
+    if (from == self() && cert.epoch == leader_.epoch()) leader_.on_released();
     voter_.on_release(cert);
     const auto& known = voter_.release();
     if (!known || known->epoch != cert.epoch || known->epoch != voter_.promised()) return;
@@ -327,12 +304,6 @@ NodeView Node::view() const {
     if (!leader_.active()) view.refusals = candidate_.refusals();
     if (authority_) view.authority = authority_->view();
     return view;
-}
-
-void Node::check_invariants() const {
-    voter_.check_invariants();
-    leader_.check_invariants();
-    assert(own_.empty() || !voter_.durable(own_.front().serial) || own_.front().serial == 0);
 }
 
 }  // namespace tanist::failover

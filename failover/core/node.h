@@ -142,21 +142,18 @@ class Node : NodeState, NodePart {
     void on_refuse(const NodeKey& from, const Refuse& m);
     void on_release(const NodeKey& from, const ReleaseCert& cert);
     void settle();
-    bool deliver_to_self();
-    bool deliver_to_authority();
+    std::vector<Message> take_messages_to(const NodeKey& to);
+    bool deliver_locally();
     void maintain();
     void repeat_release();
     bool was_forced_since(const ConfigId& theirs) const;
     void report(const Status& status, const char* what);
-    void check_invariants() const;
 
     Voter voter_;
     Candidate candidate_;
     Leader leader_;
     std::optional<AuthorityVoter> authority_;
     bool stopped_ = false;
-    // Messages of this node to itself. With a serial, a message waits for that hard state.
-    std::vector<action::SendAfterPersist> own_;
     uint64_t token_serial_ = 0;  // the won epoch begins when this hard state is durable
     std::optional<Token> won_;
     Instant release_again_{INT64_MAX};

@@ -58,7 +58,9 @@ class Voter : NodePart {
     void on_promise_answer(const NodeKey& from, const PromiseAnswer& reply);
     void on_end_answer(const NodeKey& from, const EndAnswer& reply);
     void on_greeted(Epoch epoch, const NodeKey& leader);  // see event::Greeted
-    void on_persisted(uint64_t serial) { durable_serial_ = std::max(durable_serial_, serial); }
+    void on_persisted(uint64_t serial);
+    // Sends the message when the hard state with this serial is durable.
+    void reply(uint64_t serial, const NodeKey& to, Message message);
     // Gives a new leader time for its first renewal. No other node gets a pre-vote meanwhile.
     void expect_leader(const NodeKey& leader) { be_patient(leader, timing_.promise); }
     // `candidate` gave up, or leads and has renewed: others may have their turn.
@@ -137,7 +139,6 @@ class Voter : NodePart {
     void encourage(const VoteAsk& ask);
     void promise_epoch(Epoch epoch);
     uint64_t persist(std::optional<Token> token = {});
-    void reply(uint64_t serial, const NodeKey& to, Message message);
     bool counts_as_data() const;
     bool has_learned() const;
     void replace_lost_hard_state(const char* by);
@@ -148,6 +149,7 @@ class Voter : NodePart {
     uint64_t durable_serial_ = 0;
     uint64_t promised_serial_ = 0;  // serial of the hard state that holds this promise
     uint64_t policy_serial_ = 0;
+    std::vector<std::pair<uint64_t, action::Send>> held_;  // until that serial is durable
     uint64_t unsynced_serial_ = 0;
     std::optional<Token> token_;  // the newest
     std::pair<Epoch, NodeKey> greeted_;

@@ -69,7 +69,12 @@ uint64_t Voter::persist(std::optional<Token> token) {
 
 void Voter::reply(uint64_t serial, const NodeKey& to, Message message) {
     if (durable(serial)) return send(to, std::move(message));
-    act(action::SendAfterPersist{serial, to, std::move(message)});
+    held_.push_back({serial, {to, std::move(message)}});
+}
+
+void Voter::on_persisted(uint64_t serial) {
+    durable_serial_ = std::max(durable_serial_, serial);
+    for (auto& [needs, held] : std::exchange(held_, {})) reply(needs, held.to, held.message);
 }
 
 void Voter::on_clean_stop() {

@@ -168,7 +168,6 @@ bool FailoverHost::step(const failover::Event& event) {
         epoch_guard_.eager_ = phase == LeaderPhase::starting || phase == LeaderPhase::draining;
     }
     perform(actions);
-    send_persisted();
     return true;
 }
 
@@ -180,14 +179,6 @@ void FailoverHost::perform(failover::Actions& actions) {
 
 void FailoverHost::act(failover::action::Send& action) {
     if (promise_.drop_stale()) link_.send(action.to, action.message, boot_now());
-}
-
-void FailoverHost::send_persisted() {
-    std::erase_if(waiting_, [this](const auto& message) {
-        const bool leaves = node_->voter().durable(message.serial);
-        if (leaves && promise_.drop_stale()) link_.send(message.to, message.message, boot_now());
-        return leaves;
-    });
 }
 
 void FailoverHost::act(failover::action::NotePromise& action) {

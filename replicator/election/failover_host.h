@@ -80,7 +80,6 @@ class FailoverHost {
     void perform(failover::Actions& actions);
     void act(failover::action::Persist& action) { keeper_->put(std::move(action)); }
     void act(failover::action::Send& action);
-    void act(failover::action::SendAfterPersist& send) { waiting_.push_back(std::move(send)); }
     void act(failover::action::NotePromise& action);
     void act(failover::action::SetGate& action);  // step() has already set the gate
     void act(failover::action::AppendBarrier&);
@@ -95,7 +94,6 @@ class FailoverHost {
     void publish_policy(const failover::NodeView& view);
     std::vector<NodeKey> following(Instant now) const;
     void publish(Instant now);
-    void send_persisted();
 
     FailoverStart start_;
     EpochGuard& epoch_guard_;
@@ -106,8 +104,7 @@ class FailoverHost {
     std::unique_ptr<failover::Node> node_;  // stepped under the EpochGuard's mutex
     failover::Actions first_;               // actions from the node's start
     std::unique_ptr<HardStateKeeper> keeper_;
-    std::deque<failover::action::SendAfterPersist> waiting_;  // until their hard state is durable
-    std::optional<failover::LogState> log_;                   // the log state that the node knows
+    std::optional<failover::LogState> log_;  // the log state that the node knows
     Mailbox<failover::Event> inbox_;
     std::optional<AuthorityLink> authority_;  // puts its answers into inbox_
     std::deque<failover::Event> deferred_;    // events that wait while a role changes

@@ -107,8 +107,6 @@ void SimNode::crash(bool reboot) {
     gate_ = {};
     writing_.reset();
     waiting_.reset();
-    after_persist_.clear();
-    hard_state_durable_ = 0;
     log_syncing_ = false;
     holding_ = Epoch(0);
     draining_ = false;

@@ -100,7 +100,6 @@ class SimNode {
     void perform(failover::Actions&& actions);
     void perform(const failover::action::Persist& a);
     void perform(const failover::action::Send& a);
-    void perform(const failover::action::SendAfterPersist& a);
     void perform(const failover::action::NotePromise& a);
     void perform(const failover::action::SetGate& a);
     void perform(const failover::action::BeginEpoch& a);
@@ -157,8 +156,6 @@ class SimNode {
     failover::Gate gate_;
     std::optional<failover::action::Persist> writing_;  // on its way to the disk
     std::optional<failover::action::Persist> waiting_;  // the newest behind it
-    std::vector<failover::action::SendAfterPersist> after_persist_;
-    uint64_t hard_state_durable_ = 0;
     int next_slot_ = 0;
     bool log_syncing_ = false;
     Epoch holding_;              // as its leader; zero: not

@@ -57,22 +57,8 @@ void SimNode::hard_state_synced(uint64_t incarnation) {
     }
     world_.oracle().on_hard_state_durable(number_, durable);
     world_.note(number_, "ballot", durable.serial, durable.promised.value);
-    hard_state_durable_ = durable.serial;
-    auto after = std::exchange(after_persist_, {});
-    for (action::SendAfterPersist& send : after) {
-        if (send.serial <= hard_state_durable_) {
-            perform(action::Send{send.to, std::move(send.message)});
-        } else {
-            after_persist_.push_back(std::move(send));
-        }
-    }
     step(event::Persisted{durable.serial});
     if (usable() && holding_ == Epoch(0)) ack();
-}
-
-void SimNode::perform(const action::SendAfterPersist& a) {
-    if (a.serial <= hard_state_durable_) return perform(action::Send{a.to, a.message});
-    after_persist_.push_back(a);
 }
 
 void SimNode::perform(const action::Send& a) {

@@ -87,10 +87,8 @@ inline ReleaseCert release_of(const Config& config, uint64_t epoch, int leader, 
 
 template <class T, class A>
 const T* message_in(const A& action) {
-    const Message* message = nullptr;
-    if (auto* send = std::get_if<action::Send>(&action)) message = &send->message;
-    if (auto* after = std::get_if<action::SendAfterPersist>(&action)) message = &after->message;
-    return message == nullptr ? nullptr : std::get_if<T>(message);
+    const auto* send = std::get_if<action::Send>(&action);
+    return send == nullptr ? nullptr : std::get_if<T>(&send->message);
 }
 template <class T>
 const T* find_message(const Actions& actions) {
@@ -151,6 +149,7 @@ struct VoterFixture {
     void ask(const VoteAsk& ask) {
         actions.clear();
         voter->on_vote_ask(ask.terms.candidate, ask);
+        persist();
     }
     void ask(uint64_t epoch, int candidate, LogPoint base = {}) {
         ask(ask_for(epoch, candidate, base));
@@ -218,8 +217,6 @@ struct ClusterFixture {
                 step(node, event::Persisted{persist->hard_state.serial});
             } else if (auto* send = std::get_if<action::Send>(&action)) {
                 send_to(node, number(send->to), send->message);
-            } else if (auto* after = std::get_if<action::SendAfterPersist>(&action)) {
-                send_to(node, number(after->to), after->message);
             } else if (auto* begin = std::get_if<action::BeginEpoch>(&action)) {
                 append(node, begin->token.epoch().value);
             } else if (std::holds_alternative<action::AppendBarrier>(action)) {

@@ -285,15 +285,16 @@ TEST_CASE_FIXTURE(VoterFixture,
 }
 
 TEST_CASE_FIXTURE(VoterFixture, "voter: G8, a grant leaves only after the ballot is durable") {
-    ask(1, 1);
-    const auto* persist = find_action<action::Persist>(actions);
-    REQUIRE(persist != nullptr);
-    CHECK(persist->hard_state.promised == Epoch(1));
-    CHECK(persist->hard_state.voted.candidate == key_of(1));
-    const auto* after = find_action<action::SendAfterPersist>(actions);
-    REQUIRE(after != nullptr);
-    CHECK(after->serial == persist->hard_state.serial);
+    actions.clear();
+    voter->on_vote_ask(key_of(1), ask_for(1, 1));
+    REQUIRE(find_action<action::Persist>(actions) != nullptr);
+    const HardState written = find_action<action::Persist>(actions)->hard_state;
+    CHECK(written.promised == Epoch(1));
+    CHECK(written.voted.candidate == key_of(1));
+    voter->on_persisted(written.serial - 1);
     CHECK(find_action<action::Send>(actions) == nullptr);
+    voter->on_persisted(written.serial);
+    CHECK(granted());
 }
 
 TEST_CASE_FIXTURE(VoterFixture, "voter: a pre-vote changes and signs nothing") {
@@ -570,8 +571,9 @@ TEST_CASE_FIXTURE(VoterFixture,
     actions.clear();
     const Policy weak{{Epoch(1), 2}, 0, AckLevel::durable, false};
     voter->on_policy_store(key_of(1), {Epoch(1), weak});
-    CHECK(find_action<action::SendAfterPersist>(actions) != nullptr);
+    CHECK(find_message<PolicyStored>(actions) == nullptr);
     persist();
+    CHECK(find_message<PolicyStored>(actions) != nullptr);
     actions.clear();
     voter->on_policy_store(key_of(1), {Epoch(1), {{Epoch(1), 1}, 1, AckLevel::durable, false}});
     CHECK(find_message<PolicyStored>(actions) == nullptr);
