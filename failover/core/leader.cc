@@ -46,7 +46,6 @@ void Leader::begin(const Token& token) {
     // too. A forced config may lack the members for that. A commit on all its members intersects
     // every election quorum.
     policy_.k = std::max(policy_.k, std::min(stored_.k, k_max(config_)));
-    policy_.level = std::max(policy_.level, stored_.level);
     policy_.paused = stored_.paused;
     if (mutant(Mutation::inherit_policy) && stored_.k < policy_.k) policy_.k = stored_.k;
     change_ = Change::none;
@@ -165,7 +164,6 @@ void Leader::on_acknowledged(const Acknowledgement& ack) {
     Peer& peer = peers_[ack.from];
     peer.has_acked = true;
     peer.heard = now_;
-    peer.received = std::max(peer.received, ack.received);
     peer.durable = std::max(peer.durable, ack.durable);
     peer.applied = std::max(peer.applied, ack.applied);
     recompute_committed();
@@ -181,15 +179,13 @@ bool Leader::counts(const NodeKey& node, const Peer& peer) const {
     return peer.has_acked && node != self() && config_.votes(node) && config_.find(node)->syncs();
 }
 
-// The k-th highest acknowledged LSN of the sync members, without this node. `applied` takes
-// two steps: k durable acks commit a record, then replicas apply it up to the watermark.
+// The k-th highest durable LSN of the sync members, without this node.
 Lsn Leader::acknowledged() const {
     const Lsn own = log_.durable;  // C2: this node's copy counts only if it is synced
     if (policy_.k == 0) return own;
     std::vector<Lsn> acked;
     for (const auto& [node, peer] : peers_) {
-        if (counts(node, peer))
-            acked.push_back(policy_.level == AckLevel::received ? peer.received : peer.durable);
+        if (counts(node, peer)) acked.push_back(peer.durable);
     }
     if (acked.size() < policy_.k) return Lsn(0);
     std::sort(acked.begin(), acked.end(), std::greater<>());

@@ -12,7 +12,7 @@
 // no lease; the gate needs both.
 //
 // Commit rule (C1): the watermark moves to LSN i when record i belongs to this epoch, this node has
-// synced it, and k sync members acknowledged it at the policy's level, in this epoch.
+// synced it, and k sync members acknowledged it as durable, in this epoch.
 //
 // Not thread-safe; Node owns it.
 #pragma once
@@ -32,7 +32,7 @@ const char* to_string(LeaderPhase phase);
 struct Acknowledgement {
     NodeKey from;
     Epoch epoch;
-    Lsn received, durable, applied;
+    Lsn durable, applied;
 };
 
 class Leader : NodePart {
@@ -82,7 +82,7 @@ class Leader : NodePart {
     struct Peer {
         // Sending time of the newest answered renewal; least value: none
         Instant renewed{INT64_MIN};
-        Lsn received, durable, applied;  // as acknowledged in this epoch
+        Lsn durable, applied;  // as acknowledged in this epoch
         bool has_acked = false;
         Instant heard{0};
     };

@@ -83,12 +83,10 @@ void Leader::maintain_change() {
 }
 
 void Leader::maintain_strength() {
+    Policy configured = policy_;
+    configured.k = config_.sync_k;
     if (policy_.k < config_.sync_k && may_strengthen()) {
-        if (mutant(Mutation::strengthen_early)) {
-            Policy stronger = policy_;
-            stronger.k = config_.sync_k;
-            return begin_storing(stronger, Change::storing);
-        }
+        if (mutant(Mutation::strengthen_early)) return begin_storing(configured, Change::storing);
         policy_.k = config_.sync_k;  // first used for acks, stored later
         change_ = Change::proving;
         proof_ = Lsn(0);
@@ -96,16 +94,10 @@ void Leader::maintain_strength() {
         act(action::AppendBarrier{});
         return;
     }
-    if (policy_.k > config_.sync_k || policy_.level > config_.level) {
-        Policy weaker = policy_;
-        weaker.k = std::min(weaker.k, config_.sync_k);
-        weaker.level = std::min(weaker.level, config_.level);
-        return begin_storing(weaker, Change::storing_weaker);
-    }
+    if (policy_.k > configured.k) return begin_storing(configured, Change::storing_weaker);
     // An earlier epoch may have stored a weaker policy, also at a voter that is not in the token.
     // This epoch's barrier was committed under the configured one, which proves it.
-    const bool differs = config_.on_unavailable == OnUnavailable::degrade ||
-                         stored_.k != policy_.k || stored_.level != policy_.level;
+    const bool differs = config_.on_unavailable == OnUnavailable::degrade || stored_.k != policy_.k;
     if (differs && stored_.id.epoch < epoch()) begin_storing(policy_, Change::storing);
 }
 

@@ -58,7 +58,7 @@ struct Greeted {
 using AuthorityAnswered = AuthorityAnswer;
 struct Drained {};
 struct AppGone {};    // the application or its engine is gone for good, the machine lives
-struct CleanStop {};  // everything is synced, the process ends
+struct CleanStop {};  // the process ends
 // Orders of an operator. If an order cannot begin, a Report says why.
 struct SwitchOver {
     NodeKey to;
@@ -128,7 +128,6 @@ class Node : NodeState, NodePart {
         return voter_.admit(epoch, from);
     }
     bool may_ack(Epoch epoch) const { return !stopped_ && voter_.may_ack(epoch); }
-    bool may_ack_unsynced() const { return voter_.may_ack_unsynced(); }
     NodeView view() const;
     const Config& config() const { return config_; }
     const Voter& voter() const { return voter_; }

@@ -246,10 +246,6 @@ bool Voter::may_ack(Epoch epoch) const {
     return hard_state_.promised == epoch && has_leader && durable(promised_serial_);
 }
 
-bool Voter::may_ack_unsynced() const {
-    return hard_state_.acks_unsynced && durable(unsynced_serial_);
-}
-
 void Voter::on_renew(const NodeKey& from, const Renew& renew) {
     if (!same_epoch(from, renew.epoch)) return;
     promise_ = Promise{from, renew.epoch, now_ + timing_.promise};
@@ -259,8 +255,6 @@ void Voter::on_renew(const NodeKey& from, const Renew& renew) {
     end_turn_of(from);  // from here on the promise protects the leader
     leader_end_ = renew.end;
     if (is_witness()) hard_state_.commit_hint = std::max(hard_state_.commit_hint, renew.committed);
-    if (renew.policy.level == AckLevel::received && !std::exchange(hard_state_.acks_unsynced, true))
-        unsynced_serial_ = persist();
     reply(promised_serial_, from, RenewAck{renew.epoch, renew.seq, hard_state_.promised});
 }
 

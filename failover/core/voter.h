@@ -68,7 +68,6 @@ class Voter : NodePart {
         if (patience_for_ == candidate) patience_until_ = Instant{0};
     }
     void on_tick();
-    void on_clean_stop();
     void on_own_barrier(Position barrier);
     // refused: no higher epoch is left to promise.
     Status take_word(const OperatorWord& word);
@@ -82,9 +81,6 @@ class Voter : NodePart {
     Admission admit(Epoch epoch, const NodeKey& from) const;
     // A3: whether an ack for `epoch` may leave now. The promise must be durable and not exceeded.
     bool may_ack(Epoch epoch) const;
-    // Whether acks of level `received` may exceed `durable`: the disk holds the note that makes an
-    // unclean reboot suspect.
-    bool may_ack_unsynced() const;
 
     // The leader's promise to itself; it lasts as long as the lease.
     void promise_to_self(Epoch epoch, Instant until);
@@ -150,8 +146,7 @@ class Voter : NodePart {
     uint64_t promised_serial_ = 0;  // serial of the hard state that holds this promise
     uint64_t policy_serial_ = 0;
     std::vector<std::pair<uint64_t, action::Send>> held_;  // until that serial is durable
-    uint64_t unsynced_serial_ = 0;
-    std::optional<Token> token_;  // the newest
+    std::optional<Token> token_;                           // the newest
     std::pair<Epoch, NodeKey> greeted_;
     Epoch highest_seen_;  // in any authenticated message
     std::optional<Promise> promise_;

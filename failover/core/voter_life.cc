@@ -23,11 +23,6 @@ Voter::Voter(NodeContext& context, VoterStart start, uint64_t seed)
     if (start.condition == HardStateCondition::lost) {
         hard_state_.lost = hard_state_.suspect = true;
     } else if (start.condition == HardStateCondition::good) {
-        const bool rebooted = hard_state_.boot != start.boot;
-        if (rebooted && !hard_state_.clean_stop && hard_state_.acks_unsynced &&
-            !mutant(Mutation::received_not_suspect)) {
-            hard_state_.suspect = true;
-        }
         if (mutant(Mutation::vote_amnesia) && hard_state_.promised > Epoch(1)) {
             hard_state_.promised = Epoch(hard_state_.promised.value - 1);
             hard_state_.voted = {};
@@ -38,7 +33,7 @@ Voter::Voter(NodeContext& context, VoterStart start, uint64_t seed)
         // is possible.
         if (config_.manual()) {
             token_.reset();  // its leader may be in a later epoch; see event::Greeted
-        } else if (start.promise && !rebooted) {
+        } else if (start.promise && hard_state_.boot == start.boot) {
             promise_ = start.promise;
             heard_leader_ = now_;
         } else if (hard_state_.promised > Epoch(0)) {
@@ -52,11 +47,8 @@ Voter::Voter(NodeContext& context, VoterStart start, uint64_t seed)
     if (token_ && token_->epoch() > hard_state_.promised && !hard_state_.lost) token_.reset();
     highest_seen_ = std::max(hard_state_.promised, token_ ? token_->epoch() : Epoch(0));
     hard_state_.boot = start.boot;
-    hard_state_.clean_stop = false;
     ask_again_ = now_;
-    promised_serial_ = persist();
-    policy_serial_ = promised_serial_;
-    if (hard_state_.acks_unsynced) unsynced_serial_ = promised_serial_;
+    promised_serial_ = policy_serial_ = persist();
 }
 
 uint64_t Voter::persist(std::optional<Token> token) {
@@ -75,11 +67,6 @@ void Voter::reply(uint64_t serial, const NodeKey& to, Message message) {
 void Voter::on_persisted(uint64_t serial) {
     durable_serial_ = std::max(durable_serial_, serial);
     for (auto& [needs, held] : std::exchange(held_, {})) reply(needs, held.to, held.message);
-}
-
-void Voter::on_clean_stop() {
-    hard_state_.clean_stop = true;
-    persist();
 }
 
 // ---- a lost hard state

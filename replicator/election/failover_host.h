@@ -51,8 +51,7 @@ class FailoverHost {
     static Result<std::unique_ptr<FailoverHost>> start(FailoverStart start,
                                                        EpochGuard& epoch_guard);
     ~FailoverHost() { stop(false); }
-    // `for_good`: the node stops cleanly, and the hard state records this. Otherwise another host
-    // continues from here.
+    // `for_good`: a leader closes its gate. Otherwise another host continues from here.
     void stop(bool for_good);
 
     // Any thread.

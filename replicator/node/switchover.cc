@@ -80,8 +80,8 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     begun.give_up = boot_now() + kTakeOverPatience;
     if (elections_.manual()) {
         // The host has just started, and a replica that has everything acknowledges nothing new.
-        elections_.host()->post(failover::event::Acknowledged{
-            voter->key, begun.before, report->received, report->durable, report->applied});
+        elections_.host()->post(failover::event::Acknowledged{voter->key, begun.before,
+                                                              report->durable, report->applied});
     }
     elections_.host()->post(failover::event::SwitchOver{voter->key});
     return ok_status();

@@ -72,8 +72,7 @@ class EpochGuard {
     void count(Epoch epoch, const std::string& endpoint, const AckPoint& point, Count count) {
         std::lock_guard lock(mutex_);
         if (votes() ? node_ == nullptr || !holds(epoch) : epoch < promised()) return;
-        if (node_ != nullptr)
-            acked_[endpoint] = {{}, epoch, point.received, point.durable, point.applied};
+        if (node_ != nullptr) acked_[endpoint] = {{}, epoch, point.durable, point.applied};
         count();
         if (eager_ && wake_) wake_();
     }

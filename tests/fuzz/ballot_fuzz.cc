@@ -1,6 +1,5 @@
 // Any bytes as a hard state file, the checksums of both slots made right: never out of bounds, and
-// a slot that is accepted is written the same again.
-#include <algorithm>
+// an accepted hard state survives being written and read again.
 #include <cstdlib>
 
 #include "failover/core/values/hard_state.h"
@@ -32,7 +31,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         make_checksum_right(slot);
         const auto hard_state = decode_slot(slot);
         if (!hard_state.ok()) continue;
-        if (!std::ranges::equal(encode_slot(*hard_state), slot)) std::abort();
+        const auto again = decode_slot(encode_slot(*hard_state));
+        if (!again.ok() || *again != *hard_state) std::abort();
     }
     static_cast<void>(judge_hard_state_file(file, NodeKey{}, {}));
     return 0;

@@ -94,7 +94,7 @@ Swarm focused(Swarm swarm, const std::string& mutation) {
     if (mutation == "strengthen_early" && !config.manual() && members.size() >= 3) {
         config.sync_k = 1;
         config.lag_max_on_failover = 0;
-        config.level = failover::AckLevel::durable;
+        swarm.disks_lie = false;
         config.on_unavailable = failover::OnUnavailable::degrade;
         config.timing.degrade_after = std::chrono::milliseconds(200);
         swarm.crashes = swarm.partitions = 5;

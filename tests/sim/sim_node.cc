@@ -51,6 +51,9 @@ void SimNode::start() {
     if (manual && !loaded->hard_state) start.voter.condition = HardStateCondition::fresh;
     Epoch& promised = start.voter.hard_state.promised;
     promised = std::max({promised, disk_.forced, manual ? past.log_epoch : Epoch(0)});
+    // As RoleHost::suspect_log() of the daemon.
+    if (disk_.lacks && !mutant(Mutation::received_not_suspect))
+        start.voter.hard_state.suspect = true;
     start.voter.boot = disk_.boot;
     start.voter.token = disk_.token;
     start.voter.promise = disk_.promise;
@@ -265,7 +268,7 @@ void SimNode::ack() {
     if (leader_ < 0 || is_witness() || !node_->may_ack(following_)) return;
     AppendAck ack{following_, std::min(matched_, disk_.log.end().position.lsn),
                   std::min(matched_, disk_.log.durable()), disk_.applied};
-    if (!node_->may_ack_unsynced()) ack.received = ack.durable;
+    if (!world_.swarm().disks_lie) ack.received = ack.durable;
     world_.oracle().on_ack(number_, following_, node_->voter().promised());
     disk_.acked_end = std::max(disk_.acked_end, ack.received);
     if (disk_.lacks && ack.durable >= disk_.acked_end) disk_.lacks = false;
@@ -390,7 +393,7 @@ void SimNode::on_append_ack(int from, const AppendAck& ack) {
     world_.note(number_, "ack", ack.durable.value, static_cast<uint64_t>(from));
     PeerShip& ship = ships_[from];
     ship.acked = std::max(ship.acked, ack.durable);
-    step(event::Acknowledged{key_of(from), ack.epoch, ack.received, ack.durable, ack.applied});
+    step(event::Acknowledged{key_of(from), ack.epoch, ack.received, ack.applied});
     if (holding_ != Epoch(0) && ship.next <= disk_.log.end().position.lsn) this->ship(from);
 }
 

@@ -29,7 +29,7 @@ struct Append {
 };
 struct AppendAck {
     Epoch epoch;
-    Lsn received, durable, applied;
+    Lsn received, durable, applied;  // `received` is what the replica believes to be durable
 };
 struct AppendNack {  // gap or conflict
     Epoch epoch;

@@ -82,8 +82,7 @@ void SimNode::watch(const Message& message) {
         oracle.on_renewal(number_, clock_.at(world_.now()) - progress_);
     } else if (const auto* store = std::get_if<PolicyStore>(&message)) {
         const Policy& policy = store->policy;
-        const bool received = policy.level == AckLevel::received;
-        if (policy.k > policy_sent_k_ && !received) {
+        if (policy.k > policy_sent_k_ && !world_.swarm().disks_lie) {
             oracle.on_stronger_policy_sent(number_, policy, committed_.lsn, world_.facts());
         }
         policy_sent_k_ = policy.k;

@@ -31,8 +31,8 @@ void draw_config(Swarm& swarm, const Shape& shape, Chance& chance) {
     }
     config.operators = {key_of(200)};
     config.sync_k = static_cast<uint8_t>(shape.k);
-    if (chance.permille(150)) config.level = AckLevel::received;
-    if (chance.permille(100)) config.level = AckLevel::applied;
+    swarm.disks_lie = chance.permille(150);
+    if (chance.permille(100)) swarm.disks_lie = false;  // the pinned seeds need this draw
     if (shape.k > 0 && chance.permille(500)) config.on_unavailable = OnUnavailable::degrade;
     if (shape.k > 0 && chance.permille(150)) config.lease_mode = LeaseMode::writes_only;
     if (shape.k == 0 && chance.permille(600)) {
@@ -52,7 +52,7 @@ void make_manual(Swarm& swarm, Chance& chance) {
     config.members.resize(static_cast<size_t>(swarm.data));
     config.sync_k =
         static_cast<uint8_t>(std::min(std::max<int>(config.sync_k, 1), (swarm.data - 1) / 2));
-    config.level = AckLevel::durable;
+    swarm.disks_lie = false;
     config.lease_mode = LeaseMode::none;
     config.on_unavailable = OnUnavailable::block;
     config.on_app_exit = OnAppExit::keep;
@@ -131,7 +131,7 @@ std::string describe(const Swarm& swarm) {
     const Config& config = swarm.config;
     std::string text = std::to_string(swarm.data) + "+" + std::to_string(swarm.witnesses) +
                        " k=" + std::to_string(config.sync_k);
-    text += " level=" + std::to_string(static_cast<int>(config.level));
+    if (swarm.disks_lie) text += " disks_lie";
     text += config.on_unavailable == OnUnavailable::degrade ? " degrade" : " block";
     if (config.lease_mode == LeaseMode::writes_only) text += " writes_only";
     if (config.lag_max_on_failover > 0) text += " lossy";

@@ -44,6 +44,7 @@ struct Swarm {
     // Disk.
     int64_t sync_min_ns = 0;
     int64_t sync_spread_ns = 0;
+    bool disks_lie = false;  // replicas acknowledge records that a reboot can still take
     // Clients.
     int64_t write_every_ns = 0;
     // Faults: the mean time between two, and the weight of each kind.

@@ -106,18 +106,20 @@ void fields(Coder& c, Timing& t) {
 }
 void fields(Coder& c, Config& g) {
     uint8_t reserved = 0;
+    AckLevel level = AckLevel::durable;
     c(g.cluster, g.group, g.id);
     c.list(g.members, kManualMembersMax);
     c(reserved);
-    c.require(reserved == 0);
     c.list(g.operators, kOperatorsMax);
-    c(g.sync_k, g.level, g.on_unavailable, g.lease_mode, g.on_app_exit, g.lag_max_on_failover,
+    c(g.sync_k, level, g.on_unavailable, g.lease_mode, g.on_app_exit, g.lag_max_on_failover,
       g.timing);
+    c.require(reserved == 0 && level == AckLevel::durable);
 }
 void fields(Coder& c, HardState& h) {
+    bool retired = false;
     c(h.serial, h.node, h.promised, h.voted.epoch, h.voted.candidate, h.voted.nonce, h.released,
       h.policy);
-    c.flags(h.suspect, h.lost, h.acks_unsynced, h.clean_stop);
+    c.flags(h.suspect, h.lost, retired, retired);
     c(h.commit_hint, h.boot, h.config);
 }
 

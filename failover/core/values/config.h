@@ -39,8 +39,7 @@ struct Member {
 NodeKey authority_key(std::string_view place);
 bool is_authority(const NodeKey& node);
 
-// On the wire and in the hard state; zero is never valid. Ordered: a higher level includes the
-// lower.
+// The formats have room for a level. Elections count only durable acknowledgements.
 enum class AckLevel : uint8_t { received = 1, durable = 2, applied = 3 };
 enum class OnUnavailable : uint8_t { block = 1, degrade = 2 };
 // full: a voter grants only when every promise that it knows of is over. writes_only:
@@ -80,7 +79,6 @@ struct Config {
     std::vector<Member> members;     // sorted by node
     std::vector<NodeKey> operators;  // keys that may sign an OperatorCert
     uint8_t sync_k = 1;  // acknowledgements beside the primary's own log; 0: asynchronous
-    AckLevel level = AckLevel::durable;
     OnUnavailable on_unavailable = OnUnavailable::block;
     LeaseMode lease_mode = LeaseMode::full;
     OnAppExit on_app_exit = OnAppExit::keep;

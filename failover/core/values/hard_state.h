@@ -28,14 +28,12 @@ struct HardState {
     NodeKey node;         // its owner
     Epoch promised;       // never decreases
     Vote voted;
-    Epoch released;              // highest epoch that this node released as leader
-    Policy policy;               // the newest stored
-    Position commit_hint;        // a watermark that the node heard of; may lag, never decreases
-    bool suspect = false;        // its log may lack records that it acknowledged: no data grants
-    bool lost = false;           // its earlier votes are unknown: no grants and no acks
-    bool acks_unsynced = false;  // gave `received` acks: an unclean reboot makes it suspect
-    bool clean_stop = false;     // the last thing written was a clean stop
-    BootId boot;                 // boot in which the node ran last
+    Epoch released;        // highest epoch that this node released as leader
+    Policy policy;         // the newest stored
+    Position commit_hint;  // a watermark that the node heard of; may lag, never decreases
+    bool suspect = false;  // its log may lack records that it acknowledged: no data grants
+    bool lost = false;     // its earlier votes are unknown: no grants and no acks
+    BootId boot;           // boot in which the node ran last
     Config config;
     bool operator==(const HardState&) const = default;
 };

@@ -17,7 +17,7 @@ enum class Mutation : uint8_t {
     vote_amnesia,          // a restart forgets promise and vote
     reuse_lsn,             // the primary takes back a shipped record and uses its LSN again
     solo_degrade,          // a weaker policy is used before a majority stored it
-    received_not_suspect,  // a reboot that lost unsynced records changes nothing
+    received_not_suspect,  // a voter that lost acknowledged records does not become suspect
     no_barrier,            // records of older epochs commit by counting acks, without a barrier
     strengthen_early,      // a stronger policy is stored before it was proved
     inherit_policy,        // a degrade of an earlier epoch is used without storing it again

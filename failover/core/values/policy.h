@@ -26,7 +26,7 @@ struct Policy {
 
 // The config's own policy. Its id is zero, so it is older than every stored policy.
 inline Policy configured_policy(const Config& config) {
-    return {PolicyId{}, config.sync_k, config.level, false};
+    return {PolicyId{}, config.sync_k, AckLevel::durable, false};
 }
 
 }  // namespace tanist::failover

@@ -170,7 +170,6 @@ struct VoterFixture {
         renew.epoch = Epoch(epoch);
         renew.seq = 1;
         renew.end = end;
-        renew.policy.level = config.level;
         voter->on_renew(key_of(leader), renew);
     }
     bool granted() const { return find_message<VoteGrant>(actions) != nullptr; }
@@ -256,8 +255,7 @@ struct ClusterFixture {
         step(replica, event::LogMoved{log});
         const Epoch epoch = log.end.position.epoch;
         if (!nodes[static_cast<size_t>(replica)]->may_ack(epoch)) return;
-        step(leader,
-             event::Acknowledged{key_of(replica), epoch, log.durable, log.durable, log.applied});
+        step(leader, event::Acknowledged{key_of(replica), epoch, log.durable, log.applied});
     }
     void follow_all(int leader) {
         for (size_t i = 0; i < nodes.size(); ++i) {

@@ -27,7 +27,7 @@ HardState golden_hard_state() {
     hard_state.voted.candidate.bytes.fill(0x04);
     hard_state.released = Epoch(0x0101010101010101);
     hard_state.policy = {{Epoch(0x0707070707070707), 0x08080808}, 9, AckLevel::applied, true};
-    hard_state.suspect = hard_state.clean_stop = true;
+    hard_state.suspect = true;
     hard_state.commit_hint = {Epoch(0x0b0b0b0b0b0b0b0b), Lsn(0x0b0b0b0b0b0b0b0b)};
     hard_state.boot.bytes.fill(0x0c);
     hard_state.config = config_of(3, 1, 1);
@@ -39,7 +39,7 @@ const std::map<std::string, uint8_t> kHardStateBytes = {
     {"promised", 0x03},     {"voted: epoch", 0x02}, {"voted: candidate", 0x04},
     {"voted: nonce", 0x05}, {"released", 0x01},     {"policy: epoch", 0x07},
     {"policy: step", 0x08}, {"policy: k", 9},       {"policy: level", 3},
-    {"policy: paused", 1},  {"flags", 1 + 8},       {"watermark", 0x0b},
+    {"policy: paused", 1},  {"flags", 1},           {"watermark", 0x0b},
     {"boot", 0x0c},
 };
 
@@ -90,13 +90,21 @@ TEST_CASE("failover format: the page's ballot table is the code's") {
 }
 
 TEST_CASE("failover format: the golden ballot and token of version 1") {
-    check_golden("ballot", used_part(encode_slot(golden_hard_state())));
+    check_golden("ballot_2", used_part(encode_slot(golden_hard_state())));
     const std::vector<Message> samples = message_samples();
     for (const Message& sample : samples) {
         if (auto* announce = std::get_if<Announce>(&sample)) {
             check_golden("token", token_file(announce->token));
         }
     }
+}
+
+TEST_CASE("failover format: a ballot with the retired fields of earlier versions is read") {
+    Bytes slot = *read_file(kGolden + "ballot", kHardStateSlotBytes);
+    slot.resize(kHardStateSlotBytes);
+    const Result<HardState> read = decode_slot(slot);
+    REQUIRE(read.ok());
+    CHECK(*read == golden_hard_state());
 }
 
 TEST_CASE("failover format: the golden messages of version 1") {

@@ -22,7 +22,7 @@ struct HardStateFixture {
         hard_state.voted = {Epoch(promised), key_of(1), 77};
         hard_state.policy = {{Epoch(promised), 2}, 1, AckLevel::applied, true};
         hard_state.commit_hint = {Epoch(1), Lsn(12)};
-        hard_state.acks_unsynced = true;
+        hard_state.suspect = true;
         hard_state.boot.bytes.fill(3);
         hard_state.config = config_of(3, 2, 1);
         return hard_state;

@@ -150,7 +150,7 @@ TEST_CASE_FIXTURE(Three, "node: C2, what the primary has not synced itself is no
     step(old, event::LogMoved{log});
     const Lsn end = log.end.position.lsn;
     for (int i : {other(old), other(other(old))}) {
-        step(old, event::Acknowledged{key_of(i), epoch, end, end, before});
+        step(old, event::Acknowledged{key_of(i), epoch, end, before});
     }
     CHECK(node(old).leader().committed().lsn == before);
     log.durable = end;
@@ -162,7 +162,7 @@ TEST_CASE_FIXTURE(Three, "node: acks of another epoch count nothing") {
     append(old, node(old).leader().epoch().value);
     const Lsn end = logs[static_cast<size_t>(old)].end.position.lsn;
     const Lsn before = node(old).leader().committed().lsn;
-    step(old, event::Acknowledged{key_of(other(old)), Epoch(0), end, end, end});
+    step(old, event::Acknowledged{key_of(other(old)), Epoch(0), end, end});
     CHECK(node(old).leader().committed().lsn == before);
 }
 

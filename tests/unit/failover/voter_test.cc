@@ -217,33 +217,6 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: G7 and S15, a suspect grants for the maj
     CHECK_FALSE(find_message<VoteGrant>(actions)->grant.is_data);
 }
 
-TEST_CASE_FIXTURE(VoterFixture, "voter: unsynced acks and an unclean reboot make suspect") {
-    config.level = AckLevel::received;
-    restart();
-    adopt(1, 1);
-    CHECK_FALSE(voter->may_ack_unsynced());
-    renew(1, 1);
-    CHECK_FALSE(voter->may_ack_unsynced());  // the note is not durable yet
-    persist();
-    CHECK(voter->may_ack_unsynced());
-    crash(true);
-    CHECK_FALSE(voter->hard_state().suspect);
-    crash(false);
-    CHECK(voter->hard_state().suspect);
-    CHECK_FALSE(voter->electable());
-}
-
-TEST_CASE_FIXTURE(VoterFixture, "voter: a clean stop makes no suspect") {
-    config.level = AckLevel::received;
-    restart();
-    adopt(1, 1);
-    renew(1, 1);
-    voter->on_clean_stop();
-    persist();
-    crash(false);
-    CHECK_FALSE(voter->hard_state().suspect);
-}
-
 // Found by the simulator: a leader's message from before the reboot may name an end that is older
 // than what the reboot took. So the voter asks, with a nonce of this start.
 TEST_CASE_FIXTURE(VoterFixture,
