@@ -106,12 +106,6 @@ failover::Config with_voter(failover::Config config, const NodeKey& replaced,
     std::erase_if(config.members, [&](const auto& member) { return member.node == replaced; });
     if (!voter.node.is_zero()) config.members.push_back(voter);
     std::ranges::sort(config.members, {}, &failover::Member::node);
-    // An operator who commands a data member's daemon may order its promotion.
-    config.operators.clear();
-    for (const failover::Member& member : config.members) {
-        if (member.syncs() && config.operators.size() < failover::kOperatorsMax)
-            config.operators.push_back(member.node);
-    }
     return config;
 }
 

@@ -23,7 +23,7 @@ OperatorCert order_for(const Node& node, int number, VoteKind kind, uint64_t non
         order.epoch =
             *forced_epoch(node.voter().highest_seen(),
                           static_cast<uint16_t>(nonce << 3 | static_cast<uint64_t>(number)));
-    const SimSigner operator_key(node.config().manual() ? number : 200);
+    const SimSigner operator_key(number);
     order.by = operator_key.self();
     order.signature = operator_key.sign(signed_bytes(order));
     return order;

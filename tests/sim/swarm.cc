@@ -29,7 +29,6 @@ void draw_config(Swarm& swarm, const Shape& shape, Chance& chance) {
         member.priority = static_cast<uint16_t>(chance.between(50, 150));
         config.members.push_back(member);
     }
-    config.operators = {key_of(200)};
     config.sync_k = static_cast<uint8_t>(shape.k);
     swarm.disks_lie = chance.permille(150);
     if (chance.permille(100)) swarm.disks_lie = false;  // the pinned seeds need this draw

@@ -16,6 +16,7 @@ constexpr uint32_t kHardStateMagic = 0x4C42'4E54;  // "TNBL"
 constexpr uint16_t kFormatVersion = 1;
 constexpr uint16_t kPrefixBytes = 16;
 constexpr size_t kDomainBytes = 16;
+constexpr size_t kOperatorsMax = 8;
 // No sum of two LSNs, or of a time and a duration, overflows.
 constexpr uint64_t kLsnMax = INT64_MAX;
 constexpr Nanos kDurationMax = std::chrono::hours(24);
@@ -110,7 +111,11 @@ void fields(Coder& c, Config& g) {
     c(g.cluster, g.group, g.id);
     c.list(g.members, kManualMembersMax);
     c(reserved);
-    c.list(g.operators, kOperatorsMax);
+    std::vector<NodeKey> operators;  // earlier versions take orders only from these keys
+    for (const Member& member : g.members) {
+        if (member.syncs() && operators.size() < kOperatorsMax) operators.push_back(member.node);
+    }
+    c.list(operators, kOperatorsMax);
     c(g.sync_k, level, g.on_unavailable, g.lease_mode, g.on_app_exit, g.lag_max_on_failover,
       g.timing);
     c.require(reserved == 0 && level == AckLevel::durable);

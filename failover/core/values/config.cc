@@ -111,7 +111,6 @@ std::vector<NodeKey> Config::voters() const {
 std::string why_invalid(const Config& config) {
     if (config.members.empty()) return "a group needs members";
     if (std::string why = why_invalid_members(config); !why.empty()) return why;
-    if (config.operators.size() > kOperatorsMax) return "at most 8 operator keys";
     if (config.lag_max_on_failover > 0 && config.sync_k > 0) {
         return "max_lag_on_failover is for asynchronous groups: with synchronous commits an "
                "election never loses what was acknowledged";

@@ -76,9 +76,8 @@ struct Config {
     ClusterId cluster;
     GroupId group;
     ConfigId id;
-    std::vector<Member> members;     // sorted by node
-    std::vector<NodeKey> operators;  // keys that may sign an OperatorCert
-    uint8_t sync_k = 1;  // acknowledgements beside the primary's own log; 0: asynchronous
+    std::vector<Member> members;  // sorted by node
+    uint8_t sync_k = 1;           // acknowledgements beside the primary's own log; 0: asynchronous
     OnUnavailable on_unavailable = OnUnavailable::block;
     LeaseMode lease_mode = LeaseMode::full;
     OnAppExit on_app_exit = OnAppExit::keep;
@@ -96,7 +95,6 @@ struct Config {
 };
 constexpr size_t kMembersMax = 32;
 constexpr size_t kManualMembersMax = 65;  // a primary and all its replicas
-constexpr size_t kOperatorsMax = 8;
 std::string why_invalid(const Config& config);
 Status check(const Config& config);  // the same as an error: refused
 Bytes encode(const Config& config);

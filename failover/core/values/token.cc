@@ -6,14 +6,6 @@
 #include "replicator/base/choice.h"
 
 namespace tanist::failover {
-namespace {
-
-bool is_operator(const Config& config, const NodeKey& key) {
-    if (config.manual()) return config.votes(key) && !config.find(key)->nofailover;
-    return std::ranges::count(config.operators, key) != 0;
-}
-
-}  // namespace
 
 const char* to_string(VoteKind kind) {
     constexpr std::array kKinds = {"?",       "automatic",   "handover", "lossy",
@@ -83,10 +75,10 @@ Status verify(const OperatorCert& cert, const Config& config, const Signer& sign
         return Error{Errc::invalid, "the order is for another group"};
     }
     if (!by_operator(cert.kind)) return refused("the order is of no kind that an operator gives");
-    if (!is_operator(config, cert.by)) return refused("the order is not by an operator's key");
-    const Member* member = config.find(cert.by);
-    if (cert.kind == VoteKind::forced && member != nullptr && member->nofailover)
-        return refused("the order is forced by a member that may not lead");
+    const Member* by = config.find(cert.by);
+    if (by == nullptr || !by->syncs()) return refused("the order is not by a data member");
+    if (by->nofailover && (config.manual() || cert.kind == VoteKind::forced))
+        return refused("the order is by a member that may not lead");
     if (!signer.verify(cert.by, signed_bytes(cert), cert.signature)) {
         return refused("the order's signature is wrong");
     }

@@ -98,7 +98,7 @@ struct ReleaseCert {
 };
 Bytes signed_bytes(const ReleaseCert& cert);
 
-// An operator's order to promote `target`.
+// An operator's order to promote `target`. The data member that took the command signs it.
 struct OperatorCert {
     ClusterId cluster;
     GroupId group;

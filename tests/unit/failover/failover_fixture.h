@@ -26,7 +26,6 @@ inline Config config_of(int data, int witnesses, uint8_t k) {
         member.witness = i >= data;
         config.members.push_back(member);
     }
-    config.operators = {key_of(99)};
     config.sync_k = k;
     config.timing = timing_of(TimingProfile::standard);
     return config;
@@ -69,8 +68,8 @@ inline OperatorCert order_of(const Config& config, VoteKind kind, uint64_t epoch
     order.kind = kind;
     order.epoch = Epoch(epoch);
     order.target = key_of(target);
-    order.by = key_of(99);
-    order.signature = SimSigner(99).sign(signed_bytes(order));
+    order.by = key_of(target);
+    order.signature = SimSigner(target).sign(signed_bytes(order));
     return order;
 }
 

@@ -125,7 +125,6 @@ TEST_CASE_FIXTURE(HardStateFixture, "ballot: a later version is refused with bot
 TEST_CASE_FIXTURE(HardStateFixture, "ballot: the largest config fits into a slot") {
     HardState big = hard_state(1, 5);
     big.config = config_of(static_cast<int>(kMembersMax), 0, 1);
-    big.config.operators.assign(kOperatorsMax, key_of(90));
     CHECK(encode_slot(big).size() == kHardStateSlotBytes);
     CHECK(*decode_slot(encode_slot(big)) == big);
 }

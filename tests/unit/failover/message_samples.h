@@ -14,6 +14,8 @@ inline std::vector<Message> message_samples() {
     VoteAsk handover{terms_of(config, 7, 1, point(6, 30)), false, release_of(config, 6, 0, 1), {}};
     VoteAsk ordered{terms_of(config, 7, 1, point(6, 30)), true, {}, {}};
     ordered.order = order_of(config, VoteKind::accept_loss, 7, 1);
+    ordered.order->by = key_of(99);
+    ordered.order->signature = SimSigner(99).sign(signed_bytes(*ordered.order));
     ordered.order->loss_records = 4;
     ordered.order->signed_unix_ns = 1'700'000'000'000'000'000;
     Refuse refuse{Epoch(7),  9,     true, RefuseReason::lease, Epoch(8), {Epoch(6), Lsn(31)},

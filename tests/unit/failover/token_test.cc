@@ -121,6 +121,12 @@ TEST_CASE_FIXTURE(TokenFixture, "token: forced by the operator's order for that 
     CHECK_FALSE(good(token));
 }
 
+TEST_CASE("token: each of twelve data members can sign an operator's order") {
+    const Config config = *decode_config(encode(config_of(12, 0, 1)));
+    for (int member = 0; member < 12; ++member)
+        CHECK(verify(order_of(config, VoteKind::ordered, 0, member), config, SimSigner(0)).ok());
+}
+
 TEST_CASE_FIXTURE(TokenFixture, "token: no signature passes for one of another kind") {
     const ReleaseCert cert = release_of(config, 4, 0, 1);
     CHECK(verify(cert, config, anybody).ok());

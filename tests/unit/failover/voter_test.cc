@@ -30,12 +30,14 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: G1, nofailover is granted to an operator
     CHECK(granted());
 }
 
-TEST_CASE_FIXTURE(VoterFixture, "voter: G1, an order that no operator signed is none") {
+TEST_CASE_FIXTURE(VoterFixture, "voter: G1, an order that a witness signed is none") {
+    config.members[2].witness = true;
+    restart();
     VoteAsk ordered = ask_for(1, 1);
     ordered.terms.kind = VoteKind::ordered;
     ordered.order = order_of(config, VoteKind::ordered, 0, 1);
-    ordered.order->by = key_of(1);
-    ordered.order->signature = SimSigner(1).sign(signed_bytes(*ordered.order));
+    ordered.order->by = key_of(2);
+    ordered.order->signature = SimSigner(2).sign(signed_bytes(*ordered.order));
     ask(ordered);
     CHECK(refused() == RefuseReason::not_electable);
 }
