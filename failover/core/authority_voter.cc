@@ -202,7 +202,7 @@ AuthorityVoter::Request AuthorityVoter::next_write(bool needed) {
     keep_newer(next.policy, elected_under_);
     keep_newer(next.policy, voter_.hard_state().policy);
     if (const auto renew = std::exchange(renew_, {}); renew && needed) {
-        request.replies.push_back(RenewAck{renew->epoch, renew->seq, next.promised});
+        request.replies.push_back(RenewAck{renew->epoch, renew->sent, next.promised});
     }
     if (const auto store = std::exchange(store_, {})) {
         keep_newer(next.policy, store->policy);

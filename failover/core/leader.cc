@@ -11,8 +11,6 @@ namespace {
 
 // After this time without a lease, writers get READONLY instead of BUSY.
 constexpr Nanos kDemoteGrace = 1s;
-// How many renewals keep their sending time.
-constexpr size_t kRenewalsRemembered = 64;
 // A time that never comes, and to which a duration can still be added.
 constexpr int64_t kForEver = INT64_MAX / 2;
 
@@ -33,7 +31,6 @@ void Leader::begin(const Token& token) {
     token_ = token;
     epoch_ = token.epoch();
     peers_.clear();
-    sent_.clear();
     barrier_ = Lsn(0);
     committed_ = {};
     lease_until_ = Instant{0};
@@ -116,10 +113,7 @@ void Leader::renew() {
     // L6: a node that cannot write its log must not stay primary.
     if (now_ >= context_.progress + timing_.lease)
         return release({}, "the log's disk makes no progress");
-    ++seq_;
-    sent_[seq_] = now_;
-    if (sent_.size() > kRenewalsRemembered) sent_.erase(sent_.begin());
-    send_to_others(Renew{epoch(), seq_, log_.end.position, committed_, policy_});
+    send_to_others(Renew{epoch(), now_, log_.end.position, committed_, policy_});
 }
 
 void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack) {
@@ -129,11 +123,10 @@ void Leader::on_renew_ack(const NodeKey& from, const RenewAck& ack) {
         voter_.saw(ack.promised);
         return yield_to(ack.promised);
     }
-    const auto sent = sent_.find(ack.seq);
-    if (ack.epoch != epoch() || sent == sent_.end()) return;
+    if (ack.epoch != epoch() || ack.sent > now_) return;
     Peer& peer = peers_[from];
     // L5: the lease counts from the sending time. The voter's promise began later.
-    const Instant counts_from = mutant(Mutation::response_time) ? now_ : sent->second;
+    const Instant counts_from = mutant(Mutation::response_time) ? now_ : ack.sent;
     peer.renewed = std::max(peer.renewed, counts_from);
     peer.heard = now_;
     recompute_lease();

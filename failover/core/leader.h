@@ -111,8 +111,6 @@ class Leader : NodePart {
     std::optional<Token> token_;  // none after resume()
     std::map<NodeKey, Peer> peers_;
     // Lease.
-    uint64_t seq_ = 0;
-    std::map<uint64_t, Instant> sent_;  // when renewals were sent, by seq
     Instant next_renew_{0};
     Instant lease_until_{0};
     Instant without_lease_since_{0};

@@ -255,7 +255,7 @@ void Voter::on_renew(const NodeKey& from, const Renew& renew) {
     end_turn_of(from);  // from here on the promise protects the leader
     leader_end_ = renew.end;
     if (is_witness()) hard_state_.commit_hint = std::max(hard_state_.commit_hint, renew.committed);
-    reply(promised_serial_, from, RenewAck{renew.epoch, renew.seq, hard_state_.promised});
+    reply(promised_serial_, from, RenewAck{renew.epoch, renew.sent, hard_state_.promised});
 }
 
 void Voter::on_policy_store(const NodeKey& from, const PolicyStore& store) {

@@ -152,8 +152,8 @@ void fields(Coder& c, Token& t) {
 
 // ---- messages
 
-void fields(Coder& c, Renew& m) { c(m.epoch, m.seq, m.end, m.committed, m.policy); }
-void fields(Coder& c, RenewAck& m) { c(m.epoch, m.seq, m.promised); }
+void fields(Coder& c, Renew& m) { c(m.epoch, m.sent.ns, m.end, m.committed, m.policy); }
+void fields(Coder& c, RenewAck& m) { c(m.epoch, m.sent.ns, m.promised); }
 void fields(Coder& c, VoteAsk& m) {
     bool release = m.release.has_value(), order = m.order.has_value();
     c(m.terms);

@@ -14,7 +14,7 @@ namespace tanist::failover {
 // leader -> all voters, every heartbeat.
 struct Renew {
     Epoch epoch;
-    uint64_t seq = 0;    // the leader remembers when it sent this number
+    Instant sent{0};     // on the leader's clock; a voter only repeats it
     Position end;        // end of the leader's log
     Position committed;  // the watermark; zero until the epoch's barrier is committed
     Policy policy;       // in force
@@ -22,7 +22,7 @@ struct Renew {
 };
 struct RenewAck {
     Epoch epoch;
-    uint64_t seq = 0;
+    Instant sent{0};  // of the renewal
     Epoch promised;
     bool operator==(const RenewAck&) const = default;
 };

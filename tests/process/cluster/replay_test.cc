@@ -88,7 +88,7 @@ TEST_CASE_FIXTURE(Replay, "replay: a member that may not lead deposes nobody by 
     failover::Refuse refuse;
     refuse.promised = Epoch(epoch + 1);
     say("w", "b", refuse);
-    say("w", "b", failover::RenewAck{Epoch(epoch), 1, refuse.promised});
+    say("w", "b", failover::RenewAck{Epoch(epoch), {}, refuse.promised});
     still_follows_b(epoch);
 }
 
@@ -133,7 +133,7 @@ TEST_CASE_FIXTURE(Replay, "replay: renewals, grants and releases of an earlier e
     const uint64_t epoch = epoch_of("b");
     failover::Renew renew;
     renew.epoch = old.epoch();
-    renew.seq = 1'000'000;
+    renew.sent = Instant{1'000'000};
     for (const char* to : {"b", "c", "w"}) say("a", to, renew);
     REQUIRE_FALSE(grants.empty());
     for (const failover::Grant& grant : grants) {

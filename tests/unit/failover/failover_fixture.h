@@ -167,7 +167,6 @@ struct VoterFixture {
         actions.clear();
         Renew renew;
         renew.epoch = Epoch(epoch);
-        renew.seq = 1;
         renew.end = end;
         voter->on_renew(key_of(leader), renew);
     }

@@ -25,8 +25,8 @@ inline std::vector<Message> message_samples() {
     stale.reason = RefuseReason::stale;
     stale.token = token;
     return {
-        Renew{Epoch(6), 11, {Epoch(6), Lsn(32)}, {Epoch(6), Lsn(31)}, policy},
-        RenewAck{Epoch(6), 11, Epoch(7)},
+        Renew{Epoch(6), Instant{11}, {Epoch(6), Lsn(32)}, {Epoch(6), Lsn(31)}, policy},
+        RenewAck{Epoch(6), Instant{11}, Epoch(7)},
         handover,
         ordered,
         PreGrant{Epoch(7), 12, true, policy, Epoch(6)},

@@ -54,9 +54,9 @@ TEST_CASE("failover message: a number that no honest node sends is refused") {
     Refuse endless;
     endless.remaining = Nanos(INT64_MAX);
     for (const Message& message : std::vector<Message>{
-             RenewAck{six, 1, make_epoch({UINT16_MAX, 0, 1})}, EndAsk{Epoch(UINT32_MAX), 1},
+             RenewAck{six, {}, make_epoch({UINT16_MAX, 0, 1})}, EndAsk{Epoch(UINT32_MAX), 1},
              EndAnswer{six, 1, Lsn(UINT64_MAX)}, endless, PolicyStore{six, later},
-             PromiseAnswer{1, six, later}, Renew{six, 1, {}, {seven, Lsn(1)}, {}}}) {
+             PromiseAnswer{1, six, later}, Renew{six, {}, {}, {seven, Lsn(1)}, {}}}) {
         CHECK_MESSAGE(!decode_message(encode(message)).ok(), name_of(message));
     }
 }

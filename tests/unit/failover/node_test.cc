@@ -158,6 +158,16 @@ TEST_CASE_FIXTURE(Three, "node: C2, what the primary has not synced itself is no
     CHECK(node(old).leader().committed().lsn == end);
 }
 
+TEST_CASE_FIXTURE(Three, "node: L5, an answer to a renewal from the future extends no lease") {
+    const Instant before = node(old).leader().lease_until();
+    const Epoch epoch = node(old).leader().epoch();
+    now = now + 1ms;
+    step(old, event::Received{key_of(other(old)), RenewAck{epoch, now + 1ns, epoch}});
+    CHECK(node(old).leader().lease_until() == before);
+    step(old, event::Received{key_of(other(old)), RenewAck{epoch, now, epoch}});
+    CHECK(node(old).leader().lease_until() == now + config.timing.lease);
+}
+
 TEST_CASE_FIXTURE(Three, "node: acks of another epoch count nothing") {
     append(old, node(old).leader().epoch().value);
     const Lsn end = logs[static_cast<size_t>(old)].end.position.lsn;
@@ -318,7 +328,7 @@ TEST_CASE("node: an epoch far ahead gets no vote, and deposes nobody") {
     CHECK(cluster.node(0).voter().promised() < far);
     cluster.run(1s);
     const int leader = cluster.primary();
-    cluster.send_to((leader + 1) % 3, leader, RenewAck{Epoch(1), 1, far});
+    cluster.send_to((leader + 1) % 3, leader, RenewAck{Epoch(1), {}, far});
     CHECK(cluster.is_open(leader));
 }
 
