@@ -292,7 +292,6 @@ NodeView Node::view() const {
     view.leader = leader_.phase();
     view.candidate = candidate_.phase();
     view.policy = leader_.active() ? leader_.policy() : voter_.hard_state().policy;
-    view.committed = leader_.active() ? leader_.committed() : log_.committed;
     view.lease_until = leader_.lease_until();
     view.promise_until = voter_.promise_until();
     view.withholds_until = voter_.withholds_until();

@@ -91,7 +91,6 @@ struct NodeView {
     LeaderPhase leader = LeaderPhase::none;
     CandidatePhase candidate = CandidatePhase::idle;
     Policy policy;  // leader: in force; else the newest stored
-    Position committed;
     Instant lease_until{0};
     Instant promise_until{0};
     Instant withholds_until{0};

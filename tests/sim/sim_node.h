@@ -14,6 +14,7 @@
 
 #include "failover/core/node.h"
 #include "tests/sim/clock.h"
+#include "tests/sim/message_names.h"
 #include "tests/sim/sim_log.h"
 #include "tests/sim/sim_signer.h"
 

@@ -278,7 +278,7 @@ bool World::converged() {
         if (node->log().end() != one->log().end()) return false;
         if (node->applied() != one->log().end().position.lsn) return false;
     }
-    return one->core()->view().committed.lsn == one->log().end().position.lsn;
+    return one->core()->leader().committed().lsn == one->log().end().position.lsn;
 }
 
 // Is there a node that could be elected: not suspect, and with a quorum of voters whose hard states

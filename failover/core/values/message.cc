@@ -6,14 +6,6 @@
 #include "replicator/base/choice.h"
 
 namespace tanist::failover {
-namespace {
-
-constexpr std::array<const char*, std::variant_size_v<Message>> kNames = {
-    "renew",       "renew_ack",    "vote_ask",     "pre_grant",     "vote_grant",
-    "refuse",      "announce",     "policy_store", "policy_stored", "release",
-    "promise_ask", "promise_told", "end_ask",      "end_told"};
-
-}  // namespace
 
 const char* to_string(RefuseReason reason) {
     constexpr std::array kReasons = {"?",
@@ -29,8 +21,6 @@ const char* to_string(RefuseReason reason) {
                                      "it lost its ballot"};
     return name_in(kReasons, reason);
 }
-
-const char* name_of(const Message& message) { return kNames[message.index()]; }
 
 bool is_consistent(const Message& message) {
     if (const auto* m = std::get_if<Renew>(&message))

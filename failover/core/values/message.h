@@ -130,7 +130,6 @@ struct EndAnswer {
 using Message =
     std::variant<Renew, RenewAck, VoteAsk, PreGrant, VoteGrant, Refuse, Announce, PolicyStore,
                  PolicyStored, Release, PromiseAsk, PromiseAnswer, EndAsk, EndAnswer>;
-const char* name_of(const Message& message);
 
 // False if the message has a position or a policy of an epoch after its own. Its receiver would
 // keep these, and no honest message could replace them. decode_message() refuses such a message.

@@ -1,6 +1,7 @@
 // One message of each kind (two where a part is optional), every field set.
 #pragma once
 
+#include "tests/sim/message_names.h"
 #include "tests/unit/failover/failover_fixture.h"
 
 namespace tanist::failover {
