@@ -19,16 +19,14 @@ Result<HardStateStore> HardStateStore::open(const std::string& directory, const 
     Result<Token> read = read_token_file(token);
     if (!read && read.error().code == Errc::version)
         return std::move(read).error().in(directory + "/token");
-    if (read) store.found_.token = *std::move(read);
     const std::string path = directory + "/ballot";
     TANIST_TRY(sync_file_and_name(path));
     Bytes bytes = TANIST_TRY(read_if_there(path, kHardStateFileBytes));
-    const PastEvidence past{member_before, log_epoch,
-                            store.found_.token ? store.found_.token->epoch() : Epoch(0)};
+    const PastEvidence past{member_before, log_epoch, read ? read->epoch() : Epoch(0)};
     Result<LoadedHardState> loaded = judge_hard_state_file(bytes, self, past);
     if (!loaded.ok()) return std::move(loaded).error().in(path);
-    store.found_.hard_state = *std::move(loaded);
-    store.next_slot_ = store.found_.hard_state.next_slot;
+    store.found_ = *std::move(loaded);
+    if (read) store.found_.token = *std::move(read);
     return store;
 }
 
@@ -39,10 +37,9 @@ Status HardStateStore::write(const HardState& hard_state, const std::optional<To
         file_ = TANIST_TRY(File::open(path, File::Mode::create));
         if (made) TANIST_TRY(sync_directory(directory_));
     }
-    const Bytes slot = encode_slot(hard_state);
-    TANIST_TRY(file_.write_at(static_cast<uint64_t>(next_slot_) * kHardStateSlotBytes, slot));
+    TANIST_TRY(file_.write_at(found_.next_slot * kHardStateSlotBytes, encode_slot(hard_state)));
     TANIST_TRY(file_.sync_data());
-    next_slot_ = 1 - next_slot_;
+    found_.next_slot = 1 - found_.next_slot;
     if (token) TANIST_TRY(replace_file(directory_ + "/token", token_file(*token)));
     return ok_status();
 }

@@ -16,11 +16,6 @@
 
 namespace tanist::failover {
 
-struct StoredState {
-    LoadedHardState hard_state;
-    std::optional<Token> token;  // nothing: absent or damaged
-};
-
 class HardStateStore {
   public:
     // `directory`: <db>-tanist. open() creates no file; the first write() creates the ballot file.
@@ -29,14 +24,13 @@ class HardStateStore {
     // nothing is changed.
     static Result<HardStateStore> open(const std::string& directory, const NodeKey& self,
                                        bool member_before, Epoch log_epoch);
-    const StoredState& found() const { return found_; }
+    const LoadedHardState& found() const { return found_; }
     Status write(const HardState& hard_state, const std::optional<Token>& token);
 
   private:
     std::string directory_;
     File file_;
-    StoredState found_;
-    int next_slot_ = 0;
+    LoadedHardState found_;  // write() keeps its `next_slot` up to date
 };
 
 }  // namespace tanist::failover

@@ -33,9 +33,8 @@ void Leader::begin(const Token& token) {
     peers_.clear();
     barrier_ = Lsn(0);
     committed_ = {};
-    lease_until_ = Instant{0};
     without_lease_since_ = now_;
-    gate_ = Gate{GateState::closed, token.epoch(), Instant{0}};
+    gate_ = Gate{GateState::closed, token.epoch()};
     stored_ = newest_policy(token, config_);
     policy_ = configured_policy(config_);
     policy_.id = {token.epoch(), policy_step_ = 0};
@@ -46,11 +45,9 @@ void Leader::begin(const Token& token) {
     policy_.paused = stored_.paused;
     if (mutant(Mutation::inherit_policy) && stored_.k < policy_.k) policy_.k = stored_.k;
     change_ = Change::none;
-    storing_at_.clear();
     // If only the authority voted, the replica has been missed for more than a promise already.
     const bool alone = token.grants.size() == 2 && is_authority(token.grants.back().voter);
     blocked_since_ = alone ? now_ + -timing_.degrade_after : now_;
-    target_ = {};
     next_renew_ = now_;
     send_to_others(Announce{token});
     act(action::BeginEpoch{token});
@@ -79,11 +76,10 @@ void Leader::on_barrier_appended(Position at) {
 
 void Leader::step_down(const std::string& reason) {
     if (!active()) return;
-    const Epoch over = epoch();
     phase_ = LeaderPhase::none;
     lease_until_ = Instant{0};
-    act(action::SetGate{Gate{GateState::closed, over, Instant{0}}});
-    act(action::StepDown{over, reason});
+    act(action::SetGate{gate_ = Gate{GateState::closed, epoch_}});
+    act(action::StepDown{epoch_, reason});
 }
 
 void Leader::yield_to(Epoch promised) {
@@ -190,8 +186,7 @@ void Leader::recompute_committed() {
     const Lsn lsn = acknowledged();
     // C1: records of older epochs commit only together with a record of this epoch.
     const bool own = barrier_ != Lsn(0) && lsn >= barrier_;
-    const bool may = own || mutant(Mutation::no_barrier);
-    if (may && lsn > committed_.lsn) {
+    if ((own || mutant(Mutation::no_barrier)) && lsn > committed_.lsn) {
         committed_ = {epoch(), lsn};
         blocked_since_ = now_;
         act(action::Committed{committed_});

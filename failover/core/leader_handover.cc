@@ -72,11 +72,8 @@ void Leader::release(const NodeKey& successor, const std::string& reason) {
         phase_ = LeaderPhase::open;
         return;
     }
+    step_down(reason);
     phase_ = LeaderPhase::releasing;
-    lease_until_ = Instant{0};
-    gate_ = Gate{GateState::closed, epoch(), Instant{0}};
-    act(action::SetGate{gate_});
-    act(action::StepDown{epoch(), reason});
     const uint64_t serial = voter_.release_own(epoch());
     for (const NodeKey& voter : config_.voters()) {
         if (config_.manual() && voter != successor && voter != cert.leader) continue;

@@ -87,13 +87,10 @@ void Node::maintain() {
 void Node::settle() {
     do {
         leader_.yield_to(voter_.promised());
-        if (auto token = candidate_.take_token(); token && voter_.adopt(*token)) {
-            won_ = std::move(token);
-            token_serial_ = voter_.hard_state().serial;
-        }
+        if (auto token = candidate_.take_token(); token && voter_.adopt(*token)) won_ = token;
         if (won_ && voter_.promised() > won_->epoch()) won_.reset();
         // The token is durable before it is used.
-        if (won_ && voter_.durable(token_serial_))
+        if (won_ && voter_.durable(voter_.hard_state().serial))
             leader_.begin(*std::exchange(won_, std::nullopt));
         const auto& token = voter_.token();
         if (token && token->epoch() > followed_) {
@@ -171,7 +168,6 @@ void Node::handle(const Event& event) {
 void Node::halt(const std::string& reason) {
     leader_.step_down("the ballot cannot be written: " + reason);
     act(action::Report{"ALARM: stopped, the ballot cannot be written", action::Report::alarm});
-    act(action::SetGate{Gate{GateState::closed, voter_.promised(), Instant{0}}});
     stopped_ = true;
 }
 
@@ -288,7 +284,7 @@ NodeView Node::view() const {
                                                              : NodeRole::replica;
     view.promised = voter_.promised();
     view.token = voter_.token();
-    if (leader_.active()) view.gate = leader_.gate();
+    view.gate = leader_.gate();
     view.leader = leader_.phase();
     view.candidate = candidate_.phase();
     view.policy = leader_.active() ? leader_.policy() : voter_.hard_state().policy;

@@ -152,8 +152,7 @@ class Node : NodeState, NodePart {
     Leader leader_;
     std::optional<AuthorityVoter> authority_;
     bool stopped_ = false;
-    uint64_t token_serial_ = 0;  // the won epoch begins when this hard state is durable
-    std::optional<Token> won_;
+    std::optional<Token> won_;  // its epoch begins when the hard state is durable
     Instant release_again_{INT64_MAX};
     Epoch followed_;  // epoch of the last Follow
 };

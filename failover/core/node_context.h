@@ -27,9 +27,7 @@ struct CandidateRank {
     uint16_t priority = 0;
     NodeKey node;
     bool goes_before(const CandidateRank& other) const {
-        if (end != other.end) return end > other.end;
-        if (priority != other.priority) return priority > other.priority;
-        return node < other.node;
+        return std::tie(other.end, other.priority, node) < std::tie(end, priority, other.node);
     }
 };
 

@@ -300,7 +300,6 @@ Status Voter::adopt(const Token& token) {
     const bool higher = token.epoch() > hard_state_.promised;
     if (higher) promise_epoch(token.epoch());
     token_ = token;
-    highest_seen_ = std::max(highest_seen_, token.epoch());
     const uint64_t serial = persist(token);
     if (higher || config_.manual()) promised_serial_ = serial;
     return ok_status();

@@ -96,7 +96,6 @@ class Voter : NodePart {
     bool is_plausible(Epoch epoch) const;
     const HardState& hard_state() const { return hard_state_; }
     const std::optional<Token>& token() const { return token_; }
-    bool knows_leader(Epoch epoch, const NodeKey& leader) const;
     const std::optional<ReleaseCert>& release() const { return release_; }
     // GrantTerms::loss_epoch for a history that continues what this node knows.
     Epoch loss_epoch() const { return token_ ? token_->loss_epoch_after() : Epoch(0); }
@@ -123,6 +122,7 @@ class Voter : NodePart {
     bool pause_excludes(const NodeKey& candidate) const;
     bool log_forbids(const LogPoint& base) const;
     void refuse(const NodeKey& to, Refuse refuse, const Verdict& verdict);
+    bool knows_leader(Epoch epoch, const NodeKey& leader) const;
     bool same_epoch(const NodeKey& from, Epoch epoch);
     void grant(const NodeKey& to, const VoteAsk& ask);
     void be_patient(const NodeKey& with, Nanos time) {

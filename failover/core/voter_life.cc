@@ -148,10 +148,8 @@ void Voter::ask_for_end() {
     clear_suspect();
     if (!hard_state_.suspect || now_ < ask_again_) return;
     ask_again_ = now_ + kAskEvery;
-    const bool may_ask =
-        token_ && token_->epoch() == hard_state_.promised && token_->leader() != self();
-    if (!may_ask) return;
-    send(token_->leader(), EndAsk{token_->epoch(), ask_nonce_});
+    if (token_ && token_->epoch() == hard_state_.promised && token_->leader() != self())
+        send(token_->leader(), EndAsk{token_->epoch(), ask_nonce_});
 }
 
 // The leader's own log is the history of its epoch.
@@ -174,8 +172,7 @@ void Voter::clear_suspect() {
     const bool whole = wanted_end_.epoch == hard_state_.promised && wanted_end_.epoch > Epoch(0) &&
                        log_.end.position.epoch == wanted_end_.epoch &&
                        log_.durable >= wanted_end_.lsn;
-    const bool nothing_to_lose = is_witness();
-    if (!hard_state_.suspect || hard_state_.lost || !(whole || nothing_to_lose)) return;
+    if (!hard_state_.suspect || hard_state_.lost || !(whole || is_witness())) return;
     hard_state_.suspect = false;
     persist();
 }

@@ -36,14 +36,14 @@ Status FailoverHost::open() {
     if (!log) return Error{Errc::busy, "the log is not open"};
     auto store = TANIST_TRY(failover::HardStateStore::open(
         start_.layout.directory, self(), !manual(), manual() ? Epoch(0) : log->end.position.epoch));
-    if (store.found().hard_state.condition == failover::HardStateCondition::lost) {
+    const failover::LoadedHardState& found = store.found();
+    if (found.condition == failover::HardStateCondition::lost) {
         note(NoteLevel::error, "this node does not know what it promised in elections",
-             {{"reason", store.found().hard_state.reason}});
+             {{"reason", found.reason}});
     }
     failover::NodeStart start{start_.list.config, {}, *log, random_u64()};
-    const failover::LoadedHardState& found = store.found().hard_state;
     start.voter = {found.hard_state.value_or(failover::HardState{}), found.condition, boot_id(),
-                   store.found().token, manual() ? std::nullopt : promise_.read()};
+                   found.token, manual() ? std::nullopt : promise_.read()};
     if (manual()) {
         Epoch& promised = start.voter.hard_state.promised;
         promised = std::max({promised, start_.epoch, epoch_guard_.promised()});

@@ -39,8 +39,7 @@ int keep_hard_state(const std::string& directory, uint64_t n) {
     const NodeKey self{{1}};
     auto store = failover::HardStateStore::open(directory, self, false, Epoch(0));
     if (!store) return kTrouble;
-    failover::HardState hard_state =
-        store->found().hard_state.hard_state.value_or(failover::HardState{});
+    failover::HardState hard_state = store->found().hard_state.value_or(failover::HardState{});
     if (n == 0) return static_cast<int>(hard_state.promised.value);
     hard_state.serial += 1;
     hard_state.node = self;

@@ -51,15 +51,10 @@ std::string why_invalid(const Timing& timing) {
 
 namespace {
 
-bool contains(NodeSet nodes, const NodeKey& node) {
-    return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
-}
-
 std::string why_invalid_members(const Config& config) {
     const std::vector<Member>& members = config.members;
     if (members.size() > (config.manual() ? kManualMembersMax : kMembersMax))
         return "a group has at most 32 members";
-    size_t syncing = 0;
     for (size_t i = 0; i < members.size(); ++i) {
         if (members[i].node.is_zero()) return "a member has no key";
         if (i > 0 && !(members[i - 1].node < members[i].node))
@@ -67,8 +62,8 @@ std::string why_invalid_members(const Config& config) {
         if (is_authority(members[i].node) && (!members[i].witness || i + 1 != members.size())) {
             return "a group has at most one authority, and that holds no data";
         }
-        if (members[i].syncs()) ++syncing;
     }
+    const size_t syncing = std::ranges::count_if(members, &Member::syncs);
     if (syncing == 0) return "a group needs a member that holds data and syncs";
     if (config.sync_k >= syncing) {
         return "commits wait for " + std::to_string(config.sync_k) +
@@ -109,7 +104,6 @@ std::vector<NodeKey> Config::voters() const {
 }
 
 std::string why_invalid(const Config& config) {
-    if (config.members.empty()) return "a group needs members";
     if (std::string why = why_invalid_members(config); !why.empty()) return why;
     if (config.lag_max_on_failover > 0 && config.sync_k > 0) {
         return "max_lag_on_failover is for asynchronous groups: with synchronous commits an "
@@ -129,14 +123,15 @@ Status check(const Config& config) {
 
 bool is_majority(const Config& config, NodeSet nodes) {
     size_t count = 0;
-    for (const Member& member : config.members) count += contains(nodes, member.node);
+    for (const Member& member : config.members)
+        count += std::ranges::count(nodes, member.node) != 0;
     return count > config.members.size() / 2;
 }
 
 bool meets_every_ack_set(const Config& config, NodeSet data_nodes, uint8_t k) {
     size_t count = 0, missing = 0;
     for (const Member& member : config.members) {
-        if (member.syncs()) ++(contains(data_nodes, member.node) ? count : missing);
+        if (member.syncs()) ++(std::ranges::count(data_nodes, member.node) != 0 ? count : missing);
     }
     return count > 0 && missing <= k;
 }

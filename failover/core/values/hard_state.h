@@ -56,6 +56,7 @@ struct LoadedHardState {
     HardStateCondition condition = HardStateCondition::fresh;
     std::optional<HardState> hard_state;  // good: the newest valid one
     std::string reason;                   // lost: why
+    std::optional<Token> token;           // of the token file; nothing: absent or damaged
     int next_slot = 0;                    // 0 or 1
 };
 // Sets only `hard_state` and `next_slot`. Only error: version.

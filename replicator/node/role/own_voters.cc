@@ -13,7 +13,7 @@ namespace {
 Result<std::optional<failover::Config>> config_voted_under(const Layout& layout,
                                                            const NodeKey& self) {
     auto store = TANIST_TRY(failover::HardStateStore::open(layout.directory, self, true, Epoch(0)));
-    const auto& hard_state = store.found().hard_state.hard_state;
+    const auto& hard_state = store.found().hard_state;
     if (hard_state ? hard_state->config.manual() : !path_exists(layout.promise()))
         return std::optional<failover::Config>();
     if (hard_state && hard_state->serial > 1) return std::optional(hard_state->config);
@@ -68,7 +68,7 @@ Status store_voters(const Layout& layout, const failover::Config& config) {
 Result<Epoch> manual_promise(const Layout& layout, const NodeKey& self) {
     const auto store =
         TANIST_TRY(failover::HardStateStore::open(layout.directory, self, false, Epoch(0)));
-    const failover::LoadedHardState& found = store.found().hard_state;
+    const failover::LoadedHardState& found = store.found();
     if (found.hard_state && found.hard_state->config.manual()) return found.hard_state->promised;
     if (found.condition != failover::HardStateCondition::fresh)
         TANIST_TRY(remove_hard_state(layout));
@@ -79,7 +79,7 @@ Result<bool> amend_hard_state(const Layout& layout, const NodeKey& self, Epoch l
                               const std::function<void(failover::HardState&)>& amend) {
     auto store =
         TANIST_TRY(failover::HardStateStore::open(layout.directory, self, true, log_epoch));
-    std::optional<failover::HardState> hard_state = store.found().hard_state.hard_state;
+    std::optional<failover::HardState> hard_state = store.found().hard_state;
     if (!hard_state) return false;
     ++hard_state->serial;
     amend(*hard_state);

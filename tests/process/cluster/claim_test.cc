@@ -33,7 +33,7 @@ NodeKey key_of(const TrioNode& node) { return Identity::load(Layout(node.db).ide
 Epoch promised_by(const TrioNode& node) {
     const auto store =
         failover::HardStateStore::open(Layout(node.db).directory, key_of(node), false, {});
-    const auto& hard_state = store->found().hard_state.hard_state;
+    const auto& hard_state = store->found().hard_state;
     return hard_state ? hard_state->promised : Epoch(0);
 }
 

@@ -56,8 +56,8 @@ class Writer {
 void move_hard_state_back(const std::string& directory, const NodeKey& from, const NodeKey& to) {
     auto store = failover::HardStateStore::open(directory, from, true, Epoch(0));
     REQUIRE(store.ok());
-    REQUIRE(store->found().hard_state.condition == failover::HardStateCondition::good);
-    failover::HardState hard_state = *store->found().hard_state.hard_state;
+    REQUIRE(store->found().condition == failover::HardStateCondition::good);
+    failover::HardState hard_state = *store->found().hard_state;
     fs::remove(directory + "/ballot");
     auto again = failover::HardStateStore::open(directory, to, true, Epoch(0));
     REQUIRE(again.ok());

@@ -37,19 +37,19 @@ TEST_CASE("ballot_store: what was written is found, the newest of it") {
     const TempDir dir;
     auto store = HardStateStore::open(dir.root(), key_of(0), false, Epoch(0));
     REQUIRE(store.ok());
-    CHECK(store->found().hard_state.condition == HardStateCondition::fresh);
+    CHECK(store->found().condition == HardStateCondition::fresh);
     const Token token = token_of(config_of(3, 0, 1), 4, 1, {0, 1});
     REQUIRE(store->write(hard_state_of(1, 3), std::nullopt).ok());
     REQUIRE(store->write(hard_state_of(2, 4), token).ok());
     auto again = HardStateStore::open(dir.root(), key_of(0), true, Epoch(4));
     REQUIRE(again.ok());
-    CHECK(again->found().hard_state.condition == HardStateCondition::good);
-    CHECK(*again->found().hard_state.hard_state == hard_state_of(2, 4));
+    CHECK(again->found().condition == HardStateCondition::good);
+    CHECK(*again->found().hard_state == hard_state_of(2, 4));
     CHECK(again->found().token == token);
     REQUIRE(again->write(hard_state_of(3, 5), std::nullopt).ok());
-    CHECK(HardStateStore::open(dir.root(), key_of(0), true, Epoch(0))
-              ->found()
-              .hard_state.hard_state->promised == Epoch(5));
+    CHECK(
+        HardStateStore::open(dir.root(), key_of(0), true, Epoch(0))->found().hard_state->promised ==
+        Epoch(5));
 }
 
 TEST_CASE("ballot_store: a removed file is a loss, not a beginning") {
@@ -58,9 +58,8 @@ TEST_CASE("ballot_store: a removed file is a loss, not a beginning") {
                 ->write(hard_state_of(1, 3), std::nullopt)
                 .ok());
     REQUIRE(remove_path(dir.root() + "/ballot").ok());
-    CHECK(
-        HardStateStore::open(dir.root(), key_of(0), true, Epoch(0))->found().hard_state.condition ==
-        HardStateCondition::lost);
+    CHECK(HardStateStore::open(dir.root(), key_of(0), true, Epoch(0))->found().condition ==
+          HardStateCondition::lost);
 }
 
 TEST_CASE("ballot_store: a damaged token is as good as none, the ballot stands") {
@@ -71,5 +70,5 @@ TEST_CASE("ballot_store: a damaged token is as good as none, the ballot stands")
     auto again = HardStateStore::open(dir.root(), key_of(0), true, Epoch(0));
     REQUIRE(again.ok());
     CHECK_FALSE(again->found().token.has_value());
-    CHECK(again->found().hard_state.condition == HardStateCondition::good);
+    CHECK(again->found().condition == HardStateCondition::good);
 }
