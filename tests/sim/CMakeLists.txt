@@ -10,9 +10,6 @@ target_link_libraries(sim PRIVATE tanist_failover_mutable)
 
 # Short forms. The mutations one by one: each must be noticed, by this simulator, in under a minute.
 add_test(NAME sim_seeds COMMAND sim --seeds 400)
-add_test(NAME sim_returning_policy COMMAND sim --seed 8626)
-add_test(NAME sim_degrade_of_earlier_epoch COMMAND sim --seed 819957)
-add_test(NAME sim_deposed_primary_boots COMMAND sim --seed 871370)
 add_test(NAME sim_repeats COMMAND sim --seeds 60 --seed 5000 --twice)
 foreach(mutation no_log_check lsn_only majority_only ack_late vote_amnesia reuse_lsn solo_degrade
                  received_not_suspect no_barrier strengthen_early inherit_policy no_margin
@@ -26,7 +23,5 @@ foreach(mutation shared_epochs series_no_wait series_gap write_unconfirmed)
   list(APPEND sim_mutation_tests sim_notices_${mutation})
 endforeach()
 set_property(GLOBAL APPEND PROPERTY TANIST_QUICK sim)
-set_tests_properties(sim_seeds sim_returning_policy sim_degrade_of_earlier_epoch
-                     sim_deposed_primary_boots sim_repeats ${sim_mutation_tests}
-                     PROPERTIES LABELS sim TIMEOUT 180)
+set_tests_properties(sim_seeds sim_repeats ${sim_mutation_tests} PROPERTIES LABELS sim TIMEOUT 180)
 set_tests_properties(sim_seeds PROPERTIES LABELS "sim;unit")

@@ -9,7 +9,7 @@
 // log
 //   continues. The operator accepted that loss; the commits must be saved.
 // - S8, no committed record is cut, ignores a node that has neither shown the record nor promised
-//   the epoch that committed it. No commit counted this copy (seed 871370).
+//   the epoch that committed it. No commit counted this copy.
 // - V2, no needless failover, ignores a primary that needs an authority which has just served
 //   another node. It has no majority for one promise.
 // - V2 also ignores `writes_only` with lost messages and a clock beyond its bound. One lost

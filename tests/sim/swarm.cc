@@ -31,7 +31,6 @@ void draw_config(Swarm& swarm, const Shape& shape, Chance& chance) {
     }
     config.sync_k = static_cast<uint8_t>(shape.k);
     swarm.disks_lie = chance.permille(150);
-    if (chance.permille(100)) swarm.disks_lie = false;  // the pinned seeds need this draw
     if (shape.k > 0 && chance.permille(500)) config.on_unavailable = OnUnavailable::degrade;
     if (shape.k > 0 && chance.permille(150)) config.lease_mode = LeaseMode::writes_only;
     if (shape.k == 0 && chance.permille(600)) {

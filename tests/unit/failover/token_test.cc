@@ -97,6 +97,15 @@ TEST_CASE_FIXTURE(TokenFixture, "token: a degrade does not bind a log that ends 
     }
 }
 
+TEST_CASE_FIXTURE(TokenFixture, "token: a stored k above the config's eases no election") {
+    config.sync_k = 0;
+    Token token = token_of(config, 4, 0, {0, 1, 3}, point(3, 9));
+    token.grants[1].policy = {{Epoch(3), 1}, 1};
+    CHECK_FALSE(has_quorum(token, config));
+    config.sync_k = 1;
+    CHECK(has_quorum(token, config));
+}
+
 TEST_CASE_FIXTURE(TokenFixture, "token: lossy only where the config allows it") {
     Token token = token_of(config, 4, 0, {0, 3, 4});
     token.terms.kind = VoteKind::lossy;
