@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "failover/core/values/epoch_parts.h"
+#include "replicator/os/file.h"
 
 namespace tanist {
 namespace {
@@ -30,7 +31,6 @@ Status VoteLink::open(const VoterList& list) {
     link_ = TANIST_TRY(Link::create());
     TANIST_TRY(peer_auth_.open(*link_));
     list_id_ = list.config.id;
-    logs_ = VoterLogs(peer_auth_.layout(), list);
     for (const Member& address : list.addresses) {
         if (address.key == identity().key() || failover::is_authority(address.key)) continue;
         Peer& peer = peers_[address.key];
@@ -39,7 +39,23 @@ Status VoteLink::open(const VoterList& list) {
         const failover::Member* member = list.config.find(address.key);
         peer.witness = member != nullptr && member->witness;
     }
+    const Result<Bytes> logs = read_file(peer_auth_.layout().voter_logs(), kMemberListBytesMax);
+    for (ByteReader in(logs ? ByteView(*logs) : ByteView()); in.ok() && in.left() > 0;) {
+        NodeKey voter;
+        Position synced;
+        in.fields(voter, synced);
+        if (in.ok() && peers_.contains(voter)) peers_[voter].synced = synced;
+    }
     return ok_status();
+}
+
+// The file is overwritten in place, so that a crash does not leave it empty.
+Status VoteLink::write_voter_logs() const {
+    Bytes bytes;
+    for (const auto& [key, peer] : peers_) ByteWriter(bytes).fields(key, peer.synced);
+    File file = TANIST_TRY(File::open(peer_auth_.layout().voter_logs(), File::Mode::create));
+    TANIST_TRY(file.write_at(0, bytes));
+    return file.truncate(bytes.size());
 }
 
 void VoteLink::reopen(Peer& peer, Instant now) {
@@ -71,8 +87,8 @@ bool VoteLink::put(Peer& peer, Body body, Instant now) {
         reopen(peer, now);
         if (peer.link == 0) return false;
     }
-    const Position had = logs_.of(peer.address.key);
-    const Envelope envelope{.epoch = had.epoch, .lsn = had.lsn, .offset = tag_of(peer.address.key)};
+    const Envelope envelope{
+        .epoch = peer.synced.epoch, .lsn = peer.synced.lsn, .offset = tag_of(peer.address.key)};
     if (send_message(*link_, peer.link, {envelope, std::move(body)})) {
         if (peer.asked.ns == 0) peer.asked = now;
         peer.used = true;
@@ -168,9 +184,12 @@ void VoteLink::receive_all(Instant now) {
             if (peer.link != incoming->from || have.node != node) continue;
             peer.has = {have.epoch, have.version};
             peer.sent_list = true;
-            // The position may fall: the voter has compared the earlier one with its log.
-            if (envelope->epoch != Epoch(0)) logs_.keep(node, {envelope->epoch, envelope->lsn});
             heard(node, now);
+            // The position may fall: the voter has compared the earlier one with its log.
+            const Position synced{envelope->epoch, envelope->lsn};
+            if (synced.epoch == Epoch(0) || std::exchange(peer.synced, synced) == synced) continue;
+            if (const Status written = write_voter_logs(); !written)
+                peer_auth_.report_refused("a write of voter-logs", written.error().message);
         }
     }
 }

@@ -6,6 +6,9 @@
 // A node that may lead also sends the list of voters until the other voters have it. Witnesses get
 // it last: a witness that alone had the newest list would grant no vote, and may not pass the list
 // on.
+//
+// <db>-tanist/voter-logs has the key and Peer::synced of each voter. It is not synced: an older
+// content, or none, only detects fewer restores (node/restored_voter.cc).
 #pragma once
 
 #include <map>
@@ -13,13 +16,16 @@
 #include <vector>
 
 #include "failover/core/values/message.h"
+#include "replicator/base/hash.h"
 #include "replicator/election/voter_list.h"
-#include "replicator/election/voter_logs.h"
 #include "replicator/members/member_list.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/link.h"
 
 namespace tanist {
+
+// Says in a message whose position it repeats. Another node may have taken the voter's address.
+inline uint64_t tag_of(const NodeKey& voter) { return hash64(voter.bytes); }
 
 class VoteLink {
   public:
@@ -53,6 +59,7 @@ class VoteLink {
         Nanos patience{0};  // how long `link` may take to connect or to be answered
         bool used = false;  // something was sent or queued on `link`
         NodeKey speaks_as;  // the key of the voter's last message; its endpoint uses the same
+        Position synced;    // of its log, when it last answered; zero: unknown
         failover::ConfigId has;
         bool sent_list = false;  // `has` is its answer
         Instant handed{0};       // when the list was last sent or asked for
@@ -63,6 +70,7 @@ class VoteLink {
     const Member* rotating(const Peer& peer) const;
     bool put(Peer& peer, Body body, Instant now);
     void receive_all(Instant now);
+    Status write_voter_logs() const;
     void hand_list(Peer& peer, Instant now);
     bool data_lacks_list(Instant now) const;
 
@@ -71,7 +79,6 @@ class VoteLink {
     failover::ConfigId list_id_;  // zero: failover is manual, and the primary alone sends the list
     Instant first_maintained_{0};
     std::map<NodeKey, Peer> peers_;
-    VoterLogs logs_;
     Instant keys_polled_{0};
 };
 

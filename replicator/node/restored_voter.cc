@@ -1,6 +1,6 @@
 // A voter that was restored from a backup may lack records that it acknowledged, and its own disk
 // may not show that. So each voter tells the others how far it has synced its log
-// (election/voter_logs.h). They repeat that position in every message to it, and it compares the
+// (election/vote_link.h). They repeat that position in every message to it, and it compares the
 // position with its log before it reads the message. So it neither grants to such a node as a data
 // member, nor is elected by it, while it lacks what that node remembers.
 #include "replicator/node/elections.h"

@@ -33,7 +33,7 @@
 //   waited        a commit has waited for replicas          shm/waited.h
 //   ballot, token this voter's hard state                   failover/adapters/hard_state_store.h
 //   promise       end of this voter's promise to a leader   election/promise_file.h
-//   voter-logs    how far the other voters had synced       election/voter_logs.h
+//   voter-logs    how far the other voters had synced       election/vote_link.h
 //   canary        written regularly to test the disk        election/hard_state_keeper.h
 //   primary       last known endpoint of the primary        config/state/primary_endpoint.h
 //   synced        replica: how far the primary had synced   config/primary_synced.h
