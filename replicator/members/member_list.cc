@@ -147,6 +147,25 @@ std::string own_name(const Layout& layout, const NodeKey& self) {
     return listed != nullptr ? listed->name : first_name(layout);
 }
 
+Bytes new_key_statement(const ClusterId& cluster, const NodeKey& old_key, const NodeKey& new_key) {
+    constexpr std::string_view kContext = "tanist new key 1\n";
+    Bytes bytes(kContext.begin(), kContext.end());
+    ByteWriter(bytes).fields(cluster, old_key, new_key);
+    return bytes;
+}
+
+Status begin_rotation(MemberList& list, const NodeKey& old_key, const NodeKey& new_key) {
+    Member* node = list.node_of(old_key);
+    if (node == nullptr || node->key != old_key)
+        return refused("the member list has no node with key " + to_string(old_key));
+    if (!node->old_key.is_zero())
+        return refused("a rotation of " + node->name + " is going on already");
+    if (list.node_of(new_key) != nullptr || !curve_key_of(new_key))
+        return refused("the new key is in use already, or is none");
+    node->old_key = std::exchange(node->key, new_key);
+    return ok_status();
+}
+
 void sign_list(MemberList& list, const Identity& identity) {
     ++list.version;
     list.author = identity.key();

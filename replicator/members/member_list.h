@@ -88,6 +88,19 @@ std::string why_list_untrusted(const MemberList& held, const MemberList& offered
 std::string why_list_refused(const MemberList& held, const MemberList& offered,
                              const NodeKey& first_signer);
 
+// -- key rotation
+//
+//   1. The node creates a new identity beside the present one (identity.next).
+//   2. The list gets the new key, with the present one as old key. Both are accepted. A node that
+//      is not the primary asks for this with a new_key message.
+//   3. When every node keeps that list, the node uses the new identity.
+//   4. A list without the old key ends the rotation.
+
+// Returns the bytes that both signatures of a new_key message cover.
+Bytes new_key_statement(const ClusterId& cluster, const NodeKey& old_key, const NodeKey& new_key);
+// Step 2. refused: the node is unknown or in a rotation, or the new key is in use or no public key.
+Status begin_rotation(MemberList& list, const NodeKey& old_key, const NodeKey& new_key);
+
 // -- member_file.cc
 
 Bytes encode_member_list(const MemberList& list);

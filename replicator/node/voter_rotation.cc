@@ -2,7 +2,7 @@
 // key.
 //
 // The list of voters decides which key a voter votes with. First the member list names both keys
-// (members/key_rotation.h). When every member keeps that member list, the primary replaces the old
+// (members/member_list.h). When every member keeps that member list, the primary replaces the old
 // key in the list of voters. A node that finds its new key in the list of voters uses it from then
 // on. Two lists that differ only in a key have the same machines. So any two of their majorities
 // share a machine, which has one hard state and votes once per epoch.

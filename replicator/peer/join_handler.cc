@@ -3,7 +3,6 @@
 #include "replicator/config/host_name.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
-#include "replicator/members/key_rotation.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -206,7 +205,7 @@ void JoinHandler::tick(Link& link) {
     announce(link);
 }
 
-// Steps 2 and 3 of a rotation (members/key_rotation.h).
+// Steps 2 and 3 of a rotation (members/member_list.h).
 void JoinHandler::announce(Link& link) {
     if (primary_ == 0 || !path_exists(peer_auth_.layout().next_identity())) return;
     Result<Identity> next = Identity::load(peer_auth_.layout().next_identity());

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "replicator/config/state/audit.h"
-#include "replicator/members/key_rotation.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {
@@ -26,14 +25,8 @@ NodeKey MemberListSender::key_for(const NodeKey& member_key, unsigned attempt) c
 }
 
 bool MemberListSender::may_keep(const NodeKey& server, const NodeKey& member_key) const {
-    if (server == member_key) return true;
     const Member* node = peer_auth_.list().node_of(member_key);
-    return node != nullptr && node->holds(server);
-}
-
-void MemberListSender::welcomed(Link& link, const MemberLink& member) {
-    say_list(link, member);
-    finish_member(link, member.server);
+    return server == member_key || (node != nullptr && node->holds(server));
 }
 
 void MemberListSender::say_list(Link& link, const MemberLink& member) {
@@ -106,11 +99,11 @@ Status MemberListSender::store(Link& link, const ListChange& change) {
     return ok_status();
 }
 
-void MemberListSender::finish_member(Link& link, const NodeKey& key) {
+void MemberListSender::end_rotation(Link& link, const NodeKey& key) {
     const Member* node = peer_auth_.list().node_of(key);
     if (node == nullptr || node->key != key || node->old_key.is_zero()) return;
     const Status stored = store(link, [&](MemberList& list, const NodeKey&) {
-        end_rotation(list, key);
+        if (Member* own = list.node_of(key); own != nullptr && own->key == key) own->old_key = {};
         return ok_status();
     });
     show_list_write(peer_auth_.layout(), stored);
@@ -139,7 +132,7 @@ void MemberListSender::finish_own(Link& link, const std::vector<Member>& members
         if (!taken) return;
     }
     // An earlier process may have switched the identity and ended before it changed the list.
-    finish_member(link, peer_auth_.identity().key());
+    end_rotation(link, peer_auth_.identity().key());
 }
 
 void MemberListSender::maintain(Link& link, const std::vector<Member>& members,

@@ -1,6 +1,6 @@
 // The primary's side of key management. Each member receives the signed member list when
 // a session begins and when the list changes. The member answers with the version that it keeps.
-// Both key rotations depend on this (members/key_rotation.h). The primary switches to its own new
+// Both key rotations depend on this (members/member_list.h). The primary switches to its own new
 // key once every member keeps the list with both keys. For a member, the primary enters the new key
 // in the list.
 //
@@ -38,11 +38,9 @@ class MemberListSender {
     NodeKey key_for(const NodeKey& member_key, unsigned attempt) const;
     // True if a connection that was opened to `server` still reaches that member.
     bool may_keep(const NodeKey& server, const NodeKey& member_key) const;
-    // A session began: sends the list.
-    void welcomed(Link& link, const MemberLink& member);
-    void say_list(Link& link, const MemberLink& member);
-    // The member answered on this connection, so it uses the key `member.server`.
-    void answered(Link& link, const MemberLink& member) { finish_member(link, member.server); }
+    void say_list(Link& link, const MemberLink& member);  // also if it was sent before
+    // A node has shown that it uses `key`. Takes its old key off the list.
+    void end_rotation(Link& link, const NodeKey& key);
     // Returns true if it handled the message.
     bool takes(Link& link, const MemberLink& member, const Body& body);
     // Call regularly: reads a changed list file, and continues a rotation. `members`: all that must
@@ -56,7 +54,6 @@ class MemberListSender {
     void send_list(Link& link, const MemberLink& member);
     Status enter_new_key(Link& link, const NodeKey& old_key, const NewKey& announced);
     Status store(Link& link, const ListChange& change);
-    void finish_member(Link& link, const NodeKey& key);
     void finish_own(Link& link, const std::vector<Member>& members);
 
     PeerAuth& peer_auth_;

@@ -260,7 +260,8 @@ void ShipLoop::receive_all() {
             peer.is_held = (welcome->capabilities & kIsHeld) != 0;
             peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
             reached_by(peer, welcome->node);
-            member_list_sender_->welcomed(*link_, member);
+            member_list_sender_->say_list(*link_, member);
+            member_list_sender_->end_rotation(*link_, member.server);
         }
         if (const auto* have = std::get_if<DivergedHave>(&*body)) {
             diverged_heard_[peer.member.name] = have->sets;

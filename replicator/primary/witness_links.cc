@@ -60,7 +60,7 @@ bool WitnessLinks::takes(Link& link, const Incoming& incoming, const Envelope& e
     peer.unanswered = 0;
     const MemberLink member{peer.link, peer.session, peer.server, found->first};
     member_list_sender_.takes(link, member, *body);
-    member_list_sender_.answered(link, member);
+    member_list_sender_.end_rotation(link, peer.server);
     return true;
 }
 

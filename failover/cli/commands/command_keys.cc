@@ -2,7 +2,6 @@
 #include "failover/cli/which_database.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
-#include "replicator/members/key_rotation.h"
 #include "replicator/members/node_address.h"
 #include "replicator/members/setup.h"
 #include "replicator/shm/control_block.h"

@@ -1,7 +1,6 @@
-#include "replicator/members/key_rotation.h"
-
 #include <doctest/doctest.h>
 
+#include "replicator/members/member_list.h"
 #include "replicator/os/random.h"
 
 using namespace tanist;
@@ -27,14 +26,11 @@ struct Rotation {
 
 }  // namespace
 
-TEST_CASE("key_rotation: both keys name the node in between, and only the new one after it") {
+TEST_CASE("key_rotation: both keys name the node in between") {
     Rotation r;
     REQUIRE(begin_rotation(r.list, r.before, r.after).ok());
     CHECK(r.list.node_of(r.before) == r.list.node_of(r.after));
     CHECK(r.list.node_of(r.before) != nullptr);
-    CHECK(end_rotation(r.list, r.after));
-    CHECK(r.list.node_of(r.before) == nullptr);
-    CHECK_FALSE(end_rotation(r.list, r.after));
 }
 
 TEST_CASE("key_rotation: one at a time, of a node that is there, to a key that nobody has") {
