@@ -19,34 +19,21 @@ std::array<uint8_t, 32> invite_digest(ByteView secret) {
     return digest(view_of("tanist invitation 1\n" + std::string(as_text(secret))));
 }
 
-InviteAnswer present(const Invitation* invitation, ByteView secret, int64_t now_unix_ns) {
-    if (invitation == nullptr) return InviteAnswer::none;
+InviteAnswer present(const std::optional<Invitation>& invitation, ByteView secret,
+                     int64_t now_unix_ns) {
+    if (!invitation) return {"that node has no open invitation; it belongs to a cluster already"};
     if (!equal_secrets(invite_digest(secret), invitation->digest)) {
-        return InviteAnswer::wrong_secret;
+        return {
+            "the invitation's secret is wrong; copy the whole address that tanistd printed last"};
     }
-    if (!invitation->used_by.is_zero()) return InviteAnswer::used;
-    if (now_unix_ns >= invitation->expires_unix_ns) return InviteAnswer::expired;
-    return InviteAnswer::taken;
-}
-
-std::string say(InviteAnswer answer, const Invitation* invitation) {
-    switch (answer) {
-        case InviteAnswer::taken:
-            return "the invitation is good";
-        case InviteAnswer::wrong_secret:
-            return "the invitation's secret is wrong; copy the whole address that tanistd printed "
-                   "last";
-        case InviteAnswer::used:
-            return "the invitation has been used already, by key " +
-                   to_string(invitation->used_by) +
-                   "; if that was not you, it was stolen: remove the new node's -tanist directory "
-                   "and start it again";
-        case InviteAnswer::expired:
-            return "the invitation has expired; restart that tanistd, it prints a new one";
-        case InviteAnswer::none:
-            break;
+    if (!invitation->used_by.is_zero()) {
+        return {"the invitation has been used already, by key " + to_string(invitation->used_by) +
+                    "; if that was not you, it was stolen: remove the new node's -tanist directory "
+                    "and start it again",
+                false, true};
     }
-    return "that node has no open invitation; it belongs to a cluster already";
+    if (now_unix_ns < invitation->expires_unix_ns) return {"", false};
+    return {"the invitation has expired; restart that tanistd, it prints a new one", false};
 }
 
 bool InviteFailures::answer(int64_t now_unix_ns) {

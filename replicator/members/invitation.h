@@ -24,13 +24,15 @@ struct Invitation {
     bool operator==(const Invitation&) const = default;
 };
 
-enum class InviteAnswer { taken, wrong_secret, used, expired, none };
+struct InviteAnswer {
+    std::string refusal = {};  // one sentence for the people on both sides; "": it is accepted
+    bool is_guess = true;      // the secret is not that of an invitation
+    bool was_used = false;     // the right secret comes a second time, so it may be stolen
+};
 
-// Checks `secret` against the invitation. If the invitation was used, only the right secret gives
-// `used`. So a stolen secret can be told apart from a guess.
-InviteAnswer present(const Invitation* invitation, ByteView secret, int64_t now_unix_ns);
-// One sentence for the people on both sides.
-std::string say(InviteAnswer answer, const Invitation* invitation);
+// `invitation`: nothing if this node has none.
+InviteAnswer present(const std::optional<Invitation>& invitation, ByteView secret,
+                     int64_t now_unix_ns);
 
 // Counts failed joins. False: too many in this minute; send no answer.
 class InviteFailures {

@@ -55,16 +55,19 @@ bool JoinHandler::takes(Link& link, const Incoming& incoming, const Envelope& en
 void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& envelope,
                        const Join& join, const Followed& followed) {
     const std::string who = "key " + to_string(join.node);
-    InviteAnswer answer = InviteAnswer::none;
-    Status joined = why_not_invited(incoming, join, answer);
-    if (joined) joined = take_first_list(link, incoming, join, followed);
+    // A member that may admit needs no invitation. It repeats a join whose answer may be lost.
+    InviteAnswer answer;
+    if (curve_key_of(join.node) != std::optional<CurveKey>(incoming.caller.curve)) {
+        answer.refusal = "the message names another node as its sender";
+    } else if (incoming.caller.kind != Caller::Kind::member) {
+        answer = present(invitation_, join.secret, unix_now_ns());
+    }
+    const Status joined = answer.refusal.empty() ? take_first_list(link, incoming, join, followed)
+                                                 : refused(answer.refusal);
     // A flood of joins must cost neither disk nor answers. Wrong secrets have their own limit, so
     // that nodes with the right secret still get answers.
-    const bool knows_secret = answer != InviteAnswer::wrong_secret && answer != InviteAnswer::none;
-    InviteFailures& failures = knows_secret ? late_ : guesses_;
-    if (!joined && !failures.answer(unix_now_ns())) return;
-    const bool used = answer == InviteAnswer::used;
-    if (used) {
+    if (!joined && !(answer.is_guess ? guesses_ : late_).answer(unix_now_ns())) return;
+    if (answer.was_used) {
         raise_alarm(peer_auth_.layout(), who,
                     "the invitation of this node was presented a second time, by key " +
                         to_string(join.node) + ", after key " + to_string(invitation_->used_by) +
@@ -77,26 +80,14 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
                                               .by_peer = true});
     if (!kept) note(NoteLevel::warning, "the audit log cannot be written", {});
     if (!joined) {
-        return peer_auth_.refuse(link, incoming.from, envelope,
-                                 used ? RefuseCode::invitation_used : RefuseCode::invitation,
-                                 joined.error().message);
+        return peer_auth_.refuse(
+            link, incoming.from, envelope,
+            answer.was_used ? RefuseCode::invitation_used : RefuseCode::invitation,
+            joined.error().message);
     }
     note(NoteLevel::info, "joined a cluster", {{"by", who}});
     send_message(link, incoming.from, envelope.session, Epoch{},
                  Joined{peer_auth_.identity().key(), host_name()});
-}
-
-// A member that may admit needs no invitation. It repeats a join whose answer may have been lost.
-Status JoinHandler::why_not_invited(const Incoming& incoming, const Join& join,
-                                    InviteAnswer& answer) {
-    if (curve_key_of(join.node) != std::optional<CurveKey>(incoming.caller.curve)) {
-        return refused("the message names another node as its sender");
-    }
-    if (incoming.caller.kind == Caller::Kind::member) return ok_status();
-    const Invitation* invitation = invitation_ ? &*invitation_ : nullptr;
-    answer = present(invitation, join.secret, unix_now_ns());
-    if (answer == InviteAnswer::taken) return ok_status();
-    return refused(say(answer, invitation));
 }
 
 Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const Join& join,

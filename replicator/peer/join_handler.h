@@ -35,7 +35,6 @@ class JoinHandler {
   private:
     void join(Link& link, const Incoming& incoming, const Envelope& envelope, const Join& join,
               const Followed& followed);
-    Status why_not_invited(const Incoming& incoming, const Join& join, InviteAnswer& answer);
     Status take_first_list(Link& link, const Incoming& incoming, const Join& join,
                            const Followed& followed);
     void take_list(Link& link, const Incoming& incoming, const Envelope& envelope,

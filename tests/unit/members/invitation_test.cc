@@ -30,21 +30,24 @@ std::string address_text(const std::string& tail) {
 
 TEST_CASE("invitation: the right secret is taken, before it expires and once") {
     Open open;
-    CHECK(present(&open.invitation, open.secret, 999) == InviteAnswer::taken);
-    CHECK(present(&open.invitation, open.secret, 1000) == InviteAnswer::expired);
+    CHECK(present(open.invitation, open.secret, 999).refusal == "");
+    CHECK(present(open.invitation, open.secret, 1000).refusal.find("expired") != std::string::npos);
     open.invitation.used_by = random_id<NodeKey>();
-    CHECK(present(&open.invitation, open.secret, 999) == InviteAnswer::used);
-    CHECK(say(InviteAnswer::used, &open.invitation).find(to_string(open.invitation.used_by)) !=
-          std::string::npos);
+    const InviteAnswer second = present(open.invitation, open.secret, 999);
+    CHECK((second.was_used && !second.is_guess));
+    CHECK(second.refusal.find(to_string(open.invitation.used_by)) != std::string::npos);
 }
 
 TEST_CASE("invitation: a guess is wrong, also when the invitation was used") {
     Open open;
-    CHECK(present(&open.invitation, new_secret(), 0) == InviteAnswer::wrong_secret);
+    const auto is_wrong = [](const InviteAnswer& answer) {
+        return answer.is_guess && !answer.was_used && !answer.refusal.empty();
+    };
+    CHECK(is_wrong(present(open.invitation, new_secret(), 0)));
     open.invitation.used_by = random_id<NodeKey>();
-    CHECK(present(&open.invitation, new_secret(), 0) == InviteAnswer::wrong_secret);
-    CHECK(present(nullptr, new_secret(), 0) == InviteAnswer::none);
-    CHECK(present(&open.invitation, {}, 0) == InviteAnswer::wrong_secret);
+    CHECK(is_wrong(present(open.invitation, new_secret(), 0)));
+    CHECK(is_wrong(present(std::nullopt, new_secret(), 0)));
+    CHECK(is_wrong(present(open.invitation, {}, 0)));
 }
 
 TEST_CASE("invitation: guesses are answered a few times a minute") {
