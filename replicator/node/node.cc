@@ -46,9 +46,9 @@ struct Node::Parts final : RoleHost {
     Mailbox<NodeOrder> orders;
     std::atomic<bool> key_changed{false};  // tells the network thread to load the new identity
 
-    const Site site{api, layout, options.settings, control, *this};
+    const Site site{api, layout, options, control, *this};
     AdminCommands commands{layout, keys, orders};
-    RunningRole role{site, options, hooks};
+    RunningRole role{site, hooks};
     RoleChange change{site, role};
     Elections elections{site, role, orders, [this] {
                             key_changed.store(true);

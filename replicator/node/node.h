@@ -19,9 +19,7 @@
 #include <string>
 #include <vector>
 
-#include "replicator/node/role/node_options.h"
-#include "replicator/os/clock.h"
-#include "replicator/sqlite/sqlite_api.h"
+#include "replicator/node/role/site.h"
 
 namespace tanist {
 

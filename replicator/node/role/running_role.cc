@@ -43,7 +43,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     keys.reload(site_.host.link());
     if (const auto config = config_of(keys.list()); config && !keys.list().voters.empty())
         start.settings.commit = commit_policy_of(*config, start.settings.commit);
-    start.leave_when_idle = options_.leave_when_idle && !votes;
+    start.leave_when_idle = site_.options.leave_when_idle && !votes;
     start.host = &site_.host;
     start.database_is_at_log_end = database_is_at_log_end;
     start.database_has_log = was_cut_short();
@@ -59,11 +59,8 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     if (file_.role == Role::primary && !file_.mark_pending) {
         keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
     }
-    {
-        std::lock_guard lock(mutex_);
-        engine_ = std::move(started);
-        role_.store(file_.role);
-    }
+    replace({.engine = std::move(started)});
+    role_.store(file_.role);
     site_.host.epoch_guard().notify();  // the answers that begin the lease have waited for a log
     return ok_status();
 }
@@ -74,11 +71,10 @@ Status RunningRole::start_replica() {
     ReplicaOptions start;
     start.db_path = site_.layout.db;
     start.settings = site_.settings;
-    start.replace = options_.replace;
+    start.replace = site_.options.replace;
     start.host = &site_.host;
     auto started = TANIST_TRY(Replica::start(site_.api, std::move(start)));
-    std::lock_guard lock(mutex_);
-    replica_ = std::move(started);
+    replace({.replica = std::move(started)});
     role_.store(Role::replica);
     return ok_status();
 }
@@ -86,45 +82,33 @@ Status RunningRole::start_replica() {
 Status RunningRole::start_shipper() {
     auto started = std::make_unique<BarrierShipper>(site_.control, site_.host);
     TANIST_TRY(started->start(site_.api, site_.layout, site_.settings, file_));
-    std::lock_guard lock(mutex_);
-    shipper_ = std::move(started);
+    replace({.shipper = std::move(started)});
     return ok_status();
 }
 
 Status RunningRole::start_witness() {
-    auto started = std::make_unique<Witness>(site_.control, site_.host, file_.cluster);
-    std::lock_guard lock(mutex_);
-    witness_ = std::move(started);
+    replace({.witness = std::make_unique<Witness>(site_.control, site_.host, file_.cluster)});
     role_.store(Role::witness);
     return ok_status();
 }
 
-// Both functions hide the role before they stop it: the elections look at the log again only when
-// the last records are in it.
+// A role is hidden before it stops. The elections look at the log again only when the last records
+// are in it.
+RunningRole::Running RunningRole::replace(Running next) {
+    std::lock_guard lock(mutex_);
+    return std::exchange(running_, std::move(next));
+}
+
 Status RunningRole::finish_replica() {
-    std::unique_ptr<Replica> old;
-    {
-        std::lock_guard lock(mutex_);
-        old = std::move(replica_);
-    }
-    finished_log_ = TANIST_TRY(old->finish());
+    const Running old = replace({});
+    finished_log_ = TANIST_TRY(old.replica->finish());
     return ok_status();
 }
 
 void RunningRole::stop(Nanos patience) {
-    std::unique_ptr<Engine> engine;
-    std::unique_ptr<Replica> replica;
-    std::unique_ptr<BarrierShipper> shipper;
-    std::unique_ptr<Witness> witness;
-    {
-        std::lock_guard lock(mutex_);
-        engine = std::move(engine_);
-        replica = std::move(replica_);
-        shipper = std::move(shipper_);
-        witness = std::move(witness_);
-    }
-    if (engine) engine->stop(patience);
-    if (replica) replica->stop();
+    const Running old = replace({});
+    if (old.engine) old.engine->stop(patience);
+    if (old.replica) old.replica->stop();
 }
 
 void RunningRole::end_daemon(const Error& why) {
@@ -133,7 +117,7 @@ void RunningRole::end_daemon(const Error& why) {
 }
 
 void RunningRole::end_daemon_without_role(const Error& why) {
-    if (!engine_ && !replica_ && !shipper_ && !witness_) end_daemon(why);
+    if (!log_state()) end_daemon(why);
 }
 
 // -- others
@@ -154,10 +138,10 @@ void RunningRole::run_hook(HookEvent event, const std::string& primary, const st
 
 std::optional<failover::LogState> RunningRole::log_state() const {
     std::lock_guard lock(mutex_);
-    if (engine_) return engine_->log_state();
-    if (replica_) return replica_->log_state();
-    if (shipper_) return shipper_->log_state();
-    if (witness_) return failover::LogState{};
+    if (running_.engine) return running_.engine->log_state();
+    if (running_.replica) return running_.replica->log_state();
+    if (running_.shipper) return running_.shipper->log_state();
+    if (running_.witness) return failover::LogState{};
     return std::nullopt;
 }
 
@@ -167,16 +151,17 @@ bool RunningRole::finished(std::string* reason) const {
         *reason = broken_;
         return true;
     }
-    if (replica_ && replica_->lost_sync()) {
+    if (running_.replica && running_.replica->lost_sync()) {
         *reason = "its log or control file was removed, or a sync of the log failed";
         return true;
     }
-    return engine_ && engine_->finished(reason);
+    return running_.engine && running_.engine->finished(reason);
 }
 
 bool RunningRole::lost_sync() const {
     std::lock_guard lock(mutex_);
-    return (engine_ && engine_->lost_sync()) || (replica_ && replica_->lost_sync());
+    return (running_.engine && running_.engine->lost_sync()) ||
+           (running_.replica && running_.replica->lost_sync());
 }
 
 }  // namespace tanist

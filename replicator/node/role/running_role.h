@@ -15,7 +15,6 @@
 
 #include "replicator/config/node_file.h"
 #include "replicator/election/witness.h"
-#include "replicator/node/role/node_options.h"
 #include "replicator/node/role/site.h"
 #include "replicator/primary/barrier_shipper.h"
 #include "replicator/primary/engine.h"
@@ -27,8 +26,7 @@ namespace tanist {
 class RunningRole {
   public:
     // All references must outlive this object.
-    RunningRole(const Site& site, const NodeOptions& options, HookRunner& hooks)
-        : site_(site), options_(options), hooks_(hooks) {}
+    RunningRole(const Site& site, HookRunner& hooks) : site_(site), hooks_(hooks) {}
 
     const NodeFile& file() const { return file_; }
     // Writes the node file before other threads can read the new epoch.
@@ -42,9 +40,11 @@ class RunningRole {
     // failure unsynced pages may be lost.
     bool was_cut_short() const;
 
-    Engine* engine() const { return engine_.get(); }            // null: no primary runs
-    Replica* replica() const { return replica_.get(); }         // null: no replica runs
-    BarrierShipper* shipper() const { return shipper_.get(); }  // runs in place of the replica
+    Engine* engine() const { return running_.engine.get(); }     // null: no primary runs
+    Replica* replica() const { return running_.replica.get(); }  // null: no replica runs
+    BarrierShipper* shipper() const {
+        return running_.shipper.get();
+    }  // runs in place of the replica
     // `database_is_at_log_end`: see EngineOptions. `holds_epoch`: the engine may ship at once;
     // always true for a primary with manual failover.
     Status start_engine(bool database_is_at_log_end, bool holds_epoch,
@@ -72,18 +72,23 @@ class RunningRole {
     bool lost_sync() const;                    // see Node
 
   private:
+    // At most one is set.
+    struct Running {
+        std::unique_ptr<Engine> engine = {};
+        std::unique_ptr<Replica> replica = {};
+        std::unique_ptr<BarrierShipper> shipper = {};
+        std::unique_ptr<Witness> witness = {};
+    };
+    Running replace(Running next);
+
     const Site& site_;
-    const NodeOptions& options_;
     HookRunner& hooks_;
     NodeFile file_;                      // equal to the file on the disk
     std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
     std::atomic<uint64_t> epoch_{0};
     std::atomic<Role> role_{Role::unknown};
     mutable std::mutex mutex_;  // guards the fields below; only the node thread changes them
-    std::unique_ptr<Engine> engine_;
-    std::unique_ptr<Replica> replica_;
-    std::unique_ptr<BarrierShipper> shipper_;
-    std::unique_ptr<Witness> witness_;
+    Running running_;
     std::string broken_;  // why no role could be started
 };
 

@@ -11,12 +11,21 @@
 
 namespace tanist {
 
+// The arguments of a node.
+struct NodeOptions {
+    std::string db_path;
+    Settings settings;
+    bool replace = false;          // a new replica may overwrite a database that is not a replica
+    bool leave_when_idle = false;  // for an engine that the extension started
+};
+
 struct Site {
     const SqliteApi& api;
     const Layout& layout;
-    const Settings& settings;
+    const NodeOptions& options;
     Control& control;
     RoleHost& host;
+    const Settings& settings = options.settings;
 
     // Blocks all writers of the database.
     Result<WriteHold> hold_writers(Nanos patience) const {
