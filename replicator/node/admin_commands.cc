@@ -1,6 +1,5 @@
 #include "replicator/node/admin_commands.h"
 
-#include "replicator/node/command_answer.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/random.h"
 #include "replicator/peer/membership.h"
@@ -25,6 +24,22 @@ Json membership_after(const Layout& layout, const OperatorCommand& command) {
 }
 
 }  // namespace
+
+Json failure(const Error& error) {
+    const char* code = error.code == Errc::unreachable ? "unreachable" : "failed";
+    if (error.code == Errc::refused || error.code == Errc::stale_epoch) code = "refused";
+    return {{"done", false}, {"error", error.message}, {"code", code}};
+}
+
+void audit_answer(const Layout& layout, const OperatorCommand& command, const Json& answer) {
+    if (command.dry_run) return;
+    const std::string target = target_of(command);
+    const Status outcome =
+        answer.value("done", false) ? ok_status() : refused(answer.value("error", "failed"));
+    audit_outcome(layout,
+                  to_string(command.kind) + std::string(command.release ? " --release" : ""),
+                  target.empty() ? layout.db : target, outcome, command.who);
+}
 
 void AdminCommands::start() {
     if (const Status opened = open_socket(); !opened)
