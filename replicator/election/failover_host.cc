@@ -298,11 +298,11 @@ void FailoverHost::publish(Instant now) {
         if (control_.peer_at(voter.endpoint, kNoWait).value_or(PeerReport{}).held)
             held.push_back(voter.key);
     }
-    control_.set_failover(failover_status(
-        {start_.list, link_, seen, self(), gate_, log_.value_or(failover::LogState{}),
-         start_.endpoint, now - led_ > start_.list.config.timing.lease, following(now),
-         start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
-         std::move(held)}));
+    control_.set_failover(
+        failover_status({start_.list, link_, seen, self(), log_.value_or(failover::LogState{}),
+                         start_.endpoint, now - led_ > start_.list.config.timing.lease,
+                         following(now), start_.settings.failover.authority,
+                         authority_ ? authority_->report() : AuthorityReport{}, std::move(held)}));
 }
 
 }  // namespace tanist

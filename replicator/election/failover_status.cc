@@ -188,7 +188,7 @@ std::string failover_status(const FailoverFacts& facts) {
         {"promised", view.promised.value},
         {"epoch", view.token ? view.token->epoch().value : 0},
         {"holder", leader_json(facts)},
-        {"gate", to_string(facts.gate.state)},
+        {"gate", to_string(view.gate.state)},
         {"phase", failover::to_string(view.leader)},
         {"candidate", failover::to_string(view.candidate)},
         {"lease_until_ns", view.lease_until.ns},

@@ -15,7 +15,6 @@ struct FailoverFacts {
     const VoteLink& link;
     const failover::NodeView& view;
     NodeKey self;
-    failover::Gate gate;
     failover::LogState log;
     std::string endpoint;            // where this node listens now
     bool leaderless = false;         // no primary was known to take writes for a whole lease

@@ -15,15 +15,9 @@ namespace {
 constexpr Nanos kReportEvery = 5s;
 
 std::string who(const Caller& caller) {
-    switch (caller.kind) {
-        case Caller::Kind::local:
-            return "a local connection";
-        case Caller::Kind::stranger:
-            return "unknown CURVE key " + to_string(caller.curve);
-        case Caller::Kind::member:
-            return "key " + to_string(caller.node);
-    }
-    return "?";
+    if (caller.kind == Caller::Kind::member) return "key " + to_string(caller.node);
+    if (caller.kind == Caller::Kind::local) return "a local connection";
+    return "unknown CURVE key " + to_string(caller.curve);
 }
 
 // A node without a cluster follows any primary, also if it holds a database.
@@ -164,25 +158,26 @@ bool PeerAuth::is_genuine(Link& link, const Incoming& incoming, const Envelope& 
     return false;
 }
 
+bool PeerAuth::may_report() {
+    if (reported_at_.ns != 0 && boot_now() - reported_at_ < kReportEvery) return false;
+    reported_at_ = boot_now();
+    return true;
+}
+
 // A member that sends a forbidden message raises an alarm. A stranger causes only a note.
 void PeerAuth::report_denied(const Caller& caller, MessageType type, const char* why) {
-    const Instant now = boot_now();
-    if (reported_at_.ns != 0 && now - reported_at_ < kReportEvery) return;
-    reported_at_ = now;
+    if (!may_report()) return;
     if (caller.kind == Caller::Kind::member) {
-        raise_alarm(layout_, who(caller),
-                    std::string("refused ") + to_string(type) + " of " + who(caller) + ": " + why);
-        return;
+        return raise_alarm(
+            layout_, who(caller),
+            std::string("refused ") + to_string(type) + " of " + who(caller) + ": " + why);
     }
     note(NoteLevel::warning, "message denied",
          {{"who", who(caller)}, {"type", to_string(type)}, {"reason", why}});
 }
 
 void PeerAuth::report_refused(const std::string& what, const std::string& why) {
-    const Instant now = boot_now();
-    if (reported_at_.ns != 0 && now - reported_at_ < kReportEvery) return;
-    reported_at_ = now;
-    note(NoteLevel::warning, what + " refused", {{"reason", why}});
+    if (may_report()) note(NoteLevel::warning, what + " refused", {{"reason", why}});
 }
 
 void PeerAuth::refuse(Link& link, LinkId to, const Envelope& asked, RefuseCode code,

@@ -94,6 +94,7 @@ class PeerAuth {
 
   private:
     Status secure(Link& link);
+    bool may_report();
     void report_denied(const Caller& caller, MessageType type, const char* why);
 
     Layout layout_;
