@@ -102,6 +102,8 @@ void Oracle::on_grant(int voter, const VoteGrant& grant, bool lacks) {
     if (!first && vote->second.second != grant.nonce) {
         fail("S3 VoteOnce", text(voter) + " voted twice in epoch " + text(grant.epoch));
     }
+    if (first && void_nonces_.contains(grant.nonce)) void_votes_.insert(key);
+    if (first && !void_nonces_.contains(grant.nonce)) void_votes_.erase(key);
     const bool witness = swarm_.config.members[static_cast<size_t>(voter)].witness;
     if (witness && grant.grant.is_data) fail("S14 WitnessNotData", text(voter));
     if (lacks && grant.grant.is_data) {
@@ -129,9 +131,10 @@ void Oracle::on_start(int voter, const HardState& hard_state, bool lost) {
     // With its hard state a voter loses promises that only its own candidacy rested on; that
     // candidacy died with the process, and those that others rest on are told by the others.
     if (lost) promised_[voter] = Epoch(0);
-    // Nobody tells it of a vote for a clone. That vote never reached the clone.
+    if (lost) void_nonces_.merge(asked_[voter]);
+    // Nobody tells it of a vote that never reached its candidate.
     std::erase_if(votes_, [&](const auto& vote) {
-        return lost && vote.first.first == voter && clone_nonces_.contains(vote.second.second);
+        return lost && vote.first.first == voter && void_votes_.contains(vote.first);
     });
     if (!lost && !hard_state.lost && hard_state.promised < promised_[voter]) {
         fail("S2 PromiseMonotonic", text(voter) + " starts with " + text(hard_state.promised) +

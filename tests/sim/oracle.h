@@ -3,11 +3,10 @@
 //
 // Without a forced or lossy election, a second token for an epoch or the loss of a confirmed commit
 // always fails the run. These checks have premises:
-// - S3, one vote for each epoch, ignores a vote for a clone after the voter lost its ballot. That
-//   vote went to the original's address, so no token has it.
+// - S3, one vote for each epoch, lets a voter that lost its ballot forget a vote that no token can
+//   have. That is a vote for a clone, or a late one for a candidate that lost its ballot, too.
 // - S7, a leader has all commits, ignores commits of epochs below a forced one that the leader's
-// log
-//   continues. The operator accepted that loss; the commits must be saved.
+//   log continues. The operator accepted that loss; the commits must be saved.
 // - S8, no committed record is cut, ignores a node that has neither shown the record nor promised
 //   the epoch that committed it. No commit counted this copy.
 // - V2, no needless failover, ignores a primary that needs an authority which has just served
@@ -51,7 +50,8 @@ class Oracle {
     // S3, S14, S15: a voter's signed grant leaves it. `lacks`: its log lost records that it had
     // acknowledged and has not got back.
     void on_grant(int voter, const failover::VoteGrant& grant, bool lacks);
-    void on_clone_asks(uint64_t nonce) { clone_nonces_.insert(nonce); }
+    void on_clone_asks(uint64_t nonce) { void_nonces_.insert(nonce); }
+    void on_asks(int candidate, uint64_t nonce) { asked_[candidate].insert(nonce); }
     // S2: a hard state is durable; a node starts from a hard state.
     void on_hard_state_durable(int voter, const failover::HardState& hard_state);
     void on_policy_durable(int voter, const failover::Policy& policy);
@@ -112,8 +112,10 @@ class Oracle {
     std::optional<std::string> breach_;
     std::map<Epoch, KnownToken> tokens_;
     std::map<std::pair<int, uint64_t>, std::pair<NodeKey, uint64_t>> votes_;
-    std::set<uint64_t> clone_nonces_;
-    std::map<int, Epoch> promised_;  // durable, by voter
+    std::map<int, std::set<uint64_t>> asked_;  // nonces of each node's candidacies
+    std::set<uint64_t> void_nonces_;  // of clones, and of candidates before they lost their ballot
+    std::set<std::pair<int, uint64_t>> void_votes_;  // voter and epoch; given for a void nonce
+    std::map<int, Epoch> promised_;                  // durable, by voter
     std::map<std::pair<int, uint64_t>, failover::PolicyId> released_;
     // The least k that a voter has durably stored under an epoch.
     std::map<std::pair<int, uint64_t>, uint8_t> weakest_;

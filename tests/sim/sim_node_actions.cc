@@ -72,6 +72,8 @@ void SimNode::watch(const Message& message) {
     if (!is_consistent(message)) oracle.fail("DECODABLE", name_of(message));
     if (const auto* grant = std::get_if<VoteGrant>(&message)) {
         oracle.on_grant(number_, *grant, disk_.lacks);
+    } else if (const auto* ask = std::get_if<VoteAsk>(&message)) {
+        if (!ask->pre) oracle.on_asks(number_, ask->terms.nonce);
     } else if (const auto* release = std::get_if<Release>(&message)) {
         if (release->cert.leader == signer_.self()) {
             oracle.on_release_sent(number_, release->cert.epoch);
