@@ -46,7 +46,7 @@ void Leader::begin(const Token& token) {
     if (mutant(Mutation::inherit_policy) && stored_.k < policy_.k) policy_.k = stored_.k;
     change_ = Change::none;
     // If only the authority voted, the replica has been missed for more than a promise already.
-    const bool alone = token.grants.size() == 2 && is_authority(token.grants.back().voter);
+    const bool alone = token.grants.size() == 2 && token.has_authority();
     blocked_since_ = alone ? now_ + -timing_.degrade_after : now_;
     next_renew_ = now_;
     send_to_others(Announce{token});

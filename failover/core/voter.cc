@@ -248,6 +248,9 @@ bool Voter::may_ack(Epoch epoch) const {
 
 void Voter::on_renew(const NodeKey& from, const Renew& renew) {
     if (!same_epoch(from, renew.epoch)) return;
+    const ReleaseCert* release = token_->release ? &*token_->release : nullptr;
+    const Instant free = std::max(withhold_until_, promise_ends_for(from, release));
+    if (token_->has_authority() && now_ < free) return;
     promise_ = Promise{from, renew.epoch, now_ + timing_.promise};
     if (mutant(Mutation::no_margin)) promise_->until = now_ + timing_.lease;
     act(action::NotePromise{from, renew.epoch, promise_->until});
@@ -298,7 +301,9 @@ Status Voter::adopt(const Token& token) {
     if (hard_state_.lost) return refused("the ballot is lost");
     TANIST_TRY(verify(token, config_, context_.signer));
     const bool higher = token.epoch() > hard_state_.promised;
+    const std::optional<Promise> earlier = promise_;
     if (higher) promise_epoch(token.epoch());
+    if (token.has_authority()) promise_ = earlier;
     token_ = token;
     const uint64_t serial = persist(token);
     if (higher || config_.manual()) promised_serial_ = serial;

@@ -12,6 +12,7 @@
 // docs/failover.md. A signature proves who signed. It does not make a lying voter harmless.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -123,6 +124,8 @@ struct Token {
 
     Epoch epoch() const { return terms.epoch; }
     const NodeKey& leader() const { return terms.candidate; }
+    // An authority may forget its grant. So such a token does not prove that older leases are over.
+    bool has_authority() const { return std::ranges::any_of(grants, is_authority, &Grant::voter); }
     // The loss_epoch of the next token that continues this history.
     Epoch loss_epoch_after() const { return may_lose(terms.kind) ? terms.epoch : terms.loss_epoch; }
     bool operator==(const Token&) const = default;

@@ -46,6 +46,24 @@ TEST_CASE("authority: a record that is cut or changed anywhere is none") {
     }
 }
 
+TEST_CASE_FIXTURE(VoterFixture, "authority: its grant does not end a promise to an older leader") {
+    config = config_with_authority(4);
+    restart();
+    adopt(1, 1);
+    renew(1, 1);
+    Token token = token_of(config, 2, 2, {2, 3, 1});
+    add_authoritys_grant(token, 2);
+    REQUIRE(voter->adopt(token).ok());
+    SUBCASE("in one process") { persist(); }
+    SUBCASE("after a restart") { crash(true); }
+    SUBCASE("after a reboot") { crash(false); }
+    renew(2, 2);
+    CHECK(find_message<RenewAck>(actions) == nullptr);
+    pass(config.timing.promise);
+    renew(2, 2);
+    CHECK(find_message<RenewAck>(actions) != nullptr);
+}
+
 TEST_CASE("authority: only the candidate signs its grant") {
     const Config config = config_with_authority(2);
     for (const int signed_by : {0, 1}) {
