@@ -153,7 +153,10 @@ void Node::handle(const Event& event) {
         [&](const event::Greeted& e) { voter_.on_greeted(e.epoch, e.leader); },
         [&](const event::Drained&) { leader_.on_drained(); },
         [&](const event::AppGone&) { leader_.on_app_gone(); },
-        [&](const event::CleanStop&) { leader_.step_down("it is being stopped"); },
+        [&](const event::CleanStop&) {
+            leader_.step_down("it is being stopped");
+            voter_.persist();  // a witness has its newest watermark only in memory
+        },
         [&](const event::SwitchOver& e) { report(leader_.switch_over_to(e.to), "switchover"); },
         [&](const event::Promote& e) { report(promote(e.order), "promotion"); },
         [&](const event::Pause& e) { report(leader_.set_paused(e.paused), "pause"); },

@@ -58,6 +58,7 @@ class Voter : NodePart {
     void on_promise_answer(const NodeKey& from, const PromiseAnswer& reply);
     void on_end_answer(const NodeKey& from, const EndAnswer& reply);
     void on_greeted(Epoch epoch, const NodeKey& leader);  // see event::Greeted
+    uint64_t persist(std::optional<Token> token = {});    // returns the serial
     void on_persisted(uint64_t serial);
     // Sends the message when the hard state with this serial is durable.
     void reply(uint64_t serial, const NodeKey& to, Message message);
@@ -134,7 +135,6 @@ class Voter : NodePart {
     CandidateRank rank_in(const VoteAsk& ask) const;
     void encourage(const VoteAsk& ask);
     void promise_epoch(Epoch epoch);
-    uint64_t persist(std::optional<Token> token = {});
     bool counts_as_data() const;
     bool has_learned() const;
     void replace_lost_hard_state(const char* by);

@@ -193,6 +193,18 @@ TEST_CASE_FIXTURE(Three, "node: L6, a primary whose disk makes no progress gives
     CHECK(node(primary()).leader().epoch() > before);
 }
 
+TEST_CASE("node: a witness writes its newest watermark when it is stopped") {
+    ClusterFixture cluster;
+    cluster.make(config_of(2, 1, 0));
+    cluster.run(1s);
+    const int leader = cluster.primary();
+    cluster.append(leader, cluster.node(leader).leader().epoch().value);
+    cluster.run(1s);
+    const Actions actions = cluster.node(2).step(event::CleanStop{}, cluster.now);
+    REQUIRE(find_action<action::Persist>(actions) != nullptr);
+    CHECK(find_action<action::Persist>(actions)->hard_state.commit_hint.lsn == Lsn(2));
+}
+
 TEST_CASE("node: on_app_exit = release, the others need not wait") {
     ClusterFixture cluster;
     Config config = config_of(3, 0, 1);
