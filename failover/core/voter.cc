@@ -177,7 +177,6 @@ void Voter::grant(const NodeKey& to, const VoteAsk& ask) {
         const bool with_token = config_.manual() && to == self();
         if (!with_token) promised_serial_ = persist();
     }
-    promise_.reset();  // only the leader's first renewal begins a lease, not a grant
     be_patient(to, kGrantPatienceRounds * timing_.round);
     const Grant grant =
         make_grant(ask.terms, counts_as_data(), hard_state_.policy, context_.signer);

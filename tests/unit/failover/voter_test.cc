@@ -272,6 +272,15 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: G8, a grant leaves only after the ballot
     CHECK(granted());
 }
 
+TEST_CASE_FIXTURE(VoterFixture, "voter: G4, a late copy of the leader's request ends no promise") {
+    ask(1, 1);
+    adopt(1, 1);
+    renew(1, 1);
+    ask(1, 1);
+    ask(2, 2);
+    CHECK(refused() == RefuseReason::lease);
+}
+
 TEST_CASE_FIXTURE(VoterFixture, "voter: a pre-vote changes and signs nothing") {
     VoteAsk pre = ask_for(1, 1);
     pre.pre = true;
