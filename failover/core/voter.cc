@@ -249,7 +249,7 @@ void Voter::on_renew(const NodeKey& from, const Renew& renew) {
     if (!same_epoch(from, renew.epoch)) return;
     const ReleaseCert* release = token_->release ? &*token_->release : nullptr;
     const Instant free = std::max(withhold_until_, promise_ends_for(from, release));
-    if (token_->has_authority() && now_ < free) return;
+    if (token_->has_authority() && now_ < free) return expect_leader(from);
     promise_ = Promise{from, renew.epoch, now_ + timing_.promise};
     if (mutant(Mutation::no_margin)) promise_->until = now_ + timing_.lease;
     act(action::NotePromise{from, renew.epoch, promise_->until});
@@ -313,9 +313,7 @@ void Voter::promise_epoch(Epoch epoch) {
     assert(epoch >= hard_state_.promised);
     hard_state_.promised = epoch;
     highest_seen_ = std::max(highest_seen_, epoch);
-    // The promise to the leader of a lower epoch ends here and not earlier. A grant was possible
-    // only because that promise had run out or was released. A token proves that a majority
-    // granted.
+    // A vote or a token shows that the lease of a lower epoch is over. See Token::has_authority().
     if (promise_ && promise_->epoch < epoch) promise_.reset();
 }
 

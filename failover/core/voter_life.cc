@@ -167,7 +167,7 @@ void Voter::on_end_answer(const NodeKey& from, const EndAnswer& reply) {
 }
 
 // This log ends in the leader's epoch, so it is a prefix of the leader's log. It is synced as far
-// as the leader's log went after this voter's start, so it again has all records lost in a reboot.
+// as the leader's log went after this voter's start, so it again has all records that it had lost.
 void Voter::clear_suspect() {
     const bool whole = wanted_end_.epoch == hard_state_.promised && wanted_end_.epoch > Epoch(0) &&
                        log_.end.position.epoch == wanted_end_.epoch &&

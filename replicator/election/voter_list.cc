@@ -14,7 +14,7 @@ failover::Timing timing_of(const Settings& settings) {
     return failover::timing_of(profile == FailoverSettings::Profile::wan ? wan : standard);
 }
 
-// Sets the number and level of the confirmations, and what happens if they do not come.
+// Sets the number of the confirmations, and what happens if they do not come.
 Status take_commit_rule(const CommitPolicy& commit, uint32_t replicas, failover::Config& config) {
     if (commit.rule.level == AckLevel::received) {
         return refused("failover = \"automatic\" with ack = \"" + to_string(commit.rule) +

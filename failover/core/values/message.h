@@ -113,7 +113,7 @@ struct PromiseAnswer {
 };
 
 // A suspect voter -> the leader, and back: where does the leader's log end now? The nonce belongs
-// to this start of the voter: records that the reboot lost may be newer than any older answer.
+// to this start of the voter: the lost records may be newer than any older answer.
 struct EndAsk {
     Epoch epoch;
     uint64_t nonce = 0;

@@ -59,7 +59,10 @@ TEST_CASE_FIXTURE(VoterFixture, "authority: its grant does not end a promise to 
     SUBCASE("after a reboot") { crash(false); }
     renew(2, 2);
     CHECK(find_message<RenewAck>(actions) == nullptr);
-    pass(config.timing.promise);
+    pass(config.timing.promise - 1ms);
+    renew(2, 2);
+    pass(1ms);
+    CHECK(voter->campaign_after() > now + config.timing.heartbeat);
     renew(2, 2);
     CHECK(find_message<RenewAck>(actions) != nullptr);
 }
