@@ -20,7 +20,6 @@
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/node/node.h"
-#include "replicator/node/patient_start.h"
 #include "replicator/node/role/first_start.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/death_notice.h"

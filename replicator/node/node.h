@@ -55,4 +55,11 @@ class Node {
     std::unique_ptr<Parts> parts_;
 };
 
+// Node::start() for a daemon whose disk is full; `tanist status` shows the reason meanwhile. If a
+// node `served_before` in this process, this also waits for a failing disk, and for an engine that
+// took its place. Returns null if `stop_fd` became readable.
+Result<std::unique_ptr<Node>> start_when_disk_allows(const SqliteApi& api,
+                                                     const NodeOptions& options, bool served_before,
+                                                     int stop_fd);
+
 }  // namespace tanist

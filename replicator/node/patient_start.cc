@@ -1,12 +1,9 @@
-#include "replicator/node/patient_start.h"
-
 #include <utility>
 
-#include "replicator/os/layout.h"
+#include "replicator/node/node.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/process/daemonize.h"
-#include "replicator/shm/control_block.h"
 
 namespace tanist {
 namespace {

@@ -3,7 +3,9 @@
 // Finding none is not: a node that does not answer in time is ignored.
 #pragma once
 
+#include <functional>
 #include <optional>
+#include <span>
 
 #include "replicator/base/result.h"
 #include "replicator/config/node_file.h"
@@ -27,6 +29,14 @@ struct Furthest {
 Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const Settings& settings,
                                                    const NodeFile& self,
                                                    Furthest* furthest = nullptr);
+
+// Whether the database has the commits of these records, or can get them.
+using CanCatchUp = std::function<Result<bool>(std::span<const RecordHeader> headers,
+                                              std::span<const Bytes> payloads)>;
+// Appends the records up to `from.end`, durably. Takes none if the member does not hand all of them
+// over, or if the database cannot catch up. Errors: those of writing the log.
+Status take_lost_records(const Layout& layout, const Furthest& from, Log& log,
+                         const CanCatchUp& can_catch_up);
 
 // Call this before the node listens. refused: a node with the key `self` answers at this node's
 // address in the member list, so this one is a copy.

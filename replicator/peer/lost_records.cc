@@ -1,8 +1,9 @@
-#include "replicator/peer/lost_records.h"
-
+// The primary ships records before it syncs them. So after a power cut a replica may have records
+// that the primary's log has lost. The primary takes them back before its new epoch begins.
 #include "replicator/base/hash.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/call.h"
+#include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/status_poll.h"
 
 namespace tanist {

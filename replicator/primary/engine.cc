@@ -16,7 +16,6 @@
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/log_options.h"
 #include "replicator/peer/local/ship_lock.h"
-#include "replicator/peer/lost_records.h"
 #include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture/clean_stop.h"
 #include "replicator/primary/capture_loop.h"
