@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replicator/base/hash.h"
 #include "replicator/config/host_name.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/random.h"
@@ -13,13 +14,14 @@ constexpr Nanos kMembersEvery = std::chrono::milliseconds(500);
 
 PrimaryIdentity primary_identity(const NodeFile& node, const NodeKey& key) {
     // All ship loops of this process use the same number.
-    static const auto process = static_cast<uint32_t>(random_u64()) | 1;
+    static const uint64_t random = random_u64() % (1 << kProcessBits) | 1;
+    const uint64_t instance = hash64(view_of(to_string(boot_id()) + node.place));
     return {.cluster = node.cluster,
             .group = node.group,
             .node = key,
             .name = {},  // see ShipLoop::start()
             .epoch = node.epoch,
-            .process = process};
+            .process = static_cast<uint32_t>(instance << kProcessBits | random)};
 }
 
 // Adds the facts that only the running primary knows: its address, the replicas of its settings,

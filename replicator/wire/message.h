@@ -98,6 +98,10 @@ struct Envelope {
 constexpr uint32_t kTakesLateFiles = 2;
 static_assert(LateFiles::kNamesMax * sizeof(uint64_t) + 64 <= limits::kControlBodyBytesMax);
 
+// The upper half of a session's number names the primary's process. Its last kProcessBits are
+// random. The bits before them name the instance: one directory in one boot of a machine.
+constexpr int kProcessBits = 8;
+
 struct Hello {
     uint16_t version_min = kWireVersion;
     uint16_t version_max = kWireVersion;

@@ -146,9 +146,7 @@ struct PrimaryIdentity {  // of the primary, for HELLO
     Epoch epoch;
     uint32_t page_bytes = 0;
     uint32_t db_pages = 0;
-    // Random. It is the upper half of every session number, so that replicas can tell two processes
-    // with one identity apart.
-    uint32_t process = 0;
+    uint32_t process = 0;  // see kProcessBits
     bool is_group = false;
 };
 

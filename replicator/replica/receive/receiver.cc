@@ -14,6 +14,7 @@ constexpr uint64_t kAckEveryBytes = 1u << 20;
 constexpr Nanos kAckCoalesce = 1ms;
 // A running primary sends more often than this, even when it is idle.
 constexpr Nanos kKilledAfter = limits::kHeartbeatIdleEvery + 250ms;
+constexpr size_t kCopiesMax = 64;
 // Nothing else detects that the sync connection alone was lost.
 constexpr Nanos kSyncStalledAfter = 10s;
 
@@ -40,20 +41,21 @@ void Receiver::State::break_session(RefuseCode code, const std::string& why) {
 
 // A second process has the primary's identity. Either the first one was killed and has started
 // again, or one of the two is a clone. While the first is heard, the replica stays with it. A clone
-// has booted, so a higher epoch proves nothing without a token.
+// has booted, so a higher epoch proves nothing without a token. If the first was heard well after
+// the second began, the second is a copy. It stays refused when the first falls silent.
 bool Receiver::State::is_second_process(const ev::Received& event) {
     const Envelope& envelope = event.envelope;
     const auto from = static_cast<uint32_t>(envelope.session >> 32);
-    if (!session || (event.has_token && envelope.epoch != epoch_seen) || from == process)
-        return false;
-    if (now - heard > kKilledAfter) return false;
-    if (second_since.ns == 0) second_since = now;
-    if (!second_reported && now - second_since > limits::kPeerSilentAfter) {
-        second_reported = true;
+    if ((event.has_token && envelope.epoch != epoch_seen) || from == process) return false;
+    if (std::exchange(second, from) != from) second_since = now;
+    const uint32_t instance = from >> kProcessBits;
+    if (heard - second_since > kKilledAfter && copies.size() < kCopiesMax &&
+        copies.insert(instance).second) {
         emit(act::Alarm{"two programs act as the primary " + primary_name +
                         "; one is a copy: stop the copy, and remove its -tanist directory"});
     }
-    return true;
+    const bool is_copy = copies.contains(instance) && instance != process >> kProcessBits;
+    return is_copy || (session && now - heard <= kKilledAfter);
 }
 
 // Refuses the HELLO and returns false, or returns true.
@@ -100,9 +102,9 @@ bool Receiver::State::acceptable(const ev::Received& event, const Hello& hello) 
     }
     if (hello.node == primary && is_second_process(event)) {
         return no(RefuseCode::shutting_down,
-                  "another program is heard as the primary " + primary_name +
+                  "another program is or was heard as the primary " + primary_name +
                       "; if this goes on, one of the two is a copy: stop the copy, and remove its "
-                      "-tanist directory");
+                      "-tanist directory; if the other one was the copy, restart this replica");
     }
     if (session && session->id == event.envelope.session) {
         // The connection was renewed and the primary did not notice. Messages on the old one may be
@@ -121,9 +123,8 @@ void Receiver::State::hello(const ev::Received& event, const Hello& hello) {
     session->epoch = event.envelope.epoch;
     session->takes_late_files = (hello.capabilities & kTakesLateFiles) != 0;
     heard = now;
-    process = static_cast<uint32_t>(session->id >> 32);
-    second_since = {};
-    second_reported = false;
+    const auto from = static_cast<uint32_t>(session->id >> 32);
+    if (std::exchange(process, from) != from) second = 0;
     epoch_seen = std::max(epoch_seen, session->epoch);
     primary = hello.node;
     primary_name = hello.name;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "replicator/replica/receive/assembly.h"
@@ -18,10 +19,11 @@ struct Receiver::State {
     ReplicaState state = ReplicaState::empty;
     std::string reason, primary_name, reported_refusal;
     std::optional<Session> session;
-    NodeKey primary;               // of epoch `epoch`, once heard
-    uint32_t process = 0;          // of that primary, from its session numbers
-    Instant second_since{0};       // since when another process has the primary's identity
-    bool second_reported = false;  // the alarm was raised
+    NodeKey primary;       // of epoch `epoch`, once heard
+    uint32_t process = 0;  // of that primary, from its session numbers
+    uint32_t second = 0;   // another process with the primary's identity
+    Instant second_since{0};
+    std::set<uint32_t> copies;  // instances that ran beside the primary; see kProcessBits
     Position primary_end;
     Lsn primary_base;
     Lsn rests_at;  // the primary's end if it last said that nobody uses its database; else zero

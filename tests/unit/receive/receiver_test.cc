@@ -206,6 +206,24 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a clone of the primary is refused 
     CHECK(sent<Welcome>() == nullptr);
 }
 
+TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a clone stays refused when the primary is silent") {
+    const auto session = [](uint64_t instance, uint64_t process) {
+        return (instance << kProcessBits | process) << 32 | 7;
+    };
+    hello(5, group, session(1, 1));
+    hello(6, group, session(2, 1));
+    now = now + std::chrono::seconds(2);
+    hello(5, group, session(1, 1) + 1);
+    now = now + std::chrono::minutes(1);
+    for (const uint64_t process : {1, 3}) {
+        hello(6, group, session(2, process));
+        CHECK(receiver.view().epoch == Epoch(5));
+        CHECK(sent<Refuse>()->code == RefuseCode::shutting_down);
+    }
+    hello(6, group, session(3, 1));  // the primary has booted
+    CHECK(does<receiver_action::PersistEpoch>() != nullptr);
+}
+
 TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a primary that was killed is let in again soon") {
     const uint64_t again = 2ull << 32 | 7;
     hello(5, group);
