@@ -21,6 +21,7 @@ constexpr Nanos kEnginePoll = 100ms;
 constexpr Nanos kAbortPatience = 2s;
 
 constexpr Nanos kCompareWithin = 1s;  // for a connection without a busy timeout
+constexpr Nanos kAskMembersWithin = 1500ms;
 constexpr auto kDegradeTakes = 1s;
 
 constexpr uint64_t kEarlySyncBytes = 256u << 10;
@@ -71,6 +72,17 @@ bool engine_has_compared(DatabaseFile& file) {
     }
     file.last_error = before;
     return true;
+}
+
+// The first engine of a boot asks the members whether another node was promoted meanwhile. A commit
+// that waits for no replica must not depend on an engine, so this wait is short and never fails.
+void let_engine_ask_members(DatabaseFile& file) {
+    if (!path_exists(file.layout.members())) return;
+    for (const Instant give_up = boot_now() + kAskMembersWithin; boot_now() < give_up;) {
+        if (file.control->role.load() != static_cast<uint32_t>(Role::unknown)) return;
+        if (!file.ensure_engine() || !file.control.problem().empty()) return;
+        pause_for(1ms);
+    }
 }
 
 // The engine asks the replicas for a receipt when it ships the commit.
@@ -124,6 +136,8 @@ int CommitWait::may_begin(DatabaseFile& file) {
     if (file.control && file.control->role.load(std::memory_order_acquire) ==
                             static_cast<uint32_t>(Role::unknown)) {
         if (!engine_has_compared(file)) return SQLITE_BUSY;
+        if (!std::exchange(has_let_ask_, true)) let_engine_ask_members(file);
+        if (!file.role_allows_write()) return kReadOnlyHere;
         file.obey_engine();  // the engine has published the rule by now
     }
     return file.settings.commit.rule.waits() ? may_wait(file) : SQLITE_OK;

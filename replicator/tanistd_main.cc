@@ -363,8 +363,6 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
     std::optional<WaiterLock> place;
     Result<Control> control = Control::open(layout.control(), false, false);
     while (control && engine_lives(layout.ship_lock())) {
-        const auto role = static_cast<Role>((*control)->role.load());
-        if (role == Role::replica || role == Role::witness) break;
         if (!place) {
             auto taken = WaiterLock::take(layout.ship_lock());
             if (taken && *taken) place = std::move(*taken);

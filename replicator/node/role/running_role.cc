@@ -151,6 +151,10 @@ bool RunningRole::finished(std::string* reason) const {
         *reason = broken_;
         return true;
     }
+    if (running_.replica && site_.host.endpoints().empty()) {
+        *reason = "this node is a replica now, which needs a tanistd with --listen ENDPOINT";
+        return true;
+    }
     if (running_.replica && running_.replica->lost_sync()) {
         *reason = "its log or control file was removed, or a sync of the log failed";
         return true;

@@ -175,6 +175,20 @@ TEST_CASE_FIXTURE(Trio, "way on: a restored primary follows the replica that has
     CHECK(eventually([&] { return a.ask("SELECT count(*) FROM t") == "10"; }));
 }
 
+TEST_CASE_FIXTURE(Trio, "way on: a former primary whose application boots first takes no write") {
+    a.daemon.kill();
+    must("promote b.db --yes");
+    std::filesystem::remove(Layout(a.db).control());
+    OpenOptions options;
+    options.extension = kExtension;
+    options.parameters = "vfs=tanist";
+    CHECK(Application(a.db, options).run("INSERT INTO t VALUES(1)") != "ok");
+    a.start(dir);
+    REQUIRE(b.writes());
+    CHECK(equal_soon(b, {&a}));
+    CHECK(json("diverged list a.db")["diverged"].empty());
+}
+
 TEST_CASE_FIXTURE(Trio, "way on: a fenced primary is unfenced") {
     must("fence a.db");
     must(advice(*this, a.db, "unfence"));
