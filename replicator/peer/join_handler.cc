@@ -154,7 +154,10 @@ std::string JoinHandler::why_refused(const Caller& from, const MemberList& offer
                    ? ""
                    : "it is not from this witness's primary";
     }
-    if (!is_primary(from, followed)) {
+    // With manual failover a witness sees no token and no session: only the list names the epoch.
+    const bool is_later = !followed.votes && !followed.session &&
+                          offered.epoch > peer_auth_.list().epoch && peer_auth_.may_lead(from.node);
+    if (!is_later && !is_primary(from, followed)) {
         return "key " + to_string(from.node) + " is not the primary, which alone changes the list";
     }
     return why_list_refused(peer_auth_.list(), offered, NodeKey{});

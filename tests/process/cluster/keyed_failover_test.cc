@@ -72,6 +72,14 @@ TEST_CASE_FIXTURE(KeyedTrio,
     CHECK(equal_soon("c", {"a", "b"}));
 }
 
+TEST_CASE_FIXTURE(KeyedTrio, "keyed failover: a witness takes the list of the next primary") {
+    witness_name = "w";
+    add("w", " --witness");
+    REQUIRE(eventually([&] { return tanist("switchover a.db --to b").code == 0; }));
+    must("members remove b.db c");
+    CHECK(eventually([&] { return !tanist("members list w.db").says(endpoints["c"]); }));
+}
+
 TEST_CASE_FIXTURE(KeyedTrio, "keyed failover: the status names a node that may lead, or a backup") {
     daemons["a"].kill();
     CHECK(eventually([&] { return tanist("status c.db").says("on b: tanist promote"); }));
