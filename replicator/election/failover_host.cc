@@ -264,11 +264,16 @@ void FailoverHost::publish_policy(const failover::NodeView& view) {
     control_->confirmations.store(decides ? view.policy.k + 1u : 0u);
 }
 
+// A leader counts the voters that renew its lease and take its records. Any other node counts
+// itself and the voters that answer it, because it would need their votes.
 std::vector<NodeKey> FailoverHost::following(Instant now) const {
-    std::vector<NodeKey> voters = node_->leader().renewing(now);
+    const bool leads = node_->leader().active();
+    std::vector<NodeKey> voters = leads ? node_->leader().renewing(now) : node_->config().voters();
     std::erase_if(voters, [&](const NodeKey& voter) {
         const Member* address = start_.list.find(voter);
         if (address == nullptr) return true;
+        const Instant heard = std::max(link_.heard_at(voter), began_);
+        if (!leads) return voter != self() && now - heard > kListCountsFor;
         if (start_.list.config.find(voter)->witness) return false;
         const std::optional<PeerReport> report = control_.peer_at(address->endpoint, kNoWait);
         return !report || report->state != PeerState::streaming;

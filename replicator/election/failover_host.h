@@ -113,6 +113,7 @@ class FailoverHost {
     Instant asks_until_{0};     // until then, this node waits for the other voters' lists
     bool stands_ = true;        // as the node knows it
     Instant led_ = boot_now();  // when a primary was last known to take writes
+    const Instant began_ = boot_now();
     Instant published_{0};
     std::tuple<failover::NodeRole, Epoch, failover::GateState, failover::LeaderPhase,
                failover::CandidatePhase, failover::Policy, bool>

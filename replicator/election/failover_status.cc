@@ -57,15 +57,17 @@ size_t data_needed(const FailoverFacts& facts) {
     return std::max<size_t>(data - k, degrades ? 1 : config.sync_k + 1u);
 }
 
-// Returns why the voters that follow this leader could not replace it, or "".
+// Returns why the voters that this node reaches could not replace the leader, or "".
 std::string why_irreplaceable(const FailoverFacts& facts) {
     const failover::Config& config = facts.list.config;
+    std::vector<NodeKey> others = facts.following;
+    std::erase(others, facts.view.token->leader());
     size_t data = 0;
     bool electable = false;
     std::string missing;
     for (const failover::Member& member : config.members) {
-        if (member.node == facts.self) continue;
-        if (std::count(facts.following.begin(), facts.following.end(), member.node) == 0) {
+        if (member.node == facts.view.token->leader()) continue;
+        if (std::ranges::count(others, member.node) == 0) {
             const Member& address = *facts.list.find(member.node);
             missing += (missing.empty() ? "" : ", ") + address.name + " at " + address.endpoint;
         } else if (!member.witness) {
@@ -74,9 +76,11 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
                         (!member.nofailover && std::ranges::count(facts.held, member.node) == 0);
         }
     }
-    if (failover::is_majority(config, facts.following) && electable && data >= data_needed(facts))
-        return "";
-    if (!missing.empty()) return "it needs " + missing + "; start it, or correct its address";
+    if (failover::is_majority(config, others) && electable && data >= data_needed(facts)) return "";
+    if (!missing.empty()) {
+        return "it needs " + missing +
+               "; start it, let this node reach it, or add it anew if it lost its directory";
+    }
     if (!electable && !facts.held.empty())
         return "every replica that may lead is held; run `tanist hold --release` on one";
     if (facts.view.policy.k < config.sync_k) return "commits are degraded";
@@ -134,8 +138,10 @@ std::string problem_of(const FailoverFacts& facts) {
     std::string why = authority_problem(facts);
     if (why.empty()) why = why_config_prevents_failover(facts.list.config);
     if (why.empty() && facts.view.policy.paused) why = "it is paused; `tanist resume` ends that";
-    if (why.empty() && facts.view.leader == failover::LeaderPhase::open)
-        why = why_irreplaceable(facts);
+    const bool follows = facts.view.role == failover::NodeRole::replica && facts.view.token;
+    const bool judges = follows ? why_not_eligible(facts).empty()
+                                : facts.view.leader == failover::LeaderPhase::open;
+    if (why.empty() && judges) why = why_irreplaceable(facts);
     return why.empty() ? "" : "no automatic failover: " + why;
 }
 

@@ -18,7 +18,7 @@ struct FailoverFacts {
     failover::LogState log;
     std::string endpoint;            // where this node listens now
     bool leaderless = false;         // no primary was known to take writes for a whole lease
-    std::vector<NodeKey> following;  // leader: the voters that renew its lease and take its records
+    std::vector<NodeKey> following;  // the voters that are known to be there; see FailoverHost
     std::string authority;           // this node's setting
     AuthorityReport authority_report;
     std::vector<NodeKey> held = {};  // leader: the voters that an operator holds

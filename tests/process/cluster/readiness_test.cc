@@ -43,6 +43,13 @@ TEST_CASE_FIXTURE(Electorate, "readiness: a voter that speaks and cannot be reac
     CHECK(has_problem(*this, a, "it needs c"));
 }
 
+TEST_CASE_FIXTURE(Electorate, "readiness: a replica that cannot reach a needed voter says so") {
+    must("members move b.db c " + c.endpoint + "-wrong");
+    CHECK(has_problem(*this, b, "it needs c at " + c.endpoint + "-wrong"));
+    must("members move b.db c " + c.endpoint);
+    CHECK_MESSAGE(is_sound(*this), story());
+}
+
 TEST_CASE_FIXTURE(Electorate, "readiness: a pause is a problem, and so are two voters") {
     must("pause a.db");
     CHECK(has_problem(*this, b, "tanist resume"));
