@@ -82,7 +82,9 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
         return way(why, *without_ballot.front(), "recover", " --accept-suspect");
     }
     const Asked& best = *best_of(answering);
-    if (best.said.role == "witness") return {};
+    if (best.said.role == "witness")
+        return {
+            {"why", why + ", restore it"}, {"on", "any node"}, {"command", "tanist restore -h"}};
     if (!best.may_lead || !best.said.whole) {
         return way(why + ", begin a new cluster with a copy", best, "backup", " new.db");
     }
@@ -114,28 +116,45 @@ std::vector<Member> members_to_ask(const MemberList& list, const Json& failover)
 }
 
 Json way_to_move(const Asked& self, const std::string& listed, const std::string& address) {
-    Json move = way("the voters look for this node at " + listed, self, "members move",
+    Json move = way("the members look for this node at " + listed, self, "members move",
                     " " + shell_word(self.name) + " " + shell_word(address));
     move["on"] = "every node";
     return move;
 }
 
-Json way_without_primary(const Layout& layout, const Json& failover, const MemberList& keys,
+// The voter has sent a message lately, so it runs.
+bool is_heard(const Json& failover, const std::string& name) {
+    return std::ranges::any_of(at(failover, "voters"), [&](const Json& voter) {
+        return voter["name"] == name && real(voter, "heard_seconds_ago").value_or(1e9) < 3;
+    });
+}
+
+Json way_without_primary(const Layout& layout, const Json& status, const MemberList& keys,
                          const Asked& self) {
+    const Json& failover = at(status, "failover");
     const std::vector<Member> members = members_to_ask(keys, failover);
     const std::vector<PolledStatus> answers =
         poll_status(layout, Settings{}, members, kPollPatience);
-    const std::string listens = text(failover, "endpoint");
+    const std::string listens = text(status, "endpoint");
+    if (!self.said.leads && std::ranges::any_of(answers, [&](const PolledStatus& other) {
+            return other.promises && other.holder == self.said.key && other.key != self.said.key;
+        })) {
+        return way(
+            "the voters follow another node with this key; if that lasts, this one is a "
+            "copy: stop it, or begin a new cluster with it",
+            self, "backup", " new.db");
+    }
     std::vector<Asked> answering = {self};
     std::vector<std::string> missing;
     Json move;
+    const Member* moved = nullptr;
     for (size_t i = 0; i < members.size(); ++i) {
         const Member& member = members[i];
         const bool reached = answers[i].reached && answers[i].group == self.said.group;
         if (member.name == self.name) {
             if (reached || listens.empty()) continue;
             if (listens != member.endpoint) return way_to_move(self, member.endpoint, listens);
-            if (flag(at(failover, "policy"), "paused")) continue;
+            if (!self.said.votes || flag(at(failover, "policy"), "paused")) continue;
             move = way_to_move(self, listens + ", where it does not answer; correct `advertise`",
                                "ADDRESS");
             continue;
@@ -143,6 +162,7 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
         const bool may_lead = keys.may_lead(member.key);
         if (reached) answering.push_back({member.name, may_lead, answers[i]});
         if (!reached) missing.push_back(member.name);
+        if (!reached && is_heard(failover, member.name)) moved = &member;
     }
     if (members.empty()) missing.push_back("the primary");
     for (const Asked& node : answering) {
@@ -156,6 +176,10 @@ Json way_without_primary(const Layout& layout, const Json& failover, const Membe
     const bool votes = flag(authority, "votes");
     Json chosen =
         choose_way(answering, missing, votes, votes && flag(authority, "would_elect"), move);
+    if (chosen.is_object() && moved != nullptr) {
+        return way(moved->name + " runs, and does not answer at " + moved->endpoint,
+                   {moved->name, true, self.said}, "status", "");
+    }
     // A primary that does not listen cannot be asked.
     if (chosen.is_object() && self.said.role == "replica" && !self.said.votes && missing.empty()) {
         chosen["why"] = "the primary is not heard; start it, or if it is lost";
@@ -174,7 +198,7 @@ Json way_of_primary(const Json& status, const Asked& self) {
     });
     if (present >= replicas_needed(*ack, static_cast<uint32_t>(replicas.size()))) return {};
     return way("too few replicas follow for " + to_string(*ack) +
-                   "; start one, change `ack`, or add a new one",
+                   "; start one and see its status, change `ack`, or add a new one",
                self, "members add", " ADDRESS");
 }
 
@@ -190,13 +214,13 @@ Json find_way_on(const Layout& layout, const Json& status) {
     const Json& failover = at(status, "failover");
     if (self.said.open) return way_of_primary(status, self);
     const Result<NodeFile> node = read_node_file(layout.node());
-    if (node && node->behind) return way_without_primary(layout, failover, *keys, self);
+    if (node && node->behind) return way_without_primary(layout, status, *keys, self);
     if (self.said.role == "fenced") return way("the primary is fenced", self, "unfence", "");
     const bool leaderless = self.said.votes
                                 ? flag(failover, "leaderless")
                                 : text(status, "link") == "waiting" &&
                                       text(status, "data") == "whole" && !has_voters(layout);
-    return leaderless ? way_without_primary(layout, failover, *keys, self) : Json();
+    return leaderless ? way_without_primary(layout, status, *keys, self) : Json();
 }
 
 }  // namespace tanist

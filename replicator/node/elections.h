@@ -120,10 +120,10 @@ class Elections {
     std::map<std::string, MemberSaid> answers_;  // the newest, by endpoint
     std::atomic<bool> seeks_voters_{false};
     const Instant began_ = boot_now();
-    Instant tried_{0};                  // last attempt to change the list
-    std::string last_outcome_;          // why that failed
-    Instant needed_{0};                 // when a manual host was last needed
-    std::vector<Member> started_with_;  // the members of that host
+    Instant tried_{0};                         // last attempt to change the list
+    std::optional<std::string> last_outcome_;  // why that failed
+    Instant needed_{0};                        // when a manual host was last needed
+    std::vector<Member> started_with_;         // the members of that host
     std::atomic<int> votes_queued_{0};
     Instant revived_{0};                  // when the host was last started again
     std::optional<Instant> app_gone_at_;  // nothing: no application has used the primary

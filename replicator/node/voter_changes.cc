@@ -27,7 +27,8 @@ void Elections::publish_outcome(const std::string& problem, const Status& done) 
         site_.control.set_notice(why);
     } else {
         // Without voters no host runs, so this is the whole status of the elections.
-        site_.control.set_failover(json_line(Json{{"problem", why}}));
+        site_.control.set_failover(
+            json_line({{"problem", why}, {"endpoint", site_.host.own_endpoint()}}));
     }
     if (!why.empty()) note(NoteLevel::warning, why);
 }

@@ -139,6 +139,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     if (!into.votes) return;
     into.elected = Epoch(number(failover, "epoch"));
     into.holder = text(at(failover, "holder"), "key");
+    into.promises = real(failover, "promise_seconds").has_value();
     into.leads = text(failover, "role") == "primary";
     into.open = into.open && text(failover, "gate") == "open";
     into.data_needed = number(failover, "data_needed");

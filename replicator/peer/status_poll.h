@@ -38,6 +38,7 @@ struct PolledStatus {
     Epoch elected;           // epoch of the newest token that the node knows
     std::string holder;      // key of that token's holder, hex
     Nanos withholds{0};      // how long the node will grant no vote (Voter::withholds_until)
+    bool promises = false;   // that holder has renewed its lease lately
     bool leads = false;      // the node holds an epoch
     size_t data_needed = 0;  // data members for a promotion that loses nothing
     bool lost_hard_state = false;

@@ -475,6 +475,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     json["application"] = said_by_application(layout);
     if (!live) return;
     const Json elections = parse_json(control.failover());
+    json["endpoint"] = text(elections, "endpoint");
     json["failover"] = failover_json(elections, now);
     json["lease"] = Json(at(json["failover"], "lease_seconds"));
     // A voter publishes nothing between two lists of voters, or without a list.

@@ -189,6 +189,17 @@ TEST_CASE_FIXTURE(Trio, "way on: a former primary whose application boots first 
     CHECK(json("diverged list a.db")["diverged"].empty());
 }
 
+TEST_CASE_FIXTURE(Trio, "way on: manual, all nodes have moved") {
+    for (TrioNode* node : {&a, &b, &c}) node->daemon.kill();
+    for (TrioNode* node : {&a, &b, &c}) node->endpoint += "2", node->start(dir);
+    for (TrioNode* node : {&b, &c}) {
+        std::string move = advice(*this, node->db, "members move");
+        must(move.replace(move.find(node->db), node->db.size(), a.db));
+    }
+    REQUIRE(a.writes());
+    CHECK(equal_soon(a, {&b, &c}));
+}
+
 TEST_CASE_FIXTURE(Trio, "way on: a fenced primary is unfenced") {
     must("fence a.db");
     must(advice(*this, a.db, "unfence"));
@@ -238,6 +249,12 @@ TEST_CASE("way on: the last data node beside a witness is forced") {
     CHECK(group.goes_on(group.b));
 }
 
+TEST_CASE("way on: a witness that is left alone names the restore") {
+    Voters group(true);
+    for (Voter* node : {&group.a, &group.b}) node->daemon.kill();
+    group.must(advice(group, "c.db", "restore"));
+}
+
 TEST_CASE_FIXTURE(Voters, "way on: one voter has moved") {
     restart_elsewhere({&c});
     move(c);
@@ -246,7 +263,9 @@ TEST_CASE_FIXTURE(Voters, "way on: one voter has moved") {
 
 TEST_CASE_FIXTURE(Voters, "way on: all voters have moved") {
     restart_elsewhere({&a, &b, &c});
-    for (const Voter* node : {&a, &b, &c}) move(*node);
+    move(a);
+    advice(*this, a.db, "status");  // it hears the others, and so asks for no force
+    for (const Voter* node : {&b, &c}) move(*node);
     CHECK_MESSAGE(all_go_on(), story());
 }
 
