@@ -116,10 +116,20 @@ std::vector<Member> members_to_ask(const MemberList& list, const Json& failover)
 }
 
 Json way_to_move(const Asked& self, const std::string& listed, const std::string& address) {
-    Json move = way("the members look for this node at " + listed, self, "members move",
-                    " " + shell_word(self.name) + " " + shell_word(address));
+    // Behind some NATs a node cannot reach its own address, although that is right.
+    const char* otherwise = " (if that is right, and the primary is lost: tanist promote)";
+    Json move =
+        way("the members look for this node at " + listed + (self.said.votes ? "" : otherwise),
+            self, "members move", " " + shell_word(self.name) + " " + shell_word(address));
     move["on"] = "every node";
     return move;
+}
+
+Json way_of_copy(const Asked& self) {
+    return way(
+        "the members hear another node with this key; if that lasts, this one is a copy: "
+        "stop it, or begin a new cluster with its data",
+        self, "backup", " new.db");
 }
 
 // The voter has sent a message lately, so it runs.
@@ -136,14 +146,10 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     const std::vector<PolledStatus> answers =
         poll_status(layout, Settings{}, members, kPollPatience);
     const std::string listens = text(status, "endpoint");
-    if (!self.said.leads && std::ranges::any_of(answers, [&](const PolledStatus& other) {
-            return other.promises && other.holder == self.said.key && other.key != self.said.key;
-        })) {
-        return way(
-            "the voters follow another node with this key; if that lasts, this one is a "
-            "copy: stop it, or begin a new cluster with it",
-            self, "backup", " new.db");
-    }
+    const bool is_copy =
+        self.said.sessions.empty() && std::ranges::any_of(answers, [&](const PolledStatus& other) {
+            return std::ranges::count(other.sessions, self.name) != 0;
+        });
     std::vector<Asked> answering = {self};
     std::vector<std::string> missing;
     Json move;
@@ -153,7 +159,8 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
         const bool reached = answers[i].reached && answers[i].group == self.said.group;
         if (member.name == self.name) {
             if (reached || listens.empty()) continue;
-            if (listens != member.endpoint) return way_to_move(self, member.endpoint, listens);
+            if (listens != member.endpoint)
+                return is_copy ? way_of_copy(self) : way_to_move(self, member.endpoint, listens);
             if (!self.said.votes || flag(at(failover, "policy"), "paused")) continue;
             move = way_to_move(self, listens + ", where it does not answer; correct `advertise`",
                                "ADDRESS");
@@ -191,8 +198,12 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
 Json way_of_primary(const Json& status, const Asked& self) {
     const Json& rule = at(status, "commit_rule");
     const Result<AckRule> ack = parse_ack_rule(text(rule, "ack"));
+    const Json& replicas = at(status, "replicas");
+    for (const Json& replica : replicas) {
+        if (text(replica, "reason").find("is a copy") != std::string::npos)
+            return way_of_copy(self);
+    }
     if (!ack || !ack->waits() || text(rule, "on_timeout") == "degrade") return {};
-    const Json& replicas = status["replicas"];
     const auto present = std::count_if(replicas.begin(), replicas.end(), [](const Json& replica) {
         return replica["state"] == "streaming" || replica["state"] == "syncing";
     });

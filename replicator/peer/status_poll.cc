@@ -134,12 +134,15 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.list = {Epoch(number(list, "epoch")), number(list, "version")};
     into.members = text(list, "digest");
     into.database = text(json, "database");
+    const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
+    for (const Json& member : at(json, "members")) {
+        if (text(member, "state") == state) into.sessions.push_back(text(member, "name"));
+    }
     const Json& failover = at(json, "failover");
     into.votes = failover.is_object();
     if (!into.votes) return;
     into.elected = Epoch(number(failover, "epoch"));
     into.holder = text(at(failover, "holder"), "key");
-    into.promises = real(failover, "promise_seconds").has_value();
     into.leads = text(failover, "role") == "primary";
     into.open = into.open && text(failover, "gate") == "open";
     into.data_needed = number(failover, "data_needed");

@@ -30,6 +30,7 @@ struct PolledStatus {
     Lsn primary_end;       // as a replica last heard it
     Position primary_synced;
     std::string database;
+    std::vector<std::string> sessions;  // names of the members with which it exchanges records
     std::string key;  // hex; "": the node runs a version with member lists of format 1
     std::pair<Epoch, uint64_t> list;  // epoch and version of its member list
     std::string members;              // digest of the names, keys and rights in that list
@@ -38,7 +39,6 @@ struct PolledStatus {
     Epoch elected;           // epoch of the newest token that the node knows
     std::string holder;      // key of that token's holder, hex
     Nanos withholds{0};      // how long the node will grant no vote (Voter::withholds_until)
-    bool promises = false;   // that holder has renewed its lease lately
     bool leads = false;      // the node holds an epoch
     size_t data_needed = 0;  // data members for a promotion that loses nothing
     bool lost_hard_state = false;

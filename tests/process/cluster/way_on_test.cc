@@ -255,6 +255,15 @@ TEST_CASE("way on: a witness that is left alone names the restore") {
     group.must(advice(group, "c.db", "restore"));
 }
 
+TEST_CASE_FIXTURE(Voters, "way on: a copy that cannot reach its original is not told to move") {
+    REQUIRE(shell(dir, "sh -c 'mkdir copy; cp -r b.db* copy'").code == 0);
+    must("init --keep copy/b.db");
+    Voter copy{"b", dir.path("copy/b.db"), b.endpoint + "2"};
+    std::filesystem::remove(dir.path("b.sock"));  // existing connections stay
+    start(copy);
+    CHECK(advice(*this, copy.db, "backup") == "backup " + copy.db + " new.db");
+}
+
 TEST_CASE_FIXTURE(Voters, "way on: one voter has moved") {
     restart_elsewhere({&c});
     move(c);

@@ -228,6 +228,8 @@ TEST_CASE("trust: the clone of a primary does not get its replica while both liv
     REQUIRE(clone.ready());
     CHECK(
         eventually([&] { return shell(pair.dir, kTanist + " status replica.db").says("a copy"); }));
+    CHECK(eventually(
+        [&] { return shell(pair.dir, kTanist + " status clone/app.db").says("tanist backup"); }));
     CHECK(pair.ask("INSERT INTO t VALUES(2) RETURNING x") == "2");
     CHECK(pair.equal_soon());
 }
