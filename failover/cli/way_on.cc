@@ -198,12 +198,8 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
 Json way_of_primary(const Json& status, const Asked& self) {
     const Json& rule = at(status, "commit_rule");
     const Result<AckRule> ack = parse_ack_rule(text(rule, "ack"));
-    const Json& replicas = at(status, "replicas");
-    for (const Json& replica : replicas) {
-        if (text(replica, "reason").find("is a copy") != std::string::npos)
-            return way_of_copy(self);
-    }
     if (!ack || !ack->waits() || text(rule, "on_timeout") == "degrade") return {};
+    const Json& replicas = status["replicas"];
     const auto present = std::count_if(replicas.begin(), replicas.end(), [](const Json& replica) {
         return replica["state"] == "streaming" || replica["state"] == "syncing";
     });

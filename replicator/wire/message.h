@@ -100,7 +100,7 @@ static_assert(LateFiles::kNamesMax * sizeof(uint64_t) + 64 <= limits::kControlBo
 
 // The upper half of a session's number names the primary's process. Its last kProcessBits are
 // random. The bits before them name the instance: one directory in one boot of a machine.
-constexpr int kProcessBits = 8;
+constexpr int kProcessBits = 12;
 
 struct Hello {
     uint16_t version_min = kWireVersion;

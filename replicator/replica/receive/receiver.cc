@@ -14,7 +14,6 @@ constexpr uint64_t kAckEveryBytes = 1u << 20;
 constexpr Nanos kAckCoalesce = 1ms;
 // A running primary sends more often than this, even when it is idle.
 constexpr Nanos kKilledAfter = limits::kHeartbeatIdleEvery + 250ms;
-constexpr size_t kCopiesMax = 64;
 // Nothing else detects that the sync connection alone was lost.
 constexpr Nanos kSyncStalledAfter = 10s;
 
@@ -39,23 +38,25 @@ void Receiver::State::break_session(RefuseCode code, const std::string& why) {
     end_session(why);
 }
 
-// A second process has the primary's identity. Either the first one was killed and has started
-// again, or one of the two is a clone. While the first is heard, the replica stays with it. A clone
-// has booted, so a higher epoch proves nothing without a token. If the first was heard well after
-// the second began, the second is a copy. It stays refused when the first falls silent.
-bool Receiver::State::is_second_process(const ev::Received& event) {
-    const Envelope& envelope = event.envelope;
-    const auto from = static_cast<uint32_t>(envelope.session >> 32);
-    if ((event.has_token && envelope.epoch != epoch_seen) || from == process) return false;
-    if (std::exchange(second, from) != from) second_since = now;
-    const uint32_t instance = from >> kProcessBits;
-    if (heard - second_since > kKilledAfter && copies.size() < kCopiesMax &&
-        copies.insert(instance).second) {
+// Returns why a second process with the primary's identity is refused, or "". Either the first one
+// was killed and has started again, or one of the two is a clone. While the first is heard, the
+// replica stays with it. A clone has booted, so a higher epoch proves nothing without a token.
+std::string Receiver::State::why_second_is_refused(const ev::Received& event) {
+    const auto from = static_cast<uint32_t>(event.envelope.session >> 32);
+    if ((event.has_token && event.envelope.epoch != epoch_seen) || from == copies.followed())
+        return "";
+    if (copies.hello(from, now)) {
         emit(act::Alarm{"two programs act as the primary " + primary_name +
                         "; one is a copy: stop the copy, and remove its -tanist directory"});
     }
-    const bool is_copy = copies.contains(instance) && instance != process >> kProcessBits;
-    return is_copy || (session && now - heard <= kKilledAfter);
+    if (copies.is_copy(from)) {
+        return "this program ran beside the primary " + primary_name +
+               ", so it is a copy: stop it, and remove its -tanist directory; if the other one "
+               "was the copy, restart this replica";
+    }
+    if (!session || now - heard > kKilledAfter) return "";
+    return "another program is heard as the primary " + primary_name +
+           "; if this goes on, one of the two is a copy";
 }
 
 // Refuses the HELLO and returns false, or returns true.
@@ -100,12 +101,8 @@ bool Receiver::State::acceptable(const ev::Received& event, const Hello& hello) 
         return no(RefuseCode::superseded, primary_name + " is the primary of epoch " +
                                               std::to_string(epoch_seen.value) + " here");
     }
-    if (hello.node == primary && is_second_process(event)) {
-        return no(RefuseCode::shutting_down,
-                  "another program is or was heard as the primary " + primary_name +
-                      "; if this goes on, one of the two is a copy: stop the copy, and remove its "
-                      "-tanist directory; if the other one was the copy, restart this replica");
-    }
+    const std::string why = hello.node == primary ? why_second_is_refused(event) : "";
+    if (!why.empty()) return no(RefuseCode::shutting_down, why);
     if (session && session->id == event.envelope.session) {
         // The connection was renewed and the primary did not notice. Messages on the old one may be
         // lost.
@@ -123,8 +120,7 @@ void Receiver::State::hello(const ev::Received& event, const Hello& hello) {
     session->epoch = event.envelope.epoch;
     session->takes_late_files = (hello.capabilities & kTakesLateFiles) != 0;
     heard = now;
-    const auto from = static_cast<uint32_t>(session->id >> 32);
-    if (std::exchange(process, from) != from) second = 0;
+    copies.follow(static_cast<uint32_t>(session->id >> 32));
     epoch_seen = std::max(epoch_seen, session->epoch);
     primary = hello.node;
     primary_name = hello.name;
@@ -327,6 +323,7 @@ void Receiver::State::on(const ev::Applied& event) {
 
 void Receiver::State::heartbeat(const Heartbeat& beat) {
     session->echo_unix_ns = beat.sent_unix_ns;
+    copies.heartbeat(beat.sent_unix_ns, now);
     primary_end = beat.end;
     const bool settles = beat.committed > committed;
     committed = std::max(committed, beat.committed);

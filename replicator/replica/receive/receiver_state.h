@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <deque>
 #include <map>
-#include <set>
 #include <utility>
 
 #include "replicator/replica/receive/assembly.h"
+#include "replicator/replica/receive/copy_detector.h"
 #include "replicator/replica/receive/session.h"
 
 namespace tanist {
@@ -19,11 +19,8 @@ struct Receiver::State {
     ReplicaState state = ReplicaState::empty;
     std::string reason, primary_name, reported_refusal;
     std::optional<Session> session;
-    NodeKey primary;       // of epoch `epoch`, once heard
-    uint32_t process = 0;  // of that primary, from its session numbers
-    uint32_t second = 0;   // another process with the primary's identity
-    Instant second_since{0};
-    std::set<uint32_t> copies;  // instances that ran beside the primary; see kProcessBits
+    NodeKey primary;  // of epoch `epoch`, once heard
+    CopyDetector copies;
     Position primary_end;
     Lsn primary_base;
     Lsn rests_at;  // the primary's end if it last said that nobody uses its database; else zero
@@ -90,7 +87,7 @@ struct Receiver::State {
     void ask_for_sync(const std::string& why);
     void drop_sync();
     void abort_sync();
-    bool is_second_process(const receiver_event::Received& event);
+    std::string why_second_is_refused(const receiver_event::Received& event);
     bool acceptable(const receiver_event::Received& event, const Hello& hello);
     void hello(const receiver_event::Received& event, const Hello& hello);
     void proceed();

@@ -229,7 +229,7 @@ TEST_CASE("trust: the clone of a primary does not get its replica while both liv
     CHECK(
         eventually([&] { return shell(pair.dir, kTanist + " status replica.db").says("a copy"); }));
     CHECK(eventually(
-        [&] { return shell(pair.dir, kTanist + " status clone/app.db").says("tanist backup"); }));
+        [&] { return shell(pair.dir, kTanist + " status clone/app.db").says("so it is a copy"); }));
     CHECK(pair.ask("INSERT INTO t VALUES(2) RETURNING x") == "2");
     CHECK(pair.equal_soon());
 }

@@ -210,10 +210,11 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a clone stays refused when the pri
     const auto session = [](uint64_t instance, uint64_t process) {
         return (instance << kProcessBits | process) << 32 | 7;
     };
-    hello(5, group, session(1, 1));
+    open_session();
     hello(6, group, session(2, 1));
-    now = now + std::chrono::seconds(2);
-    hello(5, group, session(1, 1) + 1);
+    now = now + std::chrono::seconds(1);
+    const Envelope beat{.type = MessageType::heartbeat, .session = 77, .epoch = Epoch(5)};
+    receiver.step(receiver_event::Received{1, beat, Heartbeat{}}, now);
     now = now + std::chrono::minutes(1);
     for (const uint64_t process : {1, 3}) {
         hello(6, group, session(2, process));
