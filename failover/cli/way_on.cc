@@ -6,6 +6,7 @@
 
 #include "replicator/base/ack_rule.h"
 #include "replicator/config/node_file.h"
+#include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/member_list.h"
 #include "replicator/peer/status_poll.h"
@@ -116,11 +117,8 @@ std::vector<Member> members_to_ask(const MemberList& list, const Json& failover)
 }
 
 Json way_to_move(const Asked& self, const std::string& listed, const std::string& address) {
-    // Behind some NATs a node cannot reach its own address, although that is right.
-    const char* otherwise = " (if that is right, and the primary is lost: tanist promote)";
-    Json move =
-        way("the members look for this node at " + listed + (self.said.votes ? "" : otherwise),
-            self, "members move", " " + shell_word(self.name) + " " + shell_word(address));
+    Json move = way("the members look for this node at " + listed, self, "members move",
+                    " " + shell_word(self.name) + " " + shell_word(address));
     move["on"] = "every node";
     return move;
 }
@@ -159,8 +157,11 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
         const bool reached = answers[i].reached && answers[i].group == self.said.group;
         if (member.name == self.name) {
             if (reached || listens.empty()) continue;
-            if (listens != member.endpoint)
-                return is_copy ? way_of_copy(self) : way_to_move(self, member.endpoint, listens);
+            if (listens != member.endpoint && is_copy) return way_of_copy(self);
+            // A voter must advertise its address. Another node may be behind a NAT.
+            const std::string before = self.said.votes ? member.endpoint : read_reached_at(layout);
+            if (listens != member.endpoint && listens != before && !before.empty())
+                return way_to_move(self, member.endpoint, listens);
             if (!self.said.votes || flag(at(failover, "policy"), "paused")) continue;
             move = way_to_move(self, listens + ", where it does not answer; correct `advertise`",
                                "ADDRESS");

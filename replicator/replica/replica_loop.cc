@@ -284,6 +284,7 @@ void ReplicaLoop::check_tail() {
 }
 
 void ReplicaLoop::record_primary() {
+    keep_reached_at(shared_.layout, shared_.host->own_endpoint());
     const std::string name = receiver_->view().primary_name;
     for (const Member& member : peer_auth_->list().nodes) {
         if (member.name == name) keep_primary_endpoint(shared_.layout, member.endpoint);

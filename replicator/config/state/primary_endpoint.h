@@ -15,4 +15,9 @@ std::string read_primary_endpoint(const Layout& layout);
 // file.
 void keep_primary_endpoint(const Layout& layout, const std::string& endpoint);
 
+// The same for this replica's own endpoint when its primary last reached it. Behind a NAT the
+// member list has another address, so only this one shows that the node has moved.
+std::string read_reached_at(const Layout& layout);
+void keep_reached_at(const Layout& layout, const std::string& endpoint);
+
 }  // namespace tanist

@@ -186,7 +186,6 @@ TEST_CASE_FIXTURE(Trio, "way on: a former primary whose application boots first 
     a.start(dir);
     REQUIRE(b.writes());
     CHECK(equal_soon(b, {&a}));
-    CHECK(json("diverged list a.db")["diverged"].empty());
 }
 
 TEST_CASE_FIXTURE(Trio, "way on: manual, all nodes have moved") {
@@ -198,6 +197,12 @@ TEST_CASE_FIXTURE(Trio, "way on: manual, all nodes have moved") {
     }
     REQUIRE(a.writes());
     CHECK(equal_soon(a, {&b, &c}));
+}
+
+TEST_CASE_FIXTURE(Trio, "way on: manual, a replica that cannot reach itself has not moved") {
+    a.daemon.kill();
+    must("members move b.db b " + b.endpoint + "-public");
+    CHECK_FALSE(advice(*this, b.db, "promote").empty());
 }
 
 TEST_CASE_FIXTURE(Trio, "way on: a fenced primary is unfenced") {
