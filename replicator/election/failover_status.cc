@@ -83,7 +83,9 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
     }
     if (!electable && !facts.held.empty())
         return "every replica that may lead is held; run `tanist hold --release` on one";
-    if (facts.view.policy.k < config.sync_k) return "commits are degraded";
+    const failover::Policy& policy = facts.view.policy;
+    if (policy.id != failover::PolicyId{} && policy.k < config.sync_k)
+        return "commits are degraded";
     return "too few replicas would be left to confirm commits; add one";
 }
 

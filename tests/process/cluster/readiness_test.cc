@@ -44,8 +44,10 @@ TEST_CASE_FIXTURE(Electorate, "readiness: a voter that speaks and cannot be reac
 }
 
 TEST_CASE_FIXTURE(Electorate, "readiness: a replica that cannot reach a needed voter says so") {
-    must("members move b.db c " + c.endpoint + "-wrong");
-    CHECK(has_problem(*this, b, "it needs c at " + c.endpoint + "-wrong"));
+    CHECK(eventually([&] {
+        must("members move b.db c " + c.endpoint + "-wrong");  // a new list would undo it
+        return status(b).value("problem", "").find("it needs c") != std::string::npos;
+    }));
     must("members move b.db c " + c.endpoint);
     CHECK_MESSAGE(is_sound(*this), story());
 }

@@ -213,7 +213,8 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a clone stays refused when the pri
     open_session();
     hello(6, group, session(2, 1));
     now = now + std::chrono::seconds(1);
-    const Envelope beat{.type = MessageType::heartbeat, .session = 77, .epoch = Epoch(5)};
+    const Envelope beat{
+        .type = MessageType::heartbeat, .session = 77, .epoch = Epoch(5), .lsn = {}};
     receiver.step(receiver_event::Received{1, beat, Heartbeat{}}, now);
     now = now + std::chrono::minutes(1);
     for (const uint64_t process : {1, 3}) {
