@@ -12,7 +12,7 @@
 // - V2, no needless failover, ignores a primary that needs an authority which has just served
 //   another node. It has no majority for one promise.
 // - V2 also ignores `writes_only` with lost messages and a clock beyond its bound. One lost
-//   heartbeat then looks like three.
+//   heartbeat then looks like three. The same goes for an authority beside such a clock.
 #pragma once
 
 #include <map>

@@ -161,6 +161,9 @@ Outcome World::run() {
     if (swarm_.beyond_bound && swarm_.loss_permille > 0 &&
         swarm_.config.lease_mode == LeaseMode::writes_only)
         kept_majority_ = false;
+    // A leader with a slow clock turns to the authority after a fast one has waited a promise
+    // there.
+    if (swarm_.beyond_bound && swarm_.config.authority()) kept_majority_ = false;
     step_until(swarm_.seconds * kSecond);
     if (swarm_.only_minorities && kept_majority_ && tokens > 0 && oracle_.tokens() != tokens) {
         oracle_.fail("V2 NoNeedlessFailover", "a primary with a majority was replaced");
