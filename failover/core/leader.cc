@@ -185,7 +185,7 @@ void Leader::recompute_committed() {
     if (phase_ == LeaderPhase::releasing) return;
     const Lsn lsn = acknowledged();
     // C1: records of older epochs commit only together with a record of this epoch.
-    const bool own = barrier_ != Lsn(0) && lsn >= barrier_;
+    const bool own = barrier_ != Lsn(0) && lsn >= barrier_ && lease_until_ != Instant{0};
     if ((own || mutant(Mutation::no_barrier)) && lsn > committed_.lsn) {
         committed_ = {epoch(), lsn};
         blocked_since_ = now_;

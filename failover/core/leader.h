@@ -8,8 +8,8 @@
 //   any --promised > epoch, anywhere--> none (StepDown)
 //
 // Lease: each voter counts with the sending time of the newest renewal that it answered. The lease
-// ends timing.lease after the majority-th newest of these times. Commits need acknowledgements and
-// no lease; the gate needs both.
+// ends timing.lease after the majority-th newest of these times. Commits need acknowledgements,
+// and that a lease has begun: then a majority has this config. The gate needs a lease that lasts.
 //
 // Commit rule (C1): the watermark moves to LSN i when record i belongs to this epoch, this node has
 // synced it, and k sync members acknowledged it as durable, in this epoch.

@@ -142,6 +142,22 @@ TEST_CASE_FIXTURE(Three, "node: C1, a commit needs k acknowledgements and the ow
     CHECK(node(old).leader().committed().lsn == before.next());
 }
 
+TEST_CASE("node: C1, nothing commits before a majority has the leader's config") {
+    ClusterFixture cluster;
+    Config newer = config_of(4, 0, 1);
+    newer.id.version = 2;
+    cluster.make(newer);
+    Actions unused;
+    for (const int i : {1, 2}) {
+        const NodeStart start{config_of(3, 0, 1), {}, {}, 0};
+        cluster.nodes[i] = std::make_unique<Node>(start, *cluster.signers[i], cluster.now, unused);
+        cluster.step(i, event::MayStand{false});
+    }
+    cluster.run(1s);
+    REQUIRE(cluster.primary() == 0);
+    CHECK(cluster.node(0).leader().committed().lsn == Lsn(0));
+}
+
 TEST_CASE_FIXTURE(Three, "node: C2, what the primary has not synced itself is not committed") {
     LogState& log = logs[static_cast<size_t>(old)];
     const Lsn before = node(old).leader().committed().lsn;
