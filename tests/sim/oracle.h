@@ -11,8 +11,8 @@
 //   the epoch that committed it. No commit counted this copy.
 // - V2, no needless failover, ignores a primary that needs an authority which has just served
 //   another node. It has no majority for one promise.
-// - V2 also ignores `writes_only` with lost messages and a clock beyond its bound. One lost
-//   heartbeat then looks like three. The same goes for an authority beside such a clock.
+// - V2 also ignores `writes_only` with lost messages, and an authority beside a clock that is
+//   beyond its bound.
 #pragma once
 
 #include <map>

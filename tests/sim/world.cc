@@ -157,9 +157,8 @@ Outcome World::run() {
     canaries();
     step_until(10 * kSecond);
     const size_t tokens = oracle_.tokens();
-    // On a clock beyond its bound, one lost heartbeat looks like the three of writes_only.
-    if (swarm_.beyond_bound && swarm_.loss_permille > 0 &&
-        swarm_.config.lease_mode == LeaseMode::writes_only)
+    // With writes_only, three lost heartbeats in a row are meant to begin an election.
+    if (swarm_.loss_permille > 0 && swarm_.config.lease_mode == LeaseMode::writes_only)
         kept_majority_ = false;
     // A leader with a slow clock turns to the authority after a fast one has waited a promise
     // there.
@@ -219,7 +218,9 @@ void World::heal() {
         step_until(std::min(end, now_ + promise / 2));
         if (converged()) break;
         // Clients go on until the healed cluster has served one; then the logs may come to rest.
-        quiet_ = oracle_.client_acks() > acks;
+        const SimNode* one = primary();  // a deposed one may have served that client
+        quiet_ = oracle_.client_acks() > acks &&
+                 (one == nullptr || one->log().end().position.epoch == one->gate().epoch);
         resume_cluster();
     }
     // A daemon's heartbeats repeat the watermark. The model sends it once, and that may be refused.
