@@ -70,6 +70,9 @@ Status FailoverHost::open() {
     std::lock_guard lock(epoch_guard_.mutex_);
     epoch_guard_.node_ = node_.get();
     epoch_guard_.acked_.clear();
+    epoch_guard_.voters_.clear();
+    for (const Member& voter : start_.list.addresses)
+        epoch_guard_.voters_[voter.endpoint] = voter.key;
     epoch_guard_.wake_ = [this] { post(failover::event::Tick{}); };
     set_gate({});
     return ok_status();
@@ -151,12 +154,7 @@ bool FailoverHost::step(const failover::Event& event) {
         if (log && std::exchange(log_, log) != log) give(failover::event::LogMoved{*log});
         if (manual() && std::exchange(greeted_, epoch_guard_.greeted_) != epoch_guard_.greeted_)
             give(greeted_);
-        for (auto& [endpoint, acked] : std::exchange(epoch_guard_.acked_, {})) {
-            const Member* voter = start_.list.at(endpoint);
-            if (voter == nullptr) continue;
-            acked.from = voter->key;
-            give(acked);
-        }
+        for (auto& [endpoint, acked] : std::exchange(epoch_guard_.acked_, {})) give(acked);
         give(event);
         for (const failover::Action& action : actions) {
             if (const auto* gate = std::get_if<failover::action::SetGate>(&action))

@@ -67,12 +67,14 @@ class EpochGuard {
         if (wake_) wake_();
     }
     // Called by the primary's engine of `epoch`. Calls `count` if the acknowledgement of `endpoint`
-    // counts, and tells the failover node.
+    // counts, and tells the failover node. An election asks only voters, so no other member counts.
     template <class Count>
     void count(Epoch epoch, const std::string& endpoint, const AckPoint& point, Count count) {
         std::lock_guard lock(mutex_);
-        if (votes() ? node_ == nullptr || !holds(epoch) : epoch < promised()) return;
-        if (node_ != nullptr) acked_[endpoint] = {{}, epoch, point.durable, point.applied};
+        const auto voter = node_ != nullptr ? voters_.find(endpoint) : voters_.end();
+        if (votes() ? voter == voters_.end() || !holds(epoch) : epoch < promised()) return;
+        if (voter != voters_.end())
+            acked_[endpoint] = {voter->second, epoch, point.durable, point.applied};
         count();
         if (eager_ && wake_) wake_();
     }
@@ -90,6 +92,7 @@ class EpochGuard {
     std::atomic<uint64_t> promised_{0};  // changes under the mutex, or before the threads start
     mutable std::mutex mutex_;  // guards all members below, and every step of the failover node
     failover::Node* node_ = nullptr;
+    std::map<std::string, NodeKey> voters_;  // of that node, by endpoint
     failover::event::Greeted greeted_;
     std::map<std::string, failover::event::Acknowledged> acked_;  // by endpoint; not yet told
     bool eager_ = false;  // the failover node waits for acknowledgements: wake it at once

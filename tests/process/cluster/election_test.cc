@@ -506,6 +506,20 @@ TEST_CASE("elections: paused, a member that is added waits for its vote, and the
                   (group.story() + d.daemon.said()));
 }
 
+TEST_CASE("elections: a member without a vote confirms no commit") {
+    Electorate group(false, "durable:2");
+    group.must("pause a.db");
+    Voter d{"d", group.dir.path("d.db"), "ipc://" + group.dir.path("d.sock")};
+    group.start(d);
+    group.must("members add a.db " + d.endpoint);
+    REQUIRE(group.equal_soon(group.a, {&d}));
+    group.c.daemon.kill();
+    OpenOptions options;
+    options.extension = kExtension;
+    options.parameters = "vfs=tanist&ack_timeout=1s";
+    CHECK(Application(group.a.db, options).run("INSERT INTO t VALUES(1)") != "ok");
+}
+
 // The primary dies after the new member's vote is recorded, before everybody has heard of it.
 TEST_CASE("elections: a leader elected with an old roster keeps the member that was just added") {
     Electorate group;
