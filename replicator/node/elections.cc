@@ -31,7 +31,7 @@ Status Elections::open(const NodeKey& self) {
     (found.missing.empty() ? list_id_ : at_least_) = found.id;
     missing_ = found.missing;
     was_away_ = found.votes;
-    if (found.votes) last_outcome_ = "";  // there is no notice of this class to clear
+    if (found.votes) last_outcome_ = "";  // else the first outcome clears another notice
     TANIST_TRY(suspect_restored_directory(found.votes));
     if (!found.votes) {
         site_.control->lease_deadline_ns.store(0);

@@ -37,6 +37,7 @@
 //   canary        written regularly to test the disk        election/hard_state_keeper.h
 //   primary       last known endpoint of the primary        config/state/primary_endpoint.h
 //   reached-at    replica: where its primary last found it  config/state/primary_endpoint.h
+//   copies        replica: refused copies of the primary    replica/receive/copy_detector.h
 //   synced        replica: how far the primary had synced   config/primary_synced.h
 //   engine.log    messages of an engine that the extension started
 //
@@ -106,6 +107,7 @@ struct Layout {
     std::string canary() const { return directory + "/canary"; }
     std::string primary() const { return directory + "/primary"; }
     std::string reached_at() const { return directory + "/reached-at"; }
+    std::string copies() const { return directory + "/copies"; }
     std::string primary_synced() const { return directory + "/synced"; }
     std::string engine_log() const { return directory + "/engine.log"; }
     std::string patterns() const { return directory + "/patterns"; }

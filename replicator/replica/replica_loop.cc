@@ -16,6 +16,7 @@ namespace {
 
 constexpr Nanos kNetWait = 1s;
 constexpr Nanos kCountDivergedEvery = 500ms;
+constexpr uint64_t kCopiesBytesMax = 4096;
 // With this many commands, the store thread starts while more messages are received.
 constexpr size_t kCommandsTogether = 96;
 
@@ -24,6 +25,9 @@ constexpr size_t kCommandsTogether = 96;
 void ReplicaLoop::start(ReceiverStart start) {
     link_ = &shared_.host->link();
     peer_auth_ = &shared_.host->peer_auth();
+    if (const Result<Bytes> kept = read_file(shared_.layout.copies(), kCopiesBytesMax))
+        copies_ = *kept;
+    for (ByteReader in(copies_); in.left() >= sizeof(uint32_t);) start.copies.push_back(in.u32());
     receiver_ = std::make_unique<Receiver>(std::move(start));
     synced_ = read_primary_synced(shared_.layout);
     publish_view();  // a killed daemon may have left an older position
@@ -322,6 +326,12 @@ void ReplicaLoop::act(receiver_action::PrimaryHeard& action) {
 
 void ReplicaLoop::act(receiver_action::Report& action) {
     note(NoteLevel::info, "replica", {{"event", action.what}});
+}
+
+void ReplicaLoop::act(receiver_action::KeepCopy& action) {
+    ByteWriter(copies_).u32(action.process);
+    if (const Status kept = replace_file(shared_.layout.copies(), copies_); !kept)
+        note(NoteLevel::warning, "a copy is not noted", {{"reason", kept.error().message}});
 }
 
 void ReplicaLoop::act(receiver_action::Alarm& action) {

@@ -43,6 +43,7 @@ class ReplicaLoop {
     void act(receiver_action::SyncGotPages& action);
     void act(receiver_action::PrimaryHeard& action);
     void act(receiver_action::Report& action);
+    void act(receiver_action::KeepCopy& action);
     void act(receiver_action::Alarm& action);
     Status keep_node(const NodeFile& node);
     void send(LinkId to, const Message& message);
@@ -59,6 +60,7 @@ class ReplicaLoop {
     Link* link_ = nullptr;           // the host's
     PeerAuth* peer_auth_ = nullptr;  // the host's
     std::unique_ptr<Receiver> receiver_;
+    Bytes copies_;  // as in Layout::copies()
     TailCheck tail_check_;
     receiver_action::BeginSyncLog begins_;  // sent once the tail is checked
     std::deque<StoreCommand> to_store_;     // from the event being handled

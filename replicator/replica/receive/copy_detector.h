@@ -32,6 +32,14 @@ class CopyDetector {
         lived_at_ = sent + *least_delay_;
     }
 
+    // Only such a copy may be restored after a restart of the replica, which knows no primary then.
+    bool is_of_other_instance(uint32_t process) const {
+        return process >> kProcessBits != followed_ >> kProcessBits;
+    }
+    void restore(const std::vector<uint32_t>& copies) {
+        copies_.insert(copies.begin(), copies.end());
+    }
+
     // Another process says HELLO. True: this shows for the first time that it is a copy.
     bool hello(uint32_t process, Instant now) {
         if (first_heard_.size() >= kKeptMax) first_heard_.clear();
@@ -45,7 +53,7 @@ class CopyDetector {
         const uint32_t instance = process >> kProcessBits;
         return std::ranges::any_of(copies_, [&](uint32_t copy) {
             return copy == process ||
-                   (copy >> kProcessBits == instance && followed_ >> kProcessBits != instance);
+                   (copy >> kProcessBits == instance && is_of_other_instance(process));
         });
     }
 

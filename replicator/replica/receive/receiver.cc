@@ -41,20 +41,22 @@ void Receiver::State::break_session(RefuseCode code, const std::string& why) {
 // Returns why a second process with the primary's identity is refused, or "". Either the first one
 // was killed and has started again, or one of the two is a clone. While the first is heard, the
 // replica stays with it. A clone has booted, so a higher epoch proves nothing without a token.
-std::string Receiver::State::why_second_is_refused(const ev::Received& event) {
+std::string Receiver::State::why_second_is_refused(const ev::Received& event, const Hello& hello) {
     const auto from = static_cast<uint32_t>(event.envelope.session >> 32);
     if ((event.has_token && event.envelope.epoch != epoch_seen) || from == copies.followed())
         return "";
-    if (copies.hello(from, now)) {
+    if (hello.node == primary && copies.hello(from, now)) {
+        if (copies.is_of_other_instance(from)) emit(act::KeepCopy{from});
         emit(act::Alarm{"two programs act as the primary " + primary_name +
                         "; one is a copy: stop the copy, and remove its -tanist directory"});
     }
     if (copies.is_copy(from)) {
-        return "this program ran beside the primary " + primary_name +
+        return "this program ran beside the primary " + hello.name +
                ", so it is a copy: stop it, and remove its -tanist directory; if the other one "
-               "was the copy, restart this replica";
+               "was the copy, remove the file `copies` from this replica's directory and restart "
+               "it";
     }
-    if (!session || now - heard > kKilledAfter) return "";
+    if (hello.node != primary || !session || now - heard > kKilledAfter) return "";
     return "another program is heard as the primary " + primary_name +
            "; if this goes on, one of the two is a copy";
 }
@@ -101,7 +103,7 @@ bool Receiver::State::acceptable(const ev::Received& event, const Hello& hello) 
         return no(RefuseCode::superseded, primary_name + " is the primary of epoch " +
                                               std::to_string(epoch_seen.value) + " here");
     }
-    const std::string why = hello.node == primary ? why_second_is_refused(event) : "";
+    const std::string why = why_second_is_refused(event, hello);
     if (!why.empty()) return no(RefuseCode::shutting_down, why);
     if (session && session->id == event.envelope.session) {
         // The connection was renewed and the primary did not notice. Messages on the old one may be
@@ -413,6 +415,7 @@ Receiver::Receiver(ReceiverStart start) : state_(new State) {
     s.accepted = s.received = start.log_end;
     s.durable = start.durable;
     s.applied = start.applied;
+    s.copies.restore(start.copies);
     s.self = std::move(start);
 }
 

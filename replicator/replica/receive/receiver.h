@@ -35,6 +35,7 @@ struct ReceiverStart {
     bool late = false;  // applies late on purpose
     bool held = false;
     bool is_group = false;
+    std::vector<uint32_t> copies = {};  // of the primary; from earlier KeepCopy actions
 };
 
 namespace receiver_event {
@@ -194,6 +195,10 @@ struct PrimaryHeard {
 struct Report {
     std::string what;
 };  // one line for the log and status
+// Stores that this process is a copy of the primary.
+struct KeepCopy {
+    uint32_t process = 0;
+};
 struct Alarm {
     std::string what;
 };  // a sentence for the operator: a second process acts as the primary
@@ -205,7 +210,7 @@ using ReceiverAction = std::variant<
     receiver_action::DropSyncLog, receiver_action::KeepSyncLog, receiver_action::SyncBegan,
     receiver_action::SyncGotPages, receiver_action::SyncComplete, receiver_action::SyncAborted,
     receiver_action::Compare, receiver_action::PrimaryHeard, receiver_action::Report,
-    receiver_action::Alarm>;
+    receiver_action::KeepCopy, receiver_action::Alarm>;
 
 // A refused primary asks again within seconds. If it has stopped asking, the refusal is no longer
 // shown.

@@ -87,7 +87,7 @@ struct Receiver::State {
     void ask_for_sync(const std::string& why);
     void drop_sync();
     void abort_sync();
-    std::string why_second_is_refused(const receiver_event::Received& event);
+    std::string why_second_is_refused(const receiver_event::Received& event, const Hello& hello);
     bool acceptable(const receiver_event::Received& event, const Hello& hello);
     void hello(const receiver_event::Received& event, const Hello& hello);
     void proceed();

@@ -230,6 +230,11 @@ TEST_CASE("trust: the clone of a primary does not get its replica while both liv
         eventually([&] { return shell(pair.dir, kTanist + " status replica.db").says("a copy"); }));
     CHECK(eventually(
         [&] { return shell(pair.dir, kTanist + " status clone/app.db").says("so it is a copy"); }));
+    pair.engine.kill();
+    pair.replica_daemon.kill();
+    pair.start_replica(pair.replica_daemon.endpoint());
+    CHECK(eventually([&] { return pair.replica_daemon.says("so it is a copy"); }));
+    pair.start_engine();
     CHECK(pair.ask("INSERT INTO t VALUES(2) RETURNING x") == "2");
     CHECK(pair.equal_soon());
 }

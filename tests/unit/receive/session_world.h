@@ -488,6 +488,7 @@ class World {
     void act(ract::Compare&, Events&) {}
     void act(ract::PrimaryHeard&, Events&) {}
     void act(ract::Report&, Events&) {}
+    void act(ract::KeepCopy&, Events&) {}
     void act(ract::Alarm&, Events&) {}
 
     void store_one(bool fails) {
