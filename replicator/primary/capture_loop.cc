@@ -339,7 +339,7 @@ void CaptureLoop::adapt_poll_interval(uint64_t commits) {
 }
 
 bool CaptureLoop::poll() {
-    if (capturer_->compares_file() && is_in_use()) capturer_->record_use();
+    if (control_->at_rest.load(std::memory_order_relaxed) != 0) publish_attached();
     Lsn before = capturer_->captured();
     Lsn committed = capturer_->committed();
     auto progress = capturer_->poll();

@@ -192,10 +192,14 @@ bool CaptureLoop::has_connections() {
     return options_.in_application ? is_in_use() : file_lock_.others();
 }
 
+// While no program has the database open, any change of the file counts as a replacement. So the
+// next program waits until the engine has seen it: its first checkpoint changes the file, too.
 void CaptureLoop::publish_attached() {
-    control_->at_rest.store(0, std::memory_order_seq_cst);
-    futex_wake_all(&control_->at_rest);
     attached_.notify_all();
+    const bool is_unused = capturer_->compares_file() && !is_in_use();
+    if (!is_unused) capturer_->record_use();
+    control_->at_rest.store(is_unused ? 1 : 0, std::memory_order_seq_cst);
+    if (!is_unused) futex_wake_all(&control_->at_rest);
 }
 
 // Unknown: for example, another thread here reads the database, or a program has just opened it.

@@ -329,8 +329,8 @@ struct ControlBlock {
     std::atomic<int64_t> applied_wanted_ns;
     ControlTurn turn;
     ControlGather gather;
-    // 1 while no program has the database open and the engine has closed it too. The database is
-    // then one file, without a WAL. Futex word.
+    // 1 from a clean close until the engine has seen the next program. That program waits for 0.
+    // Meanwhile the engine opens the database only for its own readers. Futex word.
     std::atomic<uint32_t> at_rest;
     // The VFS adds 1 to last_closes after its last connection has closed, and before its first one
     // reads. The engine copies that number to last_closes_done, a futex word, once the database is

@@ -49,7 +49,7 @@ std::jthread wake_engine_when_asked(const Cluster& cluster) {
 void freeze_engine_at_rest(const Cluster& cluster) {
     auto control = Control::open(Layout(cluster.primary()).control(), false, false);
     const auto sleeps_at_rest = [&] {
-        return (*control)->at_rest &&
+        return (*control)->at_rest && !path_exists(cluster.primary() + "-wal") &&
                (*control)->wake_mode == static_cast<uint32_t>(WakeMode::asleep);
     };
     REQUIRE(eventually([&] {
@@ -61,14 +61,22 @@ void freeze_engine_at_rest(const Cluster& cluster) {
     }));
 }
 
-// The replica is deleted, so that a sync reads the file.
-void freeze_engine_in_sync(const Cluster& cluster) {
-    REQUIRE(cluster.replica_answers("SELECT x FROM t", "replaced"));
-    REQUIRE(is_one_file(cluster.primary()));
-    std::filesystem::remove(cluster.replica());
+// The replica is deleted, so that a sync reads the file. If the engine is frozen in a moment in
+// which it locks writers out, another sync is tried.
+void write_while_frozen_in_sync(const Cluster& cluster, const std::string& sql) {
     auto control = Control::open(Layout(cluster.primary()).control(), false, false);
-    REQUIRE(eventually([&] { return !(*control)->at_rest; }));
-    cluster.freeze_engine();
+    REQUIRE(eventually([&] {
+        REQUIRE(cluster.replica_answers("SELECT x FROM t", "replaced"));
+        REQUIRE(is_one_file(cluster.primary()));
+        const uint32_t closed_at = control->captured().change;
+        std::filesystem::remove(cluster.replica());
+        REQUIRE(eventually([&] { return control->captured().change != closed_at; }));
+        cluster.freeze_engine();
+        const std::string tried = "sqlite3 -batch \"$0\" \"$1\" 2>/dev/null && echo done || true";
+        if (output_of({"sh", "-c", tried, cluster.primary(), sql}) == "done\n") return true;
+        cluster.signal_engine(SIGCONT);
+        return false;
+    }));
 }
 
 }  // namespace
@@ -91,8 +99,7 @@ TEST_CASE("file: a restore is whole although a sync had the file open") {
         CAPTURE(command);
         Cluster cluster;
         back_up_and_go_on(cluster);
-        freeze_engine_in_sync(cluster);
-        stock(cluster.primary(), "INSERT INTO u VALUES('later')");
+        write_while_frozen_in_sync(cluster, "INSERT INTO u VALUES('later')");
         restore_backup(cluster, command);
         cluster.signal_engine(SIGCONT);
         CHECK(cluster.replica_answers(kShowBoth, "restored"));
