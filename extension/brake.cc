@@ -33,6 +33,7 @@ int brake(DatabaseFile& file) {
     const Instant deadline = boot_now() + kPatience;
     bool slowed = false;
     while (true) {
+        if (file.control.is_degrade_ordered()) return SQLITE_OK;
         const uint32_t tick = file.control->ack_tick.load(std::memory_order_seq_cst);
         const uint32_t used =
             used_percent(bound, file.control.at_risk(visible_wal(file), boot_now()));

@@ -6,6 +6,7 @@
 #include "extension/database_file.h"
 #include "extension/host.h"
 #include "replicator/base/bytes.h"
+#include "replicator/base/choice.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
@@ -113,20 +114,18 @@ Instant CommitWait::deadline_from(Instant now, const Control& control) const {
     return now + (by_vote ? 2 * policy_.timeout + kDegradeTakes : policy_.timeout);
 }
 
+// If the voters decide, they lower the number of confirmations, and no committer does.
+bool CommitWait::may_degrade(const Control& control) const {
+    return policy_.on_timeout == OnTimeout::degrade && !voters_decide(control);
+}
+
+bool CommitWait::passes_unconfirmed(const Control& control, bool timed_out) const {
+    return control.is_degrade_ordered() || (timed_out && may_degrade(control));
+}
+
 const char* to_string(LastCommit last) {
-    switch (last) {
-        case LastCommit::none:
-            return "none";
-        case LastCommit::open:
-            return "open";
-        case LastCommit::rolled_back:
-            return "rolled_back";
-        case LastCommit::unconfirmed:
-            return "unconfirmed";
-        case LastCommit::confirmed:
-            return "confirmed";
-    }
-    return "none";
+    constexpr std::array kNames = {"none", "open", "rolled_back", "unconfirmed", "confirmed"};
+    return name_in(kNames, last);
 }
 
 // -- from the gate
@@ -145,7 +144,8 @@ int CommitWait::may_begin(DatabaseFile& file) {
 
 int CommitWait::may_wait(DatabaseFile& file) {
     Status possible = check_commit_mode(file.layout, file.settings.commit);
-    if (possible && file.settings.commit.on_timeout == OnTimeout::fail)
+    const bool is_ordered = file.control && file.control.is_degrade_ordered();
+    if (possible && file.settings.commit.on_timeout == OnTimeout::fail && !is_ordered)
         possible = file.check_rule(file.settings.commit.rule);
     if (possible.ok() && !file.control) {
         possible = invalid("the control block of " + file.layout.db +
@@ -187,8 +187,8 @@ void CommitWait::began(DatabaseFile& file) {
         resolve_leftover(file);
     }
     if (!policy_.rule.waits()) return;
-    degraded_ = policy_.on_timeout == OnTimeout::degrade &&
-                file.control->degraded.load(std::memory_order_acquire) != 0;
+    degraded_ = file.control->degraded.load(std::memory_order_acquire) != 0 &&
+                (policy_.on_timeout == OnTimeout::degrade || file.control.is_degrade_ordered());
     urgent_ = !degraded_;
     withholds_ = urgent_ && policy_.mode == CommitMode::before_visible && file.wal != nullptr;
 }
@@ -357,7 +357,7 @@ int CommitWait::decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_byt
         } else {
             decide_slot(file.control, PreparePhase::refused);
         }
-    } else if (policy_.on_timeout == OnTimeout::degrade && !voters_decide(file.control)) {
+    } else if (passes_unconfirmed(file.control, true)) {
         degrade(file);
         end = End::unconfirmed;
     }
@@ -445,14 +445,14 @@ CommitWait::End CommitWait::await_grant(DatabaseFile& file, Instant deadline) {
             return decide_slot(control, PreparePhase::granted) ? End::confirmed : End::refused;
         }
         const Nanos left = deadline - boot_now();
-        if (left.count() <= 0) {
-            if (policy_.on_timeout != OnTimeout::degrade || voters_decide(control)) {
-                decide_slot(control, PreparePhase::refused);
-                return End::refused;
-            }
+        if (passes_unconfirmed(control, left.count() <= 0)) {
             if (!decide_slot(control, PreparePhase::granted)) return End::refused;
             degrade(file);
             return End::unconfirmed;
+        }
+        if (left.count() <= 0) {
+            decide_slot(control, PreparePhase::refused);
+            return End::refused;
         }
         control.wait_acks(tick, std::min(left, kEnginePoll), rule.level == AckLevel::durable);
         file.engine_after_commit(true);
@@ -572,12 +572,12 @@ bool CommitWait::await_rule(DatabaseFile& file) {
             return true;
         }
         const Nanos left = deadline - boot_now();
-        if (left.count() <= 0) break;
+        if (passes_unconfirmed(control, left.count() <= 0)) break;
+        if (left.count() <= 0) return false;
         control.wait_acks(tick, std::min(left, kEnginePoll),
                           policy_.rule.level == AckLevel::durable);
         file.engine_after_commit(true);
     }
-    if (policy_.on_timeout != OnTimeout::degrade || voters_decide(control)) return false;
     degrade(file);
     control->degraded_commits.fetch_add(1, std::memory_order_relaxed);
     return true;
@@ -585,6 +585,7 @@ bool CommitWait::await_rule(DatabaseFile& file) {
 
 // Logged once for all commits that degrade, until the engine has seen the replicas catch up.
 void CommitWait::degrade(DatabaseFile& file) {
+    if (!may_degrade(file.control)) return;  // an operator has ordered it
     uint32_t nobody = 0;
     if (!file.control->degraded.compare_exchange_strong(nobody, pack(policy_.rule))) return;
     file.control->degradations.fetch_add(1, std::memory_order_relaxed);

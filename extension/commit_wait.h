@@ -116,6 +116,8 @@ class CommitWait {
     bool await_rule(DatabaseFile& file);
     int sync_wal(DatabaseFile& file);
     Instant deadline_from(Instant now, const Control& control) const;
+    bool may_degrade(const Control& control) const;
+    bool passes_unconfirmed(const Control& control, bool timed_out) const;
     void degrade(DatabaseFile& file);
 
     LastCommit last_ = LastCommit::none;

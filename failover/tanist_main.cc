@@ -210,6 +210,10 @@ void define_copies(Definition& app, Options& o) {
         .argument("--to", o.to, "the other group's directory")
         .runs(run_move, "  tanist move /srv/small/acme.db --to /srv/large\n",
               {Enter::node, FileOfGroup::taken});
+    app.command("degrade", "Let commits pass without replicas, until enough have caught up")
+        .node("the primary's database")
+        .flag("--release", o.release, "let commits wait again now")
+        .runs(run_degrade, "  tanist degrade app.db\n  tanist degrade app.db --release\n");
     app.command("hold", "Stop applying on a replica, so that a mistake does not reach its readers")
         .node("the replica's database")
         .flag("--release", o.release, "apply again")
@@ -250,6 +254,7 @@ void define_roles(Definition& app, Options& o) {
         .flag("--accept-loss", o.accept_loss, "commits may be lost (with --force)")
         .option("--assert-fenced", o.asserted,
                 "assert that this old primary is down and stays down", "NODE")
+        .flag("--degrade", o.degrade, "then let commits pass without replicas: tanist degrade")
         .flag("--yes", o.yes, "do not ask")
         .runs(run_promote,
               "  tanist promote replica.db --dry-run\n"

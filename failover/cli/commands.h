@@ -62,6 +62,7 @@ Exit run_verify(const Options& options);
 Exit run_resync(const Options& options);
 Exit run_move(const Options& options);
 Exit run_hold(const Options& options);
+Exit run_degrade(const Options& options);
 Exit run_log_dump(const Options& options);
 Exit run_log_verify(const Options& options);
 Exit run_log_stat(const Options& options);

@@ -61,7 +61,8 @@ Result<AdminEndpoint> find_daemon(const Options& ask, const Layout& layout) {
     const NodeFile node = TANIST_TRY(read_set_up_node(layout));
     if (!engine_lives(layout.ship_lock())) {
         const bool starts = ask.kind == Kind::fence || ask.kind == Kind::unfence ||
-                            ask.kind == Kind::verify || ask.kind == Kind::resync;
+                            ask.kind == Kind::verify || ask.kind == Kind::resync ||
+                            ask.kind == Kind::degrade;
         if (!starts || node.role == Role::replica) {
             return Error{Errc::unreachable, "no tanistd takes commands for " + ask.target +
                                                 "; start one: tanistd --db " + ask.target};

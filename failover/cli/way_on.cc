@@ -99,9 +99,14 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     // nothing else explains why the voters do not elect.
     if (safe && missing.empty() && move.is_object()) return move;
     if (safe) return best.said.leads ? Json() : way(why, best, "promote", "");
+    // Only its connections may know that the commits of a last survivor would wait.
+    const bool is_last = std::ranges::all_of(answering, [&](const Asked& node) {
+        return &node == &best || node.said.role == "witness";
+    });
     return way(why + ", at the risk of losing commits", best, "promote",
                " --force --accept-loss --assert-fenced " +
-                   shell_word(missing.empty() ? "none" : missing.front()));
+                   shell_word(missing.empty() ? "none" : missing.front()) +
+                   (is_last ? " --degrade" : ""));
 }
 
 // The voters if this node votes, else the members with data.
@@ -195,19 +200,22 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     return chosen;
 }
 
-// No command weakens the rule that the settings ask for.
+// The primary is open, but its commits may wait for replicas that are gone.
 Json way_of_primary(const Json& status, const Asked& self) {
     const Json& rule = at(status, "commit_rule");
     const Result<AckRule> ack = parse_ack_rule(text(rule, "ack"));
-    if (!ack || !ack->waits() || text(rule, "on_timeout") == "degrade") return {};
+    if (!ack || flag(at(status, "commits_confirmed"), "ordered")) return {};
     const Json& replicas = status["replicas"];
     const auto present = std::count_if(replicas.begin(), replicas.end(), [](const Json& replica) {
         return replica["state"] == "streaming" || replica["state"] == "syncing";
     });
-    if (present >= replicas_needed(*ack, static_cast<uint32_t>(replicas.size()))) return {};
-    return way("too few replicas follow for " + to_string(*ack) +
-                   "; start one and see its status, change `ack`, or add a new one",
-               self, "members add", " ADDRESS");
+    const bool lags = present == 0 && flag(at(status, "data_at_risk"), "at_max_lag");
+    const bool waits = ack->waits() && text(rule, "on_timeout") != "degrade" &&
+                       present < replicas_needed(*ack, static_cast<uint32_t>(replicas.size()));
+    if (!lags && !waits) return {};
+    return way("too few replicas follow for " + (waits ? to_string(*ack) : "max_lag") +
+                   "; start or add one, or at the risk of losing commits with this node",
+               self, "degrade", "");
 }
 
 }  // namespace

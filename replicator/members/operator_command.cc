@@ -15,9 +15,10 @@ constexpr size_t kTextBytesMax = 512;  // the longest text is an address
 
 // In the order of Kind.
 constexpr std::array kNames = {
-    "ticket",      "fence",        "unfence",     "promote",        "switchover",
-    "pause",       "resume",       "recover",     "verify",         "resync",
-    "hold",        "members list", "members add", "members remove", "members allow-lead",
+    "ticket",       "fence",       "unfence",        "promote",
+    "switchover",   "pause",       "resume",         "recover",
+    "verify",       "resync",      "hold",           "degrade",
+    "members list", "members add", "members remove", "members allow-lead",
     "members move"};
 static_assert(kNames.size() == static_cast<size_t>(Kind::members_move) + 1);
 
@@ -35,7 +36,7 @@ constexpr Field<bool> kFlags[] = {
     {"dry_run", &OperatorCommand::dry_run},         {"force", &OperatorCommand::force},
     {"accept_loss", &OperatorCommand::accept_loss}, {"no_lead", &OperatorCommand::no_lead},
     {"release", &OperatorCommand::release},         {"witness", &OperatorCommand::witness},
-    {"is_operator", &OperatorCommand::is_operator},
+    {"is_operator", &OperatorCommand::is_operator}, {"degrade", &OperatorCommand::degrade},
 };
 
 Error invalid_command(const std::string& why) {

@@ -30,6 +30,7 @@ struct OperatorCommand {
         verify,  // changes nothing
         resync,
         hold,
+        degrade,
         members_list,  // changes nothing
         members_add,
         members_remove,
@@ -46,7 +47,8 @@ struct OperatorCommand {
     bool dry_run = false;
     bool force = false;
     bool accept_loss = false;
-    bool release = false;      // hold: apply again
+    bool degrade = false;      // promote: the command `degrade` follows
+    bool release = false;      // hold: apply again; degrade: wait again
     bool no_lead = false;      // members add
     bool witness = false;      // members add
     bool is_operator = false;  // members add: `node` is an operator's key

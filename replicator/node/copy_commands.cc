@@ -40,12 +40,19 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
     return json;
 }
 
+Json degrade(const Site& site, const RunningRole& role, bool ordered) {
+    if (role.engine() == nullptr) return failure(not_the_primary(site));
+    site.control.order_degrade(ordered);
+    return success();
+}
+
 }  // namespace
 
 bool take_copy_command(const Site& site, const RunningRole& role, node_order::Command& command) {
     const Kind kind = command.asked.kind;
-    if (kind == Kind::hold) {
-        const Json answer = hold(site, role, !command.asked.release);
+    if (kind == Kind::hold || kind == Kind::degrade) {
+        const Json answer =
+            (kind == Kind::hold ? hold : degrade)(site, role, !command.asked.release);
         audit_answer(site.layout, command.asked, answer);
         command.answer(answer);
         return true;

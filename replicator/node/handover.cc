@@ -169,6 +169,11 @@ void Handover::finish(const Status& outcome) {
     }
     if (!outcome && role_.engine()) role_.engine()->keep_open(false);
     done.result["seconds"] = static_cast<double>((boot_now() - done.began).count()) / 1e9;
+    if (outcome && done.asked.kind == Kind::promote && done.asked.degrade) {
+        audit_outcome(site_.layout, to_string(Kind::degrade), done.target, outcome, done.asked.who);
+        site_.control.order_degrade(true);
+        done.result["degraded"] = true;
+    }
     if (done.asked.kind == Kind::promote) {
         done.result["epoch"] = role_.file().epoch.value;
         done.result["position"] = to_string(site_.control.captured().position);

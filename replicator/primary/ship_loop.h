@@ -131,6 +131,7 @@ class ShipLoop {
     void resume_risk();
     Lsn skip_records_without_data(Lsn safe);
     void publish_risk(Instant now);
+    size_t streaming_peers() const;
     void rearm_when_caught_up();
     LogView log_view();
     Result<LogPoint> settled_point(Peer& peer);

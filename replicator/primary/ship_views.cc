@@ -82,14 +82,17 @@ Lsn ShipLoop::skip_records_without_data(Lsn safe) {
     return skipped_.to;
 }
 
+size_t ShipLoop::streaming_peers() const {
+    return std::ranges::count_if(peers_, [](const auto& peer) {
+        return peer->progress->view().state == PeerState::streaming;
+    });
+}
+
 // The replica with the most durable records decides what would be lost with this node.
 void ShipLoop::publish_risk(Instant now) {
     const bool is_known = has_heard_replica_ || peers_.empty();
     Lsn safe = is_known ? control_.acks().durable_somewhere() : Lsn(control_->safe_lsn.load());
-    const auto streams = [](auto& peer) {
-        return peer->progress->view().state == PeerState::streaming;
-    };
-    if (std::ranges::none_of(peers_, streams)) safe = skip_records_without_data(safe);
+    if (streaming_peers() == 0) safe = skip_records_without_data(safe);
     control_->safe_lsn.store(safe.value);
     const Lag unsafe = history_.behind(safe, now);
     control_->unsafe_bytes.store(unsafe.bytes, std::memory_order_relaxed);
@@ -97,8 +100,8 @@ void ShipLoop::publish_risk(Instant now) {
     control_->unsafe_since_ns.store(since_ns, std::memory_order_relaxed);
 }
 
-// A committer has given up waiting (degraded). Commits wait again once enough replicas hold the
-// log's end.
+// A committer or an operator has given up waiting (degraded). Commits wait again once enough
+// replicas hold the log's end. A replica that is gone may hold it, too, until the next commit.
 void ShipLoop::rearm_when_caught_up() {
     const uint32_t word = control_->degraded.load(std::memory_order_acquire);
     if (word != degraded_logged_ && word != 0) {
@@ -106,10 +109,10 @@ void ShipLoop::rearm_when_caught_up() {
              {{"database", options_.layout.db}, {"rule", to_string(unpack_ack_rule(word))}});
     }
     degraded_logged_ = word;
-    if (word == 0) return rearm_.idle();
-    const AckPoints acks = control_.acks();
+    const AckRule rule = unpack_ack_rule(word);
     const auto members = static_cast<uint32_t>(peers_.size());
-    const Lsn reached = confirmed(unpack_ack_rule(word), acks.all(), members);
+    if (word == 0 || streaming_peers() < replicas_needed(rule, members)) return rearm_.idle();
+    const Lsn reached = confirmed(rule, control_.acks().all(), members);
     if (!rearm_.step(reached, log_.end().position.lsn, boot_now())) return;
     uint32_t expected = word;
     if (!control_->degraded.compare_exchange_strong(expected, 0)) return;

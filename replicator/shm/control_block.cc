@@ -358,6 +358,15 @@ bool Control::batch_is_complete() const {
     return static_cast<int32_t>(commits - at) >= 0;
 }
 
+// An asynchronous primary waits for one durable copy in `max_lag`, and so may its connections.
+void Control::order_degrade(bool ordered) const {
+    if (!ordered) return block_->degraded.store(0);
+    AckRule rule = unpack_commit_policy(block_->commit_policy.load()).rule;
+    if (!rule.waits()) rule = {AckLevel::durable, 1, false};
+    if (block_->degraded.exchange(pack(rule) | kDegradeOrdered) == 0) ++block_->degradations;
+    bump_acks(true);
+}
+
 void Control::set_commit_rule(const CommitPolicy& policy, const LagBound& max_lag) const {
     block_->max_lag.store(pack(max_lag), std::memory_order_relaxed);
     block_->commit_policy.store(pack(policy), std::memory_order_release);

@@ -202,6 +202,8 @@ struct ControlGroup {
 // The subject of a problem or notice, for code that withdraws only its own.
 enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2 };
 
+constexpr uint32_t kDegradeOrdered = 1u << 31;  // no packed AckRule has this bit
+
 struct ControlBlock {
     std::atomic<uint32_t> magic;
     std::atomic<uint32_t> version;
@@ -285,8 +287,8 @@ struct ControlBlock {
     // Every record up to here is visible on the primary, or taken back by an ABORT up to here.
     std::atomic<uint64_t> committed_lsn;
     // Not zero: the AckRule (packed) for which commits no longer wait. A committer sets it if its
-    // rule is not met and its policy is to degrade. The engine clears it when enough replicas have
-    // caught up.
+    // rule is not met and its policy is to degrade. `tanist degrade` sets it with kDegradeOrdered.
+    // The engine clears it when enough replicas have caught up.
     std::atomic<uint32_t> degraded;
     std::atomic<uint32_t> degradations;      // how often `degraded` was set
     std::atomic<uint64_t> degraded_commits;  // total of commits that returned unconfirmed
@@ -491,6 +493,10 @@ class Control {
     bool batch_is_complete() const;
     // Engine. Connections follow these settings from their next transaction on.
     void set_commit_rule(const CommitPolicy& policy, const LagBound& max_lag) const;
+    // Primary, by an operator's order: no commit waits for a replica, whatever its `ack`,
+    // `on_timeout` or `max_lag`. The order ends as any degrade does, and with the role or the boot.
+    void order_degrade(bool ordered) const;
+    bool is_degrade_ordered() const { return (block_->degraded.load() & kDegradeOrdered) != 0; }
     void set_problem(const std::string& sentence, Topic topic = Topic::other);  // engine
     std::string problem() const;
     // Engine. Wakes committers that wait for a confirmation. `durable`: something became durable.

@@ -72,8 +72,11 @@ Json peer_json(const PeerReport& peer, bool late, uint64_t end, Instant now, boo
     return json;
 }
 
-Json data_at_risk(const AtRisk& risk) {
-    return {{"transactions", risk.commits},
+Json data_at_risk(const Control& control, Instant now) {
+    const AtRisk risk = control.at_risk({}, now);
+    const LagBound bound = unpack_lag_bound(control->max_lag.load());
+    return {{"at_max_lag", control->peers.load() != 0 && used_percent(bound, risk) >= 100},
+            {"transactions", risk.commits},
             {"bytes", risk.bytes},
             {"seconds", seconds(static_cast<uint64_t>(risk.age.count()))}};
 }
@@ -202,10 +205,11 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
     json["replicas"] = replicas;
     json["commits_confirmed"] = {{"committed", control->committed_lsn.load()},
                                  {"degraded", degraded_rule(control)},
+                                 {"ordered", control.is_degrade_ordered()},
                                  {"degradations", control->degradations.load()},
                                  {"unconfirmed", control->degraded_commits.load()}};
     json["commit_rule"] = commit_rule(control);
-    json["data_at_risk"] = live ? data_at_risk(control.at_risk({}, now)) : Json();
+    json["data_at_risk"] = live ? data_at_risk(control, now) : Json();
     json["archive"] = live ? archive_json(control) : Json();
     json["verified"] = verified_json(layout);
     json["commits"] = control->commits_captured.load();

@@ -1,4 +1,4 @@
-// The commands that stop something: fence, pause and hold, and their opposites.
+// The commands that stop something: fence, pause, degrade and hold, and their opposites.
 #include "failover/cli/node_command.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/state/audit.h"
@@ -60,6 +60,14 @@ Exit run_pause(const Options& options) {
 Exit run_resume(const Options& options) {
     const std::string done = ": failover is automatic";
     return run(options, Kind::resume, done, ": already so" + done);
+}
+
+Exit run_degrade(const Options& options) {
+    const std::string done =
+        options.release ? ": commits wait for replicas again"
+                        : ": commits wait for no replica, and are lost if this node is lost.\n"
+                          "  They wait again when enough replicas have caught up, or after a boot.";
+    return run(options, Kind::degrade, done, done);
 }
 
 Exit run_hold(const Options& options) {

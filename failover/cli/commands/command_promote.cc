@@ -55,6 +55,8 @@ void print_promoted(const std::string& target, const Json& result) {
             "  NOT FENCED: too few members know the new epoch. Start the old primary only while " +
             target + " runs.");
     }
+    if (flag(result, "degraded"))
+        print_line("  DEGRADED: commits wait for no replica until enough have caught up.");
     print_line(target + " is the primary, at " + text(result, "position"));
 }
 

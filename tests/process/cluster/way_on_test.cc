@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "replicator/config/primary_synced.h"
+#include "tests/support/advice.h"
 #include "tests/support/electorate.h"
 #include "tests/support/snapshot.h"
 #include "tests/support/trio.h"
@@ -11,19 +12,6 @@ using namespace tanist;
 using namespace tanist::testing;
 
 namespace {
-
-// The arguments of the command that the status of `db` names, once they contain `part`.
-template <class Group>
-std::string advice(const Group& group, const std::string& db, const std::string& part) {
-    std::string command;
-    const bool named = eventually([&] {
-        const auto way = nlohmann::json::parse(group.run("status --json " + db).text)["way_on"];
-        command = way.is_object() ? way.value("command", "") : "";
-        return command.find(part) != std::string::npos;
-    });
-    REQUIRE_MESSAGE(named, group.run("status " + db).text);
-    return command.substr(std::string("tanist ").size());
-}
 
 struct Voters : Electorate {
     explicit Voters(bool with_witness = false, std::string rule = "durable:1",
@@ -236,14 +224,15 @@ TEST_CASE_FIXTURE(Voters, "way on: the last replica is forced, also if a policy 
     CHECK(goes_on(b));
 }
 
-TEST_CASE_FIXTURE(Voters, "way on: the last primary is forced, and gets a replica for its ack") {
+TEST_CASE_FIXTURE(Voters, "way on: the last primary is forced, and waits again with a replica") {
     b.daemon.kill();
     c.daemon.kill();
     must(advice(*this, a.db, "--force") + " --yes");
-    REQUIRE(advice(*this, a.db, "members add") == "members add " + a.db + " ADDRESS");
+    REQUIRE_MESSAGE(goes_on(a), story());
     Voter d{"d", dir.path("d.db"), "ipc://" + dir.path("d.sock")};
     start(d);
     must("members add a.db " + d.endpoint);
+    CHECK(eventually([&] { return status(a)["commits_confirmed"]["degraded"].is_null(); }));
     CHECK_MESSAGE(goes_on(a), story());
 }
 

@@ -1,0 +1,89 @@
+// `tanist degrade`: the way on for a primary whose commits wait for replicas that are gone.
+#include <doctest/doctest.h>
+
+#include <fstream>
+
+#include "tests/support/advice.h"
+#include "tests/support/electorate.h"
+#include "tests/support/trio.h"
+
+using namespace tanist;
+using namespace tanist::testing;
+
+namespace {
+
+OpenOptions with_extension(const std::string& rule = "") {
+    OpenOptions options;
+    options.extension = kExtension;
+    options.parameters = "vfs=tanist" + rule;
+    return options;
+}
+
+struct Waiting : Trio {
+    void restart_with(const std::string& settings) {
+        a.daemon.kill();
+        std::ofstream(Layout(a.db).settings(), std::ios::app) << "\n" << settings;
+        a.start(dir);
+    }
+    bool commits() const {
+        return Application(a.db, with_extension())
+                   .run("PRAGMA busy_timeout=0; INSERT INTO t VALUES(1)") == "0";
+    }
+};
+
+}  // namespace
+
+TEST_CASE("degrade: a primary beside a witness is degraded if its replica is gone") {
+    Electorate group(true, "durable:1", {}, {}, false);
+    group.b.daemon.kill();
+    group.must(advice(group, "a.db", "degrade"));
+    CHECK_MESSAGE(group.writes_soon(group.a, "alone"), group.story());
+}
+
+TEST_CASE_FIXTURE(Waiting,
+                  "degrade: a primary without replicas is degraded until one has caught up") {
+    for (TrioNode* node : {&b, &c}) node->daemon.kill();
+    restart_with("ack = \"durable:1\"\nack_timeout = \"50ms\"\n");
+    must(advice(*this, a.db, "degrade"));
+    REQUIRE(commits());
+    CHECK(json("status a.db")["commits_confirmed"]["unconfirmed"] == 1);
+    b.start(dir);
+    REQUIRE(
+        eventually([&] { return json("status a.db")["commits_confirmed"]["ordered"] == false; }));
+    b.daemon.kill();
+    CHECK_FALSE(commits());
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: a primary at its max_lag is degraded, and released") {
+    for (TrioNode* node : {&b, &c}) node->daemon.kill();
+    restart_with("max_lag = \"2 commits\"\n");
+    REQUIRE(eventually([&] { return !commits(); }));
+    must(advice(*this, a.db, "degrade"));
+    CHECK(commits());
+    must("degrade a.db --release");
+    CHECK_FALSE(commits());
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: it ends the wait of a connection that has its own rule") {
+    for (TrioNode* node : {&b, &c}) node->daemon.kill();
+    std::string rule = "&ack=durable:1&on_timeout=wait";
+    SUBCASE("held back") {}
+    SUBCASE("pipelined") { rule += "&commit_mode=pipelined"; }
+    const auto before = json("status a.db")["log"]["end"];
+    Application application(a.db, with_extension(rule));
+    application.send("INSERT INTO t VALUES(1)");
+    REQUIRE(eventually([&] { return json("status a.db")["log"]["durable"] > before; }));
+    must("degrade a.db");
+    CHECK(application.answer() == "ok");
+    CHECK(application.run("SELECT tanist_last_commit()") == "unconfirmed");
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: it is for the primary, and ends with its role") {
+    CHECK(run("degrade b.db").says("is not the primary"));
+    restart_with("ack = \"durable:2\"\n");
+    c.daemon.kill();
+    must(advice(*this, a.db, "degrade"));
+    REQUIRE(eventually([&] { return run("switchover a.db --to b").code == 0; }));
+    REQUIRE(eventually([&] { return run("switchover b.db --to " + a.endpoint).code == 0; }));
+    CHECK(json("status a.db")["commits_confirmed"]["ordered"] == false);
+}
