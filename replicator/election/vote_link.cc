@@ -189,7 +189,7 @@ void VoteLink::receive_all(Instant now) {
             const Position synced{envelope->epoch, envelope->lsn};
             if (synced.epoch == Epoch(0) || std::exchange(peer.synced, synced) == synced) continue;
             if (const Status written = write_voter_logs(); !written)
-                peer_auth_.report_refused("a write of voter-logs", written.error().message);
+                peer_auth_.report("voter-logs is not written", written.error().message);
         }
     }
 }

@@ -185,7 +185,7 @@ VotersHave Elections::take_voters(const Voters& voters) {
     const std::string why = !config        ? config.error().message
                             : keys.keyed() ? why_list_untrusted(keys.list(), *list, {})
                                            : "";
-    if (!why.empty()) keys.report_refused("list of voters", why);
+    if (!why.empty()) keys.report("list of voters refused", why);
     if (why.empty() && config->id > failover::ConfigId{have.epoch, have.version})
         orders_.put(std::move(*list));
     return have;

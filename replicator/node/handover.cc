@@ -27,8 +27,7 @@ void Handover::carry_out(node_order::Command& command) {
     const OperatorCommand& asked = begun.asked;
     const bool at_once = asked.kind == Kind::fence || asked.kind == Kind::unfence ||
                          asked.kind == Kind::ticket || asked.kind == Kind::members_move;
-    const bool moves = (asked.kind == Kind::promote || asked.kind == Kind::switchover) &&
-                       role_.file().role != Role::witness;
+    const bool moves = changes_primary(asked.kind) && role_.file().role != Role::witness;
     const bool by_vote = elections_.manual() ? moves : !at_once;
     const bool may_overlap = !elections_.manual() && at_once && asked.kind != Kind::members_move;
     const Status outcome = pending_ && !may_overlap
@@ -70,10 +69,11 @@ void Handover::carry_out(node_order::Leave& order) {
 Status Handover::execute(PendingCommand& begun) {
     const OperatorCommand& command = begun.asked;
     if (command.kind == Kind::members_move) return elections_.move(command.name, command.node);
-    if (command.kind == Kind::recover) {
-        return refused(
-            "nobody votes here by itself: failover is manual, so no log is suspect and no ballot "
-            "can be lost");
+    if (command.kind == Kind::ticket) return invalid("that is no command of this socket");
+    if (command.kind != Kind::fence && command.kind != Kind::unfence &&
+        !changes_primary(command.kind)) {
+        return refused("nobody votes here by itself: failover is manual, so there is nothing to " +
+                       std::string(to_string(command.kind)));
     }
     if (role_.file().role == Role::witness) {
         return refused("a witness holds no data, and no role that could change");
@@ -83,24 +83,14 @@ Status Handover::execute(PendingCommand& begun) {
         if (role_.engine()) elections_.stop(false);
         change_.maintain();
     }
-    switch (command.kind) {
-        case Kind::fence: {
-            const auto fenced = TANIST_TRY(change_.fence(command.who));
-            begun.result["already"] = fenced.already;
-            if (!fenced.still_write.empty()) begun.result["stock_processes"] = fenced.still_write;
-            return ok_status();
-        }
-        case Kind::unfence:
-            begun.result["already"] = !change_.is_fenced();
-            return change_.unfence(command.who);
-        case Kind::pause:
-        case Kind::resume:
-            return refused(
-                "nobody votes here by itself: failover is manual, so there is nothing "
-                "to pause");
-        default:
-            return invalid("that is no command of this socket");
+    if (command.kind == Kind::unfence) {
+        begun.result["already"] = !change_.is_fenced();
+        return change_.unfence(command.who);
     }
+    const auto fenced = TANIST_TRY(change_.fence(command.who));
+    begun.result["already"] = fenced.already;
+    if (!fenced.still_write.empty()) begun.result["stock_processes"] = fenced.still_write;
+    return ok_status();
 }
 
 Status Handover::ask_voters(PendingCommand& begun) {
@@ -328,9 +318,7 @@ void Handover::on(failover::action::Follow& order) {
 }
 
 void Handover::elected(Epoch epoch, const NodeKey& leader) {
-    const bool awaits = pending_ && (pending_->asked.kind == Kind::promote ||
-                                     pending_->asked.kind == Kind::switchover);
-    if (!awaits || epoch <= pending_->before) return;
+    if (!pending_ || !changes_primary(pending_->asked.kind) || epoch <= pending_->before) return;
     finish(leader == pending_->node ? ok_status() : refused("another node was elected"));
 }
 

@@ -32,6 +32,7 @@ class Handover {
 
   private:
     using Kind = OperatorCommand::Kind;
+    static bool changes_primary(Kind k) { return k == Kind::promote || k == Kind::switchover; }
     struct PendingCommand {
         OperatorCommand asked;
         node_order::Answer answer;

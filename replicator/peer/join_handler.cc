@@ -180,7 +180,7 @@ void JoinHandler::take_list(Link& link, const Incoming& incoming, const Envelope
     // Versions of different epochs cannot be compared.
     send_message(link, incoming.from, envelope.session, Epoch{},
                  MembersHave{list && list->epoch == held.epoch ? held.version : 0});
-    if (!why.empty()) peer_auth_.report_refused("member list", why);
+    if (!why.empty()) peer_auth_.report("member list refused", why);
     if (!is_primary(incoming.caller, followed)) return;
     primary_ = incoming.from;
     session_ = envelope.session;

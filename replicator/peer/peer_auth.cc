@@ -176,8 +176,8 @@ void PeerAuth::report_denied(const Caller& caller, MessageType type, const char*
          {{"who", who(caller)}, {"type", to_string(type)}, {"reason", why}});
 }
 
-void PeerAuth::report_refused(const std::string& what, const std::string& why) {
-    if (may_report()) note(NoteLevel::warning, what + " refused", {{"reason", why}});
+void PeerAuth::report(const std::string& what, const std::string& why) {
+    if (may_report()) note(NoteLevel::warning, what, {{"reason", why}});
 }
 
 void PeerAuth::refuse(Link& link, LinkId to, const Envelope& asked, RefuseCode code,

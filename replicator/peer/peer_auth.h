@@ -87,8 +87,8 @@ class PeerAuth {
     Status take_next_identity(Link& link);
     // Reads the identity file again after another thread replaced it.
     Status follow_identity(Link& link);
-    // Notes a message that cannot be read or is not obeyed, at most once in 5 s.
-    void report_refused(const std::string& what, const std::string& why);
+    // Notes a fault that a peer can cause again and again, at most once in 5 s.
+    void report(const std::string& what, const std::string& why);
     void refuse(Link& link, LinkId to, const Envelope& asked, RefuseCode code,
                 const std::string& text);
 

@@ -84,7 +84,7 @@ void ReplicaLoop::receive_all() {
     while (auto incoming = link_->receive()) {
         auto envelope = decode_envelope(incoming->envelope);
         if (!envelope) {
-            peer_auth_->report_refused("message", envelope.error().message);
+            peer_auth_->report("message refused", envelope.error().message);
             continue;
         }
         if (!peer_auth_->admits(*link_, *incoming, *envelope)) continue;
@@ -92,7 +92,7 @@ void ReplicaLoop::receive_all() {
         if (shared_.host->serve(*incoming, *envelope)) continue;
         auto body = decode_body(*envelope, incoming->body.bytes());
         if (!body) {
-            peer_auth_->report_refused("message", body.error().message);
+            peer_auth_->report("message refused", body.error().message);
             continue;
         }
         if (!peer_auth_->is_genuine(*link_, *incoming, *envelope, *body)) continue;

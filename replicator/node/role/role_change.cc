@@ -71,7 +71,7 @@ void RoleChange::maintain() {
 Status RoleChange::finish_opening() {
     {
         auto hold = TANIST_TRY(site_.hold_writers(kOpeningPatience));
-        auto untouched = TANIST_TRY(is_untouched(hold));
+        const bool untouched = role_.was_cut_short() && TANIST_TRY(hold.is_marked());
         TANIST_TRY(hold.set_writable(true));
         if (untouched) TANIST_TRY(role_.start_engine(true, false));
     }
@@ -88,11 +88,6 @@ Status RoleChange::open_gate(std::optional<WriteHold> hold) {
     hold.reset();
     keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
     return ok_status();
-}
-
-Result<bool> RoleChange::is_untouched(WriteHold& hold) const {
-    if (!role_.was_cut_short()) return false;
-    return hold.is_marked();
 }
 
 // -- fence
@@ -281,20 +276,12 @@ Status RoleChange::all_is_captured(WriteHold& hold) {
     }
 }
 
-// After this check there is no way back to the engine, so the next steps must find room on the
-// disk.
-Status RoleChange::has_room() const {
-    auto left = TANIST_TRY(free_bytes(site_.layout.directory));
-    if (left >= kRoomForRole) return ok_status();
-    return Error{Errc::no_space, "the disk of " + site_.layout.directory + " is full"};
-}
-
 Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     if (!role_.engine()) {
         bool untouched = false;
         if (role_.was_cut_short()) {
             auto before = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
-            untouched = TANIST_TRY(is_untouched(before));
+            untouched = TANIST_TRY(before.is_marked());
         }
         TANIST_TRY(role_.start_engine(untouched, false));
     }
@@ -312,7 +299,9 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
                      : "was superseded by " + std::to_string(role_.file().superseded_by.value))}));
     // While the write lock is held, no further commit can follow the last captured one.
     TANIST_TRY(all_is_captured(*hold));
-    TANIST_TRY(has_room());
+    // From here on there is no way back to the engine, so the next steps must find room.
+    if (TANIST_TRY(free_bytes(site_.layout.directory)) < kRoomForRole)
+        return Error{Errc::no_space, "the disk of " + site_.layout.directory + " is full"};
     role_.stop(Nanos(0));
     TANIST_TRY(hold->set_writable(false));
     TANIST_TRY(hold->sync());

@@ -66,11 +66,9 @@ class RoleChange {
     void forget_unwritten_fence();
     Status finish_opening();
     Status open_gate(std::optional<WriteHold> hold);
-    Result<bool> is_untouched(WriteHold& hold) const;
     Status nothing_higher_is_kept(Epoch next);
     Status open_as_primary(Epoch next);
     Status all_is_captured(WriteHold& hold);
-    Status has_room() const;
     Result<std::unique_ptr<Log>> open_log() const;
     Status save_tail(const Divergence& found);
 

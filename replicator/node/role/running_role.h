@@ -42,9 +42,8 @@ class RunningRole {
 
     Engine* engine() const { return running_.engine.get(); }     // null: no primary runs
     Replica* replica() const { return running_.replica.get(); }  // null: no replica runs
-    BarrierShipper* shipper() const {
-        return running_.shipper.get();
-    }  // runs in place of the replica
+    // Runs in place of the replica.
+    BarrierShipper* shipper() const { return running_.shipper.get(); }
     // `database_is_at_log_end`: see EngineOptions. `holds_epoch`: the engine may ship at once;
     // always true for a primary with manual failover.
     Status start_engine(bool database_is_at_log_end, bool holds_epoch,
