@@ -205,9 +205,9 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
     json["replicas"] = replicas;
     json["commits_confirmed"] = {{"committed", control->committed_lsn.load()},
                                  {"degraded", degraded_rule(control)},
-                                 {"ordered", control.is_degrade_ordered()},
                                  {"degradations", control->degradations.load()},
-                                 {"unconfirmed", control->degraded_commits.load()}};
+                                 {"unconfirmed", control->degraded_commits.load()},
+                                 {"ordered", control.is_degrade_ordered()}};
     json["commit_rule"] = commit_rule(control);
     json["data_at_risk"] = live ? data_at_risk(control, now) : Json();
     json["archive"] = live ? archive_json(control) : Json();
