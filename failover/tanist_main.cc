@@ -212,7 +212,7 @@ void define_copies(Definition& app, Options& o) {
               {Enter::node, FileOfGroup::taken});
     app.command("degrade", "Let commits pass without replicas, until enough have caught up")
         .node("the primary's database")
-        .flag("--release", o.release, "let commits wait again now")
+        .flag("--release", o.release, "let new transactions wait again")
         .runs(run_degrade, "  tanist degrade app.db\n  tanist degrade app.db --release\n");
     app.command("hold", "Stop applying on a replica, so that a mistake does not reach its readers")
         .node("the replica's database")

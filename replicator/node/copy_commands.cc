@@ -42,8 +42,9 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
 
 Json degrade(const Site& site, const RunningRole& role, bool ordered) {
     if (role.engine() == nullptr) return failure(not_the_primary(site));
-    site.control.order_degrade(ordered);
-    return success();
+    if (!ordered) site.control.end_degrade();
+    const Status done = ordered ? site.control.order_degrade() : ok_status();
+    return done ? success() : failure(done.error());
 }
 
 }  // namespace

@@ -160,9 +160,9 @@ void Handover::finish(const Status& outcome) {
     if (!outcome && role_.engine()) role_.engine()->keep_open(false);
     done.result["seconds"] = static_cast<double>((boot_now() - done.began).count()) / 1e9;
     if (outcome && done.asked.kind == Kind::promote && done.asked.degrade) {
-        audit_outcome(site_.layout, to_string(Kind::degrade), done.target, outcome, done.asked.who);
-        site_.control.order_degrade(true);
-        done.result["degraded"] = true;
+        const Status ordered = site_.control.order_degrade();
+        audit_outcome(site_.layout, to_string(Kind::degrade), done.target, ordered, done.asked.who);
+        done.result["degraded"] = ordered.ok();
     }
     if (done.asked.kind == Kind::promote) {
         done.result["epoch"] = role_.file().epoch.value;

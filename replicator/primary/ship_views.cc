@@ -104,12 +104,12 @@ void ShipLoop::publish_risk(Instant now) {
 // replicas hold the log's end. A replica that is gone may hold it, too, until the next commit.
 void ShipLoop::rearm_when_caught_up() {
     const uint32_t word = control_->degraded.load(std::memory_order_acquire);
+    const AckRule rule = control_.degraded_rule();
     if (word != degraded_logged_ && word != 0) {
         note(NoteLevel::warning, "degraded: commits are no longer confirmed by replicas",
-             {{"database", options_.layout.db}, {"rule", to_string(unpack_ack_rule(word))}});
+             {{"database", options_.layout.db}, {"rule", to_string(rule)}});
     }
     degraded_logged_ = word;
-    const AckRule rule = unpack_ack_rule(word);
     const auto members = static_cast<uint32_t>(peers_.size());
     if (word == 0 || streaming_peers() < replicas_needed(rule, members)) return rearm_.idle();
     const Lsn reached = confirmed(rule, control_.acks().all(), members);

@@ -359,12 +359,27 @@ bool Control::batch_is_complete() const {
 }
 
 // An asynchronous primary waits for one durable copy in `max_lag`, and so may its connections.
-void Control::order_degrade(bool ordered) const {
-    if (!ordered) return block_->degraded.store(0);
-    AckRule rule = unpack_commit_policy(block_->commit_policy.load()).rule;
-    if (!rule.waits()) rule = {AckLevel::durable, 1, false};
-    if (block_->degraded.exchange(pack(rule) | kDegradeOrdered) == 0) ++block_->degradations;
+AckRule Control::degraded_rule() const {
+    const uint32_t word = block_->degraded.load();
+    if (word != 0 && word != kDegradeOrdered) return unpack_ack_rule(word);
+    const AckRule rule = unpack_commit_policy(block_->commit_policy.load()).rule;
+    return rule.waits() ? rule : AckRule{AckLevel::durable, 1, false};
+}
+
+Status Control::order_degrade() const {
+    const uint32_t members = std::min<uint32_t>(block_->peers.load(), limits::kMembersMax);
+    uint32_t streaming = 0;
+    for (size_t i = 0; i < members; ++i) streaming += peer(i).state == PeerState::streaming;
+    const AckRule rule = degraded_rule();
+    if (streaming >= replicas_needed(rule, members) &&
+        satisfied(rule, acks().all(), members, captured().position.lsn)) {
+        return refused("enough replicas follow for " + to_string(rule) +
+                       ", so a degrade would end at once; if a connection asks for more, change "
+                       "its ack");
+    }
+    if (block_->degraded.exchange(kDegradeOrdered) == 0) ++block_->degradations;
     bump_acks(true);
+    return ok_status();
 }
 
 void Control::set_commit_rule(const CommitPolicy& policy, const LagBound& max_lag) const {

@@ -202,7 +202,7 @@ struct ControlGroup {
 // The subject of a problem or notice, for code that withdraws only its own.
 enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2 };
 
-constexpr uint32_t kDegradeOrdered = 1u << 31;  // no packed AckRule has this bit
+constexpr uint32_t kDegradeOrdered = 1u << 31;  // no packed AckRule has this value
 
 struct ControlBlock {
     std::atomic<uint32_t> magic;
@@ -287,7 +287,7 @@ struct ControlBlock {
     // Every record up to here is visible on the primary, or taken back by an ABORT up to here.
     std::atomic<uint64_t> committed_lsn;
     // Not zero: the AckRule (packed) for which commits no longer wait. A committer sets it if its
-    // rule is not met and its policy is to degrade. `tanist degrade` sets it with kDegradeOrdered.
+    // rule is not met and its policy is to degrade. `tanist degrade` sets kDegradeOrdered.
     // The engine clears it when enough replicas have caught up.
     std::atomic<uint32_t> degraded;
     std::atomic<uint32_t> degradations;      // how often `degraded` was set
@@ -495,8 +495,11 @@ class Control {
     void set_commit_rule(const CommitPolicy& policy, const LagBound& max_lag) const;
     // Primary, by an operator's order: no commit waits for a replica, whatever its `ack`,
     // `on_timeout` or `max_lag`. The order ends as any degrade does, and with the role or the boot.
-    void order_degrade(bool ordered) const;
-    bool is_degrade_ordered() const { return (block_->degraded.load() & kDegradeOrdered) != 0; }
+    // refused: degraded_rule() is met already.
+    Status order_degrade() const;
+    void end_degrade() const { block_->degraded.store(0); }
+    bool is_degrade_ordered() const { return block_->degraded.load() == kDegradeOrdered; }
+    AckRule degraded_rule() const;  // ends the degrade; for an order, by the settings in force
     void set_problem(const std::string& sentence, Topic topic = Topic::other);  // engine
     std::string problem() const;
     // Engine. Wakes committers that wait for a confirmation. `durable`: something became durable.

@@ -185,7 +185,7 @@ std::string why_rule_is_old(const Control& control, const Layout& layout, Role r
 // The rule that commits should wait for and do not; null: there is none. With manual failover a
 // writer gives the rule up. With automatic failover the voters store a smaller k.
 Json degraded_rule(const Control& control) {
-    if (const uint32_t rule = control->degraded.load()) return to_string(unpack_ack_rule(rule));
+    if (control->degraded.load() != 0) return to_string(control.degraded_rule());
     Json failover = parse_json(control.failover());
     if (!failover.is_object() || failover["gate"] != "open") return {};
     const Json policy = failover.value("policy", Json::object());

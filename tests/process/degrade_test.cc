@@ -1,8 +1,6 @@
 // `tanist degrade`: the way on for a primary whose commits wait for replicas that are gone.
 #include <doctest/doctest.h>
 
-#include <fstream>
-
 #include "tests/support/advice.h"
 #include "tests/support/electorate.h"
 #include "tests/support/trio.h"
@@ -22,7 +20,7 @@ OpenOptions with_extension(const std::string& rule = "") {
 struct Waiting : Trio {
     void restart_with(const std::string& settings) {
         a.daemon.kill();
-        std::ofstream(Layout(a.db).settings(), std::ios::app) << "\n" << settings;
+        write_text(Layout(a.db).settings(), settings);
         a.start(dir);
     }
     bool commits() const {
@@ -86,4 +84,24 @@ TEST_CASE_FIXTURE(Waiting, "degrade: it is for the primary, and ends with its ro
     REQUIRE(eventually([&] { return run("switchover a.db --to b").code == 0; }));
     REQUIRE(eventually([&] { return run("switchover b.db --to " + a.endpoint).code == 0; }));
     CHECK(json("status a.db")["commits_confirmed"]["ordered"] == false);
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: it ends by the ack that is in force, not by an earlier one") {
+    restart_with("ack = \"durable:2\"\n");
+    c.daemon.kill();
+    must(advice(*this, a.db, "degrade"));
+    restart_with("ack = \"durable:1\"\n");
+    CHECK(eventually([&] { return json("status a.db")["commits_confirmed"]["ordered"] == false; }));
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: it is refused if it would end at once") {
+    CHECK(eventually([&] { return run("degrade a.db").says("enough replicas follow"); }));
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: an engine inside the application obeys it") {
+    for (TrioNode* node : {&b, &c, &a}) node->daemon.kill();
+    Application application(a.db, with_extension("&ship=thread&ack=durable:1&ack_timeout=50ms"));
+    REQUIRE(application.run("INSERT INTO t VALUES(1)") != "ok");
+    REQUIRE(eventually([&] { return run("degrade a.db").code == 0; }));
+    CHECK(application.run("INSERT INTO t VALUES(1)") == "ok");
 }

@@ -4,6 +4,8 @@
 #include "replicator/config/state/audit.h"
 #include "replicator/config/state/hold.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/wire/admin_endpoint.h"
+#include "replicator/wire/endpoint_probe.h"
 
 namespace tanist {
 namespace {
@@ -35,6 +37,22 @@ Exit hold_without_daemon(const Options& options, const Layout& layout) {
                       options.json);
 }
 
+// An engine inside an application (ship=thread) takes no commands. It obeys the control block.
+bool is_served_by_application(const Layout& layout) {
+    const Result<AdminEndpoint> admin = AdminEndpoint::in(layout.directory);
+    return engine_lives(layout.ship_lock()) && admin && refuses_connections(admin->text());
+}
+
+Status degrade_without_daemon(const Options& options, const Layout& layout) {
+    const Control control = TANIST_TRY(Control::open(layout.control(), false, false));
+    if (static_cast<Role>(control->role.load()) != Role::primary)
+        return refused(options.target + " is not the primary, or is just starting");
+    if (options.release) control.end_degrade();
+    const Status done = options.release ? ok_status() : control.order_degrade();
+    audit_outcome(layout, options.release ? "degrade --release" : "degrade", layout.db, done);
+    return done;
+}
+
 }  // namespace
 
 Exit run_fence(const Options& options) {
@@ -64,10 +82,13 @@ Exit run_resume(const Options& options) {
 
 Exit run_degrade(const Options& options) {
     const std::string done =
-        options.release ? ": commits wait for replicas again"
+        options.release ? ": new transactions wait for replicas again"
                         : ": commits wait for no replica, and are lost if this node is lost.\n"
                           "  They wait again when enough replicas have caught up, or after a boot.";
-    return run(options, Kind::degrade, done, done);
+    if (!options.is_here() || !is_served_by_application(Layout(options.target)))
+        return run(options, Kind::degrade, done, done);
+    TANIST_TRY(degrade_without_daemon(options, Layout(options.target)));
+    return print_done({{"done", true}}, options.target + done, options.json);
 }
 
 Exit run_hold(const Options& options) {

@@ -67,7 +67,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
 
 Status RunningRole::start_replica() {
     site_.control.forget_risk();  // a later engine must not count an earlier role's lag
-    site_.control.order_degrade(false);
+    site_.control.end_degrade();
     finished_log_.reset();
     ReplicaOptions start;
     start.db_path = site_.layout.db;
