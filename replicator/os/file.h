@@ -81,6 +81,9 @@ class File {
     Status truncate(uint64_t bytes);
     Status allocate(uint64_t bytes);  // reserves blocks; the range reads as zeros
     Status sync_data();               // fdatasync
+    // Asks the kernel to begin writing the file to the disk, so that the next sync is short. It
+    // promises nothing, and leaves a write error for that sync to report.
+    void begin_write_back();
     Result<FileStat> stat() const;
     // Accepts only a regular file or directory that belongs to root or to our user (os/owner.h),
     // and that nobody else can write. refused: the message has the remedy.

@@ -224,6 +224,8 @@ Status File::sync_data() {
     return os_error("sync", path_, errno);
 }
 
+void File::begin_write_back() { ::sync_file_range(fd(), 0, 0, SYNC_FILE_RANGE_WRITE); }
+
 Result<File> File::duplicate() const {
     const int copy = ::fcntl(fd(), F_DUPFD_CLOEXEC, 0);
     if (copy < 0) return os_error("duplicate", path_, errno);

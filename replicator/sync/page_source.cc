@@ -6,12 +6,6 @@
 #include "replicator/sync/page_hashes.h"
 
 namespace tanist {
-namespace {
-
-constexpr size_t kSourceReadBytes = 1u << 20;
-
-}  // namespace
-
 Result<std::unique_ptr<SyncPageSource>> SyncPageSource::open(std::unique_ptr<SqliteHandle> handle) {
     PageReader reader = TANIST_TRY(PageReader::open(*handle));
     return std::unique_ptr<SyncPageSource>(
@@ -35,28 +29,32 @@ Status SyncPageSource::answer(const SyncAsk& ask, const Send& send) {
         return invalid("a sync asks for pages that cannot be");
     }
     pages_.clear();
-    images_.clear();
+    // Pages are read to the place from which they are sent. They move only if some are left out.
+    images_.resize(2 * chunk_pages * page_bytes);
+    const auto images = [&](size_t first, size_t count) {
+        return MutableBytes(images_).subspan(first * page_bytes, count * page_bytes);
+    };
     for (uint32_t done = 0; done < ask.count;) {
-        const uint32_t part =
-            std::min(ask.count - done, static_cast<uint32_t>(kSourceReadBytes / page_bytes));
-        read_.resize(part * page_bytes);
-        TANIST_TRY(reader_.read(ask.first + done, read_));
-        for (uint32_t i = 0; i < part; ++i) {
-            const uint32_t pgno = ask.first + done + i;
+        const auto part = static_cast<uint32_t>(std::min<size_t>(ask.count - done, chunk_pages));
+        const size_t read_at = pages_.size();
+        TANIST_TRY(reader_.read(ask.first + done, images(read_at, part)));
+        for (uint32_t i = 0; i < part; ++i, ++done) {
+            const uint32_t pgno = ask.first + done;
             if (pgno > reader_.db_pages() || pgno == reader_.lock_page()) continue;
-            const ByteView image = ByteView(read_).subspan(i * page_bytes, page_bytes);
-            if (done + i < ask.hashes.size() && hash128(image) == ask.hashes[done + i]) continue;
-            if (pages_.size() == chunk_pages) {
-                if (!send(ask.ask, false, pages_, images_)) return ok_status();
-                pages_.clear();
-                images_.clear();
-            }
+            const ByteView image = images(read_at + i, 1);
+            if (done < ask.hashes.size() && hash128(image) == ask.hashes[done]) continue;
+            if (pages_.size() != read_at + i)
+                std::ranges::copy(image, images(pages_.size(), 1).begin());
             pages_.push_back(pgno);
-            images_.insert(images_.end(), image.begin(), image.end());
         }
-        done += part;
+        const bool fits_last = done == ask.count && pages_.size() == chunk_pages;
+        if (pages_.size() < chunk_pages || fits_last) continue;
+        if (!send(ask.ask, false, std::span(pages_).first(chunk_pages), images(0, chunk_pages)))
+            return ok_status();
+        pages_.erase(pages_.begin(), pages_.begin() + static_cast<std::ptrdiff_t>(chunk_pages));
+        std::ranges::copy(images(chunk_pages, pages_.size()), images_.begin());
     }
-    send(ask.ask, true, pages_, images_);
+    send(ask.ask, true, pages_, images(0, pages_.size()));
     return ok_status();
 }
 

@@ -41,8 +41,7 @@ class SyncPageSource {
 
     std::unique_ptr<SqliteHandle> handle_;
     PageReader reader_;
-    Bytes read_;
-    // The chunk being filled.
+    // The chunk being filled. It has room for one more read.
     std::vector<uint32_t> pages_;
     Bytes images_;
 };

@@ -16,6 +16,8 @@ constexpr uint32_t kMetaVersionSealed = 2;  // with the key's id
 constexpr size_t kMetaBytes = 32;
 constexpr size_t kPageBytesAt = 8;
 constexpr size_t kCopyBytes = 1u << 20;
+// The disk works while more pages arrive. Otherwise it would begin only at the install's sync.
+constexpr uint64_t kWriteBackEveryBytes = 16u << 20;
 
 Bytes encode_meta(uint32_t page_bytes, const StagedForm& form) {
     Bytes bytes;
@@ -107,6 +109,11 @@ Status Staging::put(std::span<const uint32_t> pages, ByteView images) {
         }
         TANIST_TRY(save_bits(pages[first], last));
         first += count;
+    }
+    unwritten_bytes_ += images.size();
+    if (unwritten_bytes_ >= kWriteBackEveryBytes) {
+        pages_.begin_write_back();
+        unwritten_bytes_ = 0;
     }
     return ok_status();
 }

@@ -70,6 +70,7 @@ class Staging {
     uint32_t page_bytes_ = 0;
     uint32_t db_pages_ = 0;
     uint64_t staged_ = 0;
+    uint64_t unwritten_bytes_ = 0;  // put since the last write-back began
     File pages_;
     File have_;
     Bytes bits_;
