@@ -6,8 +6,9 @@
 // loopback to another process, which writes them into a file of zeros (as a recycled segment is),
 // calls fdatasync and answers; the sender wakes the writer. With --local-sync the writer writes and
 // syncs the same bytes into a file of its own meanwhile. With --zeromq the connection is one of
-// libzmq, DEALER to ROUTER, as on Tanist's wire: that costs the wakes of its own threads. Prints
-// "p50_us p99_us".
+// libzmq, DEALER to ROUTER, as on Tanist's wire: that costs the wakes of its own threads, and
+// CURVE. Prints "p50_us p99_us", then for one commit the processor time of all threads, that of all
+// but the writer, and their context switches.
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -23,6 +24,8 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
+#include <fstream>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -127,11 +130,22 @@ class RawWire : public Wire {
     int fd_;
 };
 
+struct Keys {
+    char open[41];
+    char secret[41];
+    Keys() { zmq_curve_keypair(open, secret); }
+};
+
 class ZmqWire : public Wire {
   public:
-    ZmqWire(zmq::socket_type type, const std::string& bind, const std::string& connect)
+    ZmqWire(zmq::socket_type type, const std::string& bind, const std::string& connect,
+            const Keys& keys)
         : socket_(context_, type), routes_(type == zmq::socket_type::router) {
         socket_.set(zmq::sockopt::linger, 0);
+        socket_.set(zmq::sockopt::curve_secretkey, keys.secret);
+        if (routes_) socket_.set(zmq::sockopt::curve_server, true);
+        if (!routes_) socket_.set(zmq::sockopt::curve_publickey, keys.open);
+        if (!routes_) socket_.set(zmq::sockopt::curve_serverkey, keys.open);
         if (!bind.empty()) socket_.bind(bind);
         if (!connect.empty()) socket_.connect(connect);
     }
@@ -183,6 +197,7 @@ class Peer {
         ::waitpid(process_, nullptr, 0);
     }
     Wire& wire() { return *wire_; }
+    pid_t process() const { return process_; }
 
   private:
     void begin_raw(const std::string& path, size_t bytes) {
@@ -201,11 +216,12 @@ class Peer {
     }
     // No context of libzmq may live across a fork.
     void begin_zeromq(const std::string& path, size_t bytes) {
+        const Keys keys;
         int told[2];
         if (::pipe(told) != 0) give_up("pipe");
         process_ = ::fork();
         if (process_ == 0) {
-            ZmqWire other(zmq::socket_type::router, "tcp://127.0.0.1:*", "");
+            ZmqWire other(zmq::socket_type::router, "tcp://127.0.0.1:*", "", keys);
             const std::string endpoint = other.endpoint();
             write_all(told[1], endpoint.data(), endpoint.size());
             ::close(told[1]);
@@ -213,7 +229,7 @@ class Peer {
         }
         char endpoint[64] = {};
         if (::read(told[0], endpoint, sizeof endpoint - 1) <= 0) give_up("read");
-        wire_ = std::make_unique<ZmqWire>(zmq::socket_type::dealer, "", endpoint);
+        wire_ = std::make_unique<ZmqWire>(zmq::socket_type::dealer, "", endpoint, keys);
     }
     pid_t process_ = 0;
     std::unique_ptr<Wire> wire_;
@@ -265,6 +281,28 @@ class Sender {
     std::thread thread_;
 };
 
+struct Used {
+    double all_us = 0;
+    double others_us = 0;  // without the main thread
+    double others_switches = 0;
+};
+
+Used used_with(pid_t peer) {
+    Used used;
+    for (const pid_t process : {::getpid(), peer}) {
+        const std::string tasks = "/proc/" + std::to_string(process) + "/task";
+        for (const auto& task : std::filesystem::directory_iterator(tasks)) {
+            double ran_ns = 0, waited_ns = 0, switches = 0;
+            std::ifstream(task.path() / "schedstat") >> ran_ns >> waited_ns >> switches;
+            used.all_us += ran_ns / 1000;
+            if (task.path().filename() == std::to_string(::getpid())) continue;
+            used.others_us += ran_ns / 1000;
+            used.others_switches += switches;
+        }
+    }
+    return used;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -279,17 +317,23 @@ int main(int argc, char** argv) {
     Journal journal(directory + "/floor-local");
     const std::vector<char> record(bytes, 'x');
     tanist::bench::Series took;
-    {
-        Sender sender(peer.wire(), record);
-        for (int64_t i = 0; i < commits; ++i) {
-            const auto before = steady_clock::now();
-            sender.hand_over();
-            if (local_sync) journal.append(record);
-            sender.wait();
-            const std::chrono::duration<double, std::micro> us = steady_clock::now() - before;
-            took.add(us.count());
-        }
+    Sender sender(peer.wire(), record);
+    sender.hand_over();  // connects, and lets the peer fill its file
+    sender.wait();
+    const Used began = used_with(peer.process());
+    for (int64_t i = 0; i < commits; ++i) {
+        const auto before = steady_clock::now();
+        sender.hand_over();
+        if (local_sync) journal.append(record);
+        sender.wait();
+        const std::chrono::duration<double, std::micro> us = steady_clock::now() - before;
+        took.add(us.count());
     }
-    std::printf("%.1f %.1f\n", took.quantile(0.5), took.quantile(0.99));
+    const Used ended = used_with(peer.process());
+    const auto each = [&](double Used::*what) {
+        return (ended.*what - began.*what) / static_cast<double>(commits);
+    };
+    std::printf("%.1f %.1f %.1f %.1f %.2f\n", took.quantile(0.5), took.quantile(0.99),
+                each(&Used::all_us), each(&Used::others_us), each(&Used::others_switches));
     return 0;
 }
