@@ -78,6 +78,9 @@ std::string say_node(const Json& node) {
 // Leaves out the members that `voters` names.
 std::string render_members(const Json& status, const Json& voters = {}) {
     const Json& members = at(status, "members");
+    // Only a running daemon names the voters.
+    const char* witness =
+        flag(at(status, "engine"), "answers") ? " (witness without a vote)\n" : " (witness)\n";
     std::string out;
     for (const Json& member : members.size() > 1 ? members : Json()) {
         const auto is_it = [&](const Json& voter) {
@@ -86,7 +89,8 @@ std::string render_members(const Json& status, const Json& voters = {}) {
         if (std::any_of(voters.begin(), voters.end(), is_it)) continue;
         out += "  member     " +
                (text(member, "endpoint").empty() ? text(member, "name") : say_node(member)) +
-               (text(member, "state") == "primary" ? " (primary)\n" : "\n");
+               (text(member, "state") == "primary" ? " (primary)" : "") +
+               (flag(member, "witness") ? witness : "\n");
     }
     return out;
 }
@@ -247,7 +251,12 @@ std::string render(const Json& status) {
         out += "  said       " + text(said, "said") + " (" + text(said, "time") + ")\n";
     }
     out += render_databases(at(status, "databases")) + render_failover(status);
-    if (role == "witness") return out + "  state      a voter without data";
+    if (role == "witness") {
+        return out + (at(status, "failover").is_object()
+                          ? "  state      a voter without data"
+                          : "  state      no vote: a witness votes only while it runs in a group "
+                            "with automatic failover");
+    }
     if (role == "replica") {
         std::string state = text(status, "state");
         if (std::string sync = say_sync(status); !sync.empty()) state += ", " + sync;

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "tests/support/electorate.h"
+#include "tests/support/trio.h"
 
 using namespace tanist;
 using namespace tanist::testing;
@@ -116,4 +117,12 @@ TEST_CASE_FIXTURE(Electorate, "readiness: replicas that are all held are a probl
     CHECK(has_problem(*this, a, "tanist hold --release"));
     must("hold c.db --release");
     CHECK(eventually([&] { return status(a)["problem"] == ""; }));
+}
+
+TEST_CASE_FIXTURE(Trio, "readiness: a witness of a manual group is shown without a vote") {
+    TrioNode w{dir.path("w.db"), "ipc://" + dir.path("w.sock"), {"--witness"}, {}};
+    w.start(dir);
+    must("members add a.db " + w.endpoint + " --witness");
+    CHECK(run("status a.db").says("(witness without a vote)"));
+    CHECK(run("status w.db").says("no vote"));
 }
