@@ -170,8 +170,9 @@ TEST_CASE("sync: an engine killed while a commit waits is replaced, and the comm
 
 TEST_CASE("sync: an engine that does not answer makes the commit fail in time, not hang") {
     SyncCluster cluster;
-    App app(cluster.uri("&ack=durable:1&ack_timeout=500ms"));
+    App app(cluster.uri("&ack=durable:1&ack_timeout=1min"));
     REQUIRE(app.run("CREATE TABLE t(x)") == SQLITE_OK);
+    REQUIRE(app.ask("PRAGMA tanist_ack_timeout='500ms'") == "500ms");
     cluster.signal_engine(SIGSTOP);
     CHECK(app.run("INSERT INTO t VALUES(1)") == SQLITE_IOERR);
     cluster.signal_engine(SIGCONT);

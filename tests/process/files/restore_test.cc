@@ -296,7 +296,11 @@ TEST_CASE_FIXTURE(Archived, "archive: a full disk costs no file, in the archive 
 
 TEST_CASE_FIXTURE(Archived, "archive: expired files go, and the last state stays") {
     start({"--keep", "200ms", "--base-every", "100ms"});
-    for (int i = 0; i < 3; ++i) archive_commit();
+    // A base that overlaps several commits would need all their log files.
+    for (int i = 0; i < 3; ++i) {
+        archive_commit();
+        REQUIRE(eventually([&] { return status()["archive"]["base"] == status()["log"]["end"]; }));
+    }
     CHECK(eventually([&] { return files("/base/").size() <= 2 && files("/log/").size() == 1; }));
     CHECK(rows() == "3");
 }
