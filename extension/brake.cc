@@ -49,6 +49,8 @@ int brake(DatabaseFile& file) {
         file.control.wait_acks(tick, std::min(left, kSlowest), false);
     }
     file.ensure_engine();
+    if (pack(bound) != file.control->max_lag.load())
+        file.control.report_connection_rule({AckLevel::durable, 1, false}, boot_now());
     file.last_error = "more than max_lag of " + file.layout.db +
                       " is on no replica yet, so nothing is written until they have caught up";
     return SQLITE_BUSY;

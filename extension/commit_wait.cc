@@ -86,6 +86,12 @@ void let_engine_ask_members(DatabaseFile& file) {
     }
 }
 
+void await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable) {
+    file.control.wait_acks(seen_tick, std::min(left, kEnginePoll), for_durable);
+    file.engine_after_commit(true);
+    file.report_own_rule();
+}
+
 // The engine asks the replicas for a receipt when it ships the commit.
 void want_receipt(const Control& control) {
     control->receipt_wanted_ns.store(boot_now().ns, std::memory_order_relaxed);
@@ -143,6 +149,7 @@ int CommitWait::may_begin(DatabaseFile& file) {
 }
 
 int CommitWait::may_wait(DatabaseFile& file) {
+    file.report_own_rule();
     Status possible = check_commit_mode(file.layout, file.settings.commit);
     const bool is_ordered = file.control && file.control.is_degrade_ordered();
     if (possible && file.settings.commit.on_timeout == OnTimeout::fail && !is_ordered)
@@ -454,8 +461,7 @@ CommitWait::End CommitWait::await_grant(DatabaseFile& file, Instant deadline) {
             decide_slot(control, PreparePhase::refused);
             return End::refused;
         }
-        control.wait_acks(tick, std::min(left, kEnginePoll), rule.level == AckLevel::durable);
-        file.engine_after_commit(true);
+        await_acks(file, tick, left, rule.level == AckLevel::durable);
     }
 }
 
@@ -475,8 +481,7 @@ bool CommitWait::await_abort(DatabaseFile& file) {
         if (control->durable_lsn.load(std::memory_order_acquire) >= aborted) return true;
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) return false;
-        control.wait_acks(tick, std::min(left, kEnginePoll), true);
-        file.engine_after_commit(true);
+        await_acks(file, tick, left, true);
     }
 }
 
@@ -574,9 +579,7 @@ bool CommitWait::await_rule(DatabaseFile& file) {
         const Nanos left = deadline - boot_now();
         if (passes_unconfirmed(control, left.count() <= 0)) break;
         if (left.count() <= 0) return false;
-        control.wait_acks(tick, std::min(left, kEnginePoll),
-                          policy_.rule.level == AckLevel::durable);
-        file.engine_after_commit(true);
+        await_acks(file, tick, left, policy_.rule.level == AckLevel::durable);
     }
     degrade(file);
     control->degraded_commits.fetch_add(1, std::memory_order_relaxed);

@@ -210,10 +210,13 @@ Json way_of_primary(const Json& status, const Asked& self) {
         return replica["state"] == "streaming" || replica["state"] == "syncing";
     });
     const bool lags = present == 0 && flag(at(status, "data_at_risk"), "at_max_lag");
-    const bool waits = ack->waits() && text(rule, "on_timeout") != "degrade" &&
-                       present < replicas_needed(*ack, static_cast<uint32_t>(replicas.size()));
+    const auto members = static_cast<uint32_t>(replicas.size());
+    const Result<AckRule> own = parse_ack_rule(text(rule, "connection_ack"));
+    const AckRule needed = stricter(text(rule, "on_timeout") == "degrade" ? AckRule{} : *ack,
+                                    own ? *own : AckRule{}, members);
+    const bool waits = present < replicas_needed(needed, members);
     if (!lags && !waits) return {};
-    return way("too few replicas follow for " + (waits ? to_string(*ack) : "max_lag") +
+    return way("too few replicas follow for " + (waits ? to_string(needed) : "max_lag") +
                    "; start or add one, or at the risk of losing commits with this node",
                self, "degrade", "");
 }

@@ -65,6 +65,8 @@ struct AckPoint {
 };
 // How many of `replicas` must acknowledge. `durable:majority` needs at least one.
 uint32_t replicas_needed(const AckRule& rule, uint32_t replicas);
+// The rule that needs more of `replicas` replicas; `first` if both need as many.
+AckRule stricter(const AckRule& first, const AckRule& second, uint32_t replicas);
 // Why `replicas` replicas can never satisfy the rule; "" if they can.
 std::string why_impossible(const AckRule& rule, uint32_t replicas);
 // Requires: rule.waits(). Absent replicas may have entries of zeros in `points`.

@@ -374,6 +374,8 @@ struct ControlBlock {
     std::atomic<uint32_t> rules_published;  // a count; incremented after both are stored
     // Of a group. Primary: beside the entries of `ack`. Replica: the last one, beside shown_lsn.
     ControlLateFiles late[limits::kMembersMax + 1];
+    // See Control::connection_rule(): boot clock seconds << 32 | the packed AckRule.
+    std::atomic<uint64_t> connection_rule;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);
@@ -499,7 +501,11 @@ class Control {
     Status order_degrade() const;
     void end_degrade() const { block_->degraded.store(0); }
     bool is_degrade_ordered() const { return block_->degraded.load() == kDegradeOrdered; }
-    AckRule degraded_rule() const;  // ends the degrade; for an order, by the settings in force
+    AckRule degraded_rule() const;  // ends the degrade; for an order, the strictest rule in force
+    // A writer depends on this rule, and the node's settings do not say so.
+    void report_connection_rule(const AckRule& rule, Instant now) const;
+    // The strictest rule that a writer has reported within ten minutes; async if there is none.
+    AckRule connection_rule(Instant now) const;
     void set_problem(const std::string& sentence, Topic topic = Topic::other);  // engine
     std::string problem() const;
     // Engine. Wakes committers that wait for a confirmation. `durable`: something became durable.

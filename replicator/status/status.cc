@@ -86,11 +86,13 @@ Json commit_rule(const Control& control) {
     const uint64_t word = control->commit_policy.load();
     if (word == 0) return {};
     const CommitPolicy policy = unpack_commit_policy(word);
+    const AckRule asked = control.connection_rule(boot_now());
     return {{"ack", to_string(policy.rule)},
             {"commit_mode", to_string(policy.mode)},
             {"ack_timeout_seconds", static_cast<double>(policy.timeout.count()) / 1000},
             {"on_timeout", to_string(policy.on_timeout)},
-            {"max_lag", to_string(unpack_lag_bound(control->max_lag.load()))}};
+            {"max_lag", to_string(unpack_lag_bound(control->max_lag.load()))},
+            {"connection_ack", asked.waits() ? Json(to_string(asked)) : Json()}};
 }
 
 // The result of the last comparison of the replicas' databases. Null: there was none.

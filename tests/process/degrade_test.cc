@@ -71,9 +71,33 @@ TEST_CASE_FIXTURE(Waiting, "degrade: it ends the wait of a connection that has i
     Application application(a.db, with_extension(rule));
     application.send("INSERT INTO t VALUES(1)");
     REQUIRE(eventually([&] { return json("status a.db")["log"]["durable"] > before; }));
-    must("degrade a.db");
+    must(advice(*this, a.db, "degrade"));
     CHECK(application.answer() == "ok");
     CHECK(application.run("SELECT tanist_last_commit()") == "unconfirmed");
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: the status names it for a rule that only a connection has") {
+    std::string rule = "&ack=durable:2&ack_timeout=50ms";
+    SUBCASE("the node's own ack is met") {}
+    SUBCASE("the group has too few members") { rule = "&ack=durable:3"; }
+    SUBCASE("the node would degrade by itself") {
+        restart_with("ack = \"durable:2\"\non_timeout = \"degrade\"\n");
+        rule += "&on_timeout=fail";
+    }
+    c.daemon.kill();
+    Application application(a.db, with_extension(rule));
+    REQUIRE(application.run("INSERT INTO t VALUES(1)") != "ok");
+    must(advice(*this, a.db, "degrade"));
+    for (int i = 0; i < 20; ++i) CHECK(application.run("INSERT INTO t VALUES(1)") == "ok");
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: the status names it for a connection's own max_lag") {
+    for (TrioNode* node : {&b, &c}) node->daemon.kill();
+    Application application(a.db, with_extension("&max_lag=1KB"));
+    const std::string insert = "PRAGMA busy_timeout=0; INSERT INTO t VALUES(1)";
+    REQUIRE(eventually([&] { return application.run(insert) != "0"; }));
+    must(advice(*this, a.db, "degrade"));
+    CHECK(application.run(insert) == "0");
 }
 
 TEST_CASE_FIXTURE(Waiting, "degrade: it is for the primary, and ends with its role") {

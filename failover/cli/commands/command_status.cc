@@ -156,6 +156,8 @@ std::string render_rule(const Json& status) {
                " after " + say_time(rule, "ack_timeout_seconds");
     }
     if (std::string lag = text(rule, "max_lag"); lag != "off") out += ", max_lag " + lag;
+    if (std::string own = text(rule, "connection_ack"); !own.empty())
+        out += "; a connection depends on " + own;
     return out + "\n";
 }
 
