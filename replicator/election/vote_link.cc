@@ -23,7 +23,6 @@ constexpr Nanos kAskEvery = 2s;
 // How long a witness waits for the list while a data member lacks it. The wait is limited: that
 // data member may be down, and the witness may be needed for a majority.
 constexpr Nanos kDataFirst = 2s;
-constexpr Nanos kKeysPollEvery = 500ms;
 
 }  // namespace
 
@@ -159,10 +158,7 @@ bool VoteLink::is_dead(Peer& peer, Instant now) const {
 void VoteLink::maintain(Instant now) {
     if (first_maintained_.ns == 0) first_maintained_ = now;
     receive_all(now);
-    if (now - keys_polled_ >= kKeysPollEvery) {
-        keys_polled_ = now;
-        peer_auth_.reload(*link_);
-    }
+    if (key_polls_.allows(now)) peer_auth_.reload(*link_);
     for (auto& [node, peer] : peers_) {
         if (is_dead(peer, now)) {
             peer.patience = std::min(2 * peer.patience, kSilentAtMost);

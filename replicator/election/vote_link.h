@@ -79,7 +79,7 @@ class VoteLink {
     failover::ConfigId list_id_;  // zero: failover is manual, and the primary alone sends the list
     Instant first_maintained_{0};
     std::map<NodeKey, Peer> peers_;
-    Instant keys_polled_{0};
+    RateLimit key_polls_{500ms};
 };
 
 }  // namespace tanist

@@ -11,7 +11,6 @@ namespace {
 constexpr std::string_view kInvitationPrefix = "tanist-invitation-1 ";
 constexpr size_t kDigits = 64;
 constexpr size_t kFileBytesMax = 256;
-constexpr int64_t kMinuteNs = 60'000'000'000;
 
 }  // namespace
 
@@ -34,13 +33,6 @@ InviteAnswer present(const std::optional<Invitation>& invitation, ByteView secre
     }
     if (now_unix_ns < invitation->expires_unix_ns) return {"", false};
     return {"the invitation has expired; restart that tanistd, it prints a new one", false};
-}
-
-bool InviteFailures::answer(int64_t now_unix_ns) {
-    const int64_t minute = now_unix_ns / kMinuteNs;
-    if (minute != minute_) failures_ = 0;
-    minute_ = minute;
-    return failures_ < kFailuresMax && ++failures_ <= kFailuresMax;
 }
 
 std::string encode_invitation(const Invitation& invitation) {

@@ -2,7 +2,7 @@
 // text. The file has only the BLAKE2b digest of the secret; 128 random bits need no slow hash. The
 // decisions are pure.
 //
-// The right secret is accepted once. Wrong secrets are refused; after kFailuresMax of them in a
+// The right secret is accepted once. Wrong secrets are refused; after five of them in a
 // minute, further ones get no answer. Wrong secrets never block the right one. Otherwise anyone who
 // can reach the port could prevent the node from being added.
 #pragma once
@@ -33,17 +33,6 @@ struct InviteAnswer {
 // `invitation`: nothing if this node has none.
 InviteAnswer present(const std::optional<Invitation>& invitation, ByteView secret,
                      int64_t now_unix_ns);
-
-// Counts failed joins. False: too many in this minute; send no answer.
-class InviteFailures {
-  public:
-    static constexpr int kFailuresMax = 5;
-    bool answer(int64_t now_unix_ns);
-
-  private:
-    int64_t minute_ = -1;
-    int failures_ = 0;
-};
 
 std::array<uint8_t, 32> invite_digest(ByteView secret);
 std::string encode_invitation(const Invitation& invitation);

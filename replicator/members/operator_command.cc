@@ -132,12 +132,4 @@ bool Tickets::take(const NodeKey& from, const std::string& ticket, Instant now) 
     return good;
 }
 
-bool CommandRate::takes(const NodeKey& from, Instant now) {
-    Instant& paid_until = paid_until_[from];
-    const Instant after = std::max(paid_until, now) + kEvery;
-    if (after - now > kAtOnce * kEvery) return false;
-    paid_until = after;
-    return true;
-}
-
 }  // namespace tanist

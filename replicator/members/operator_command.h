@@ -84,18 +84,4 @@ class Tickets {
     std::map<std::string, Out> out_;
 };
 
-// Limits an operator key to kAtOnce commands, and one more each kEvery. Each adds a line to the
-// audit log, which no operator may flood until older lines are rotated away. Pure; one entry per
-// key.
-class CommandRate {
-  public:
-    static constexpr int kAtOnce = 100;
-    static constexpr Nanos kEvery = std::chrono::seconds(30);
-
-    bool takes(const NodeKey& from, Instant now);
-
-  private:
-    std::map<NodeKey, Instant> paid_until_;
-};
-
 }  // namespace tanist

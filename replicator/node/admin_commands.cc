@@ -129,7 +129,7 @@ void AdminCommands::take(const Incoming& incoming, uint64_t session, const Comma
         given["ticket"] = tickets_.give(key, number, boot_now());
         return answer(given);
     }
-    if (!rate_.takes(key, boot_now())) {
+    if (!rates_.try_emplace(key, RateLimit{30s, 100}).first->second.allows(boot_now())) {
         return answer(failure({Errc::refused,
                                "this key has given too many commands, so nothing was done; it may "
                                "give two a minute from now on"}));

@@ -59,7 +59,7 @@ class AdminCommands {
     const PeerAuth& keys_;
     Mailbox<NodeOrder>& orders_;
     Tickets tickets_;
-    CommandRate rate_;
+    std::map<NodeKey, RateLimit> rates_;  // no operator may flood the audit log
     const Replies to_network_ = std::make_shared<Mailbox<Reply>>();
     const Replies to_socket_ = std::make_shared<Mailbox<Reply>>();
     std::thread socket_thread_;

@@ -13,7 +13,6 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kReviveEvery = 2s;
 constexpr Nanos kAppGoneAfter = 40ms;
 constexpr Instant kAppPresent{INT64_MAX};
 constexpr Nanos kManualHostStays = 10s;
@@ -314,8 +313,7 @@ void Elections::maintain(bool busy) {
 void Elections::revive() {
     if (!missing_.empty()) return site_.control.set_problem(missing_);
     const bool lost = !host_ || host_->view().role == failover::NodeRole::stopped;
-    if (!lost || boot_now() - revived_ < kReviveEvery) return;
-    revived_ = boot_now();
+    if (!lost || !revivals_.allows(boot_now())) return;
     stop(false);
     if (auto started = start(); !started) {
         note(NoteLevel::error, "elections", {{"reason", started.error().message}});

@@ -120,12 +120,12 @@ class Elections {
     std::map<std::string, MemberSaid> answers_;  // the newest, by endpoint
     std::atomic<bool> seeks_voters_{false};
     const Instant began_ = boot_now();
-    Instant tried_{0};                         // last attempt to change the list
-    std::optional<std::string> last_outcome_;  // why that failed
+    RateLimit changes_{2s};                    // attempts to change the list
+    std::optional<std::string> last_outcome_;  // why the last one failed
     Instant needed_{0};                        // when a manual host was last needed
     std::vector<Member> started_with_;         // the members of that host
     std::atomic<int> votes_queued_{0};
-    Instant revived_{0};                  // when the host was last started again
+    RateLimit revivals_{2s};              // restarts of the host
     std::optional<Instant> app_gone_at_;  // nothing: no application has used the primary
     std::mutex mutex_;  // guards the fields below; only the node thread changes the first two
     std::unique_ptr<FailoverHost> host_;

@@ -12,7 +12,6 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kChangeEvery = 2s;
 // A voter that has died since its answer could cost the group its majority.
 constexpr Nanos kFreshAnswer = 1500ms;
 constexpr Nanos kHoldPatience = 1s;  // writers wait at most this long for a change
@@ -37,7 +36,7 @@ void Elections::publish_outcome(const std::string& problem, const Status& done) 
 
 void Elections::take(const MemberSaid& said) {
     answers_[said.endpoint] = said;
-    if (!voters_.config.votes(said.facts.node)) tried_ = Instant{0};
+    if (!voters_.config.votes(said.facts.node)) changes_.reset();
 }
 
 // A plain member that lost its disk has a new key. Its old key is then no member's, and loses its
@@ -167,8 +166,7 @@ bool Elections::all_hold_the_log(const failover::Config& list) const {
 }
 
 void Elections::change_voters_when_due() {
-    if (!host_ || !role_.engine() || boot_now() - tried_ < kChangeEvery) return;
-    tried_ = boot_now();
+    if (!host_ || !role_.engine() || !changes_.allows(boot_now())) return;
     if (host_->view().leader != failover::LeaderPhase::open) return;
     const failover::Config now = voters_.config;
     auto next = next_voters(now);

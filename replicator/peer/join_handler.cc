@@ -9,11 +9,6 @@
 #include "replicator/os/random.h"
 
 namespace tanist {
-namespace {
-
-constexpr Nanos kJoinTickEvery = 500ms;
-
-}  // namespace
 
 Result<std::vector<std::string>> JoinHandler::invite(Link& link,
                                                      const std::vector<std::string>& endpoints,
@@ -66,7 +61,7 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
                                                  : refused(answer.refusal);
     // A flood of joins must cost neither disk nor answers. Wrong secrets have their own limit, so
     // that nodes with the right secret still get answers.
-    if (!joined && !(answer.is_guess ? guesses_ : late_).answer(unix_now_ns())) return;
+    if (!joined && !(answer.is_guess ? guesses_ : late_).allows(boot_now())) return;
     if (answer.was_used) {
         raise_alarm(peer_auth_.layout(), who,
                     "the invitation of this node was presented a second time, by key " +
@@ -189,9 +184,7 @@ void JoinHandler::take_list(Link& link, const Incoming& incoming, const Envelope
 }
 
 void JoinHandler::tick(Link& link) {
-    const Instant now = boot_now();
-    if (polled_.ns != 0 && now - polled_ < kJoinTickEvery) return;
-    polled_ = now;
+    if (!polls_.allows(boot_now())) return;
     peer_auth_.reload(link);
     if (invitation_ && unix_now_ns() >= invitation_->expires_unix_ns) {
         peer_auth_.set_inviting(link, false);

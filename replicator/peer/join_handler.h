@@ -47,12 +47,12 @@ class JoinHandler {
 
     PeerAuth& peer_auth_;
     std::optional<Invitation> invitation_;
-    InviteFailures guesses_;  // joins with a wrong secret or another error
-    InviteFailures late_;     // joins with the right secret that were refused
-    LinkId primary_ = 0;      // sender of the last member list, and its session
+    RateLimit guesses_{12s, 5};  // joins with a wrong secret or another error
+    RateLimit late_{12s, 5};     // joins with the right secret that were refused
+    LinkId primary_ = 0;         // sender of the last member list, and its session
     uint64_t session_ = 0;
     NodeKey announced_;
-    Instant polled_{0};
+    RateLimit polls_{500ms};
 };
 
 }  // namespace tanist

@@ -8,7 +8,6 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kAnnouncePollEvery = 500ms;
 constexpr Nanos kSendListEvery = 1s;  // until the member keeps it
 
 void log_failure(const char* what, const Status& outcome) {
@@ -137,9 +136,7 @@ void MemberListSender::finish_own(Link& link, const std::vector<Member>& members
 
 void MemberListSender::maintain(Link& link, const std::vector<Member>& members,
                                 const std::vector<MemberLink>& links) {
-    const Instant now = boot_now();
-    if (polled_.ns == 0 || now - polled_ >= kAnnouncePollEvery) {
-        polled_ = now;
+    if (polls_.allows(boot_now())) {
         peer_auth_.reload(link);
         finish_own(link, members);
         for (const MemberLink& member : links) {

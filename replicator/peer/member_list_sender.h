@@ -68,7 +68,7 @@ class MemberListSender {
         uint64_t new_keys = 0;
     };
     std::map<LinkId, Sent> sent_;  // last on this connection
-    Instant polled_{0};
+    RateLimit polls_{500ms};
 };
 
 }  // namespace tanist

@@ -11,9 +11,6 @@
 namespace tanist {
 namespace {
 
-// At most one note about denied messages in this time.
-constexpr Nanos kReportEvery = 5s;
-
 std::string who(const Caller& caller) {
     if (caller.kind == Caller::Kind::member) return "key " + to_string(caller.node);
     if (caller.kind == Caller::Kind::local) return "a local connection";
@@ -158,15 +155,9 @@ bool PeerAuth::is_genuine(Link& link, const Incoming& incoming, const Envelope& 
     return false;
 }
 
-bool PeerAuth::may_report() {
-    if (reported_at_.ns != 0 && boot_now() - reported_at_ < kReportEvery) return false;
-    reported_at_ = boot_now();
-    return true;
-}
-
 // A member that sends a forbidden message raises an alarm. A stranger causes only a note.
 void PeerAuth::report_denied(const Caller& caller, MessageType type, const char* why) {
-    if (!may_report()) return;
+    if (!reports_.allows(boot_now())) return;
     if (caller.kind == Caller::Kind::member) {
         return raise_alarm(
             layout_, who(caller),
@@ -177,7 +168,7 @@ void PeerAuth::report_denied(const Caller& caller, MessageType type, const char*
 }
 
 void PeerAuth::report(const std::string& what, const std::string& why) {
-    if (may_report()) note(NoteLevel::warning, what, {{"reason", why}});
+    if (reports_.allows(boot_now())) note(NoteLevel::warning, what, {{"reason", why}});
 }
 
 void PeerAuth::refuse(Link& link, LinkId to, const Envelope& asked, RefuseCode code,

@@ -13,6 +13,7 @@
 #include <string>
 
 #include "failover/core/values/token.h"
+#include "replicator/base/rate_limit.h"
 #include "replicator/config/settings.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/member_list.h"
@@ -94,7 +95,6 @@ class PeerAuth {
 
   private:
     Status secure(Link& link);
-    bool may_report();
     void report_denied(const Caller& caller, MessageType type, const char* why);
 
     Layout layout_;
@@ -106,7 +106,7 @@ class PeerAuth {
     AuthorityPolicy policy_;
     std::map<NodeKey, NodeKey> first_keys_;  // of nodes that rotated since open()
     bool secured_ = false;
-    Instant reported_at_{0};
+    RateLimit reports_{5s};
 };
 
 }  // namespace tanist

@@ -17,7 +17,6 @@ constexpr Nanos kReturnsWithin = 2s;
 // than kAnswerFirst.
 constexpr Nanos kAnswerIsRead = 500ms;
 constexpr Nanos kAnswerFirst = 3s;
-constexpr Nanos kKeysEvery = 10ms;
 
 }  // namespace
 
@@ -187,8 +186,7 @@ bool ShipLoop::may_take_list() {
 // Sends the member list to members that lack it. A new key of this node restarts every session.
 void ShipLoop::maintain_keys() {
     const Instant now = boot_now();
-    if (now - keys_maintained_ < kKeysEvery) return;
-    keys_maintained_ = now;
+    if (!key_polls_.allows(now)) return;
     std::vector<Member> members;
     std::vector<MemberLink> links;
     for (const auto& peer : peers_) {
@@ -296,7 +294,8 @@ void ShipLoop::reached_by(Peer& peer, const NodeKey& node) {
     peer.answered_as = node;
     if (peer.member.plain && peer.member.key != node) {
         members_file_.reset();
-        members_polled_ = keys_maintained_ = Instant{0};
+        member_polls_.reset();
+        key_polls_.reset();
     }
     for (const auto& other : peers_) {
         if (other.get() == &peer || node.is_zero() || other->progress->view().node != node)

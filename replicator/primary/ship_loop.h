@@ -161,9 +161,9 @@ class ShipLoop {
     std::optional<Bytes> members_file_;  // its content when it last needed no change
     bool has_members_ = false;
     DivergedOfMembers diverged_heard_;  // and not in the file yet; here zero is a value
-    Instant members_polled_{0};
+    RateLimit member_polls_{500ms};
     Instant list_polled_{0};
-    Instant keys_maintained_{0};
+    RateLimit key_polls_{10ms};
     Instant news_waits_until_{0};  // see LogView
     Instant members_changing_{0};  // when a command was last changing members
     SyncJob jobs_ = 0;

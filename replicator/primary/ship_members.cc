@@ -10,8 +10,6 @@
 
 namespace tanist {
 
-constexpr Nanos kMembersEvery = std::chrono::milliseconds(500);
-
 PrimaryIdentity primary_identity(const NodeFile& node, const NodeKey& key) {
     // All ship loops of this process use the same number.
     static const uint64_t random = random_u64() % (1 << kProcessBits) | 1;
@@ -60,9 +58,7 @@ void ShipLoop::complete(MemberList& list) const {
 // A new primary signs the list again, so that it outranks the lists of earlier primaries. The
 // second call does that, because writers wait for this engine during the first.
 void ShipLoop::reload_members() {
-    const Instant now = boot_now();
-    if (members_polled_.ns != 0 && now - members_polled_ < kMembersEvery) return;
-    members_polled_ = now;
+    if (!member_polls_.allows(boot_now())) return;
     keep_diverged();
     const Layout& layout = options_.layout;
     const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);

@@ -7,7 +7,6 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kSayEvery = std::chrono::seconds(1);
 constexpr int kListsUnansweredMax = 3;
 
 }  // namespace
@@ -24,9 +23,7 @@ void WitnessLinks::maintain(Link& link, const std::vector<Member>& witnesses, In
     });
     for (const Member& witness : witnesses) {
         Peer& peer = peers_[witness.endpoint];
-        if (peer.said.ns != 0 && now - peer.said < kSayEvery) continue;
-        peer.said = now;
-        say(link, witness, peer);
+        if (peer.lists.allows(now)) say(link, witness, peer);
     }
 }
 

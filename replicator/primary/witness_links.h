@@ -31,7 +31,7 @@ class WitnessLinks {
         uint64_t session = 0;
         NodeKey server;  // the key that the connection expects
         unsigned attempts = 0;
-        Instant said{0};
+        RateLimit lists{1s};
         int unanswered = 0;  // lists on this connection, in a row
     };
     void say(Link& link, const Member& witness, Peer& peer);

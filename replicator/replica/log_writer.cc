@@ -7,7 +7,6 @@
 namespace tanist {
 namespace {
 
-constexpr Nanos kRetainEvery = 500ms;
 constexpr uint64_t kPublishWritten = 1u << 20;  // of a large record, between two reports
 // A batch larger than this means heavy load. The next batch then starts only after kPauseUnderLoad.
 constexpr uint64_t kLargeBatchBytes = 256u << 10;
@@ -244,8 +243,7 @@ Status LogWriter::sync_appended() {
 
 void LogWriter::retain() {
     Instant now = boot_now();
-    if (!shared_.log || now - retained_ < kRetainEvery) return;
-    retained_ = now;
+    if (!shared_.log || !retention_.allows(now)) return;
     if (!shared_.installing.load() && (shared_.log->was_removed() || shared_.control.was_removed()))
         shared_.lost_sync.store(true);
     Lsn needed{shared_.keep_from_lsn.load()};

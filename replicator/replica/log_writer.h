@@ -10,6 +10,7 @@
 #include <mutex>
 #include <thread>
 
+#include "replicator/base/rate_limit.h"
 #include "replicator/replica/replica_state.h"
 
 namespace tanist {
@@ -68,7 +69,7 @@ class LogWriter {
     uint64_t unsynced_bytes_ = 0;     // of the records appended since the last sync
     uint64_t batch_bytes_ = 0;        // of the records that the last sync covered
     Instant synced_{0};
-    Instant retained_{0};
+    RateLimit retention_{500ms};
     std::deque<ReceiverEvent> to_net_;      // reported together, before and after each sync
     std::atomic<Lsn> durable_published_{};  // to the apply thread
     std::thread thread_;

@@ -15,7 +15,6 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kNetWait = 1s;
-constexpr Nanos kCountDivergedEvery = 500ms;
 constexpr uint64_t kCopiesBytesMax = 4096;
 // With this many commands, the store thread starts while more messages are received.
 constexpr size_t kCommandsTogether = 96;
@@ -64,8 +63,7 @@ void ReplicaLoop::run() {
 
 // The directory is the truth, because an operator may also move saved commits away by hand.
 void ReplicaLoop::report_diverged(Instant now) {
-    if (now - diverged_counted_ < kCountDivergedEvery) return;
-    diverged_counted_ = now;
+    if (!diverged_counts_.allows(now)) return;
     const ReceiverView view = receiver_->view();
     if (view.link == 0) return;
     const std::pair report(view.session, list_diverged(shared_.layout).size());

@@ -68,7 +68,7 @@ class ReplicaLoop {
     LagHistory history_;                    // of the primary's log
     std::string published_refusal_;
     Position synced_;  // see primary_synced.h
-    Instant diverged_counted_{0};
+    RateLimit diverged_counts_{500ms};
     std::pair<uint64_t, size_t> diverged_reported_;  // session, sets
     Instant promised_poll_;
     std::thread thread_;

@@ -50,15 +50,6 @@ TEST_CASE("invitation: a guess is wrong, also when the invitation was used") {
     CHECK(is_wrong(present(open.invitation, {}, 0)));
 }
 
-TEST_CASE("invitation: guesses are answered a few times a minute") {
-    InviteFailures failures;
-    constexpr int64_t kMinute = 60'000'000'000;
-    int answered = 0;
-    for (int i = 0; i < 1000; ++i) answered += failures.answer(kMinute * 5 + i) ? 1 : 0;
-    CHECK(answered == InviteFailures::kFailuresMax);
-    CHECK(failures.answer(kMinute * 6));
-}
-
 TEST_CASE("invitation: the file has the digest and not the secret") {
     TempDir dir;
     Open open;

@@ -82,16 +82,6 @@ TEST_CASE("tickets: good once, for one key, for a short time") {
     CHECK_FALSE(tickets.take(key(1), "", Instant{0}));
 }
 
-TEST_CASE("command rate: many at once, then few, for each key") {
-    CommandRate rate;
-    const Instant now{0};
-    for (int i = 0; i < CommandRate::kAtOnce; ++i) CHECK(rate.takes(key(1), now));
-    CHECK_FALSE(rate.takes(key(1), now));
-    CHECK(rate.takes(key(2), now));
-    CHECK(rate.takes(key(1), now + CommandRate::kEvery));
-    CHECK_FALSE(rate.takes(key(1), now + CommandRate::kEvery));
-}
-
 TEST_CASE("tickets: too many are bounded, and the oldest is void") {
     Tickets tickets;
     std::vector<std::string> given;
