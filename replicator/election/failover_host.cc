@@ -105,7 +105,7 @@ void FailoverHost::run() {
     perform(first_);
     while (!stopping_.load()) {
         const Nanos left = std::clamp(node_->deadline() - boot_now(), Nanos(0), kElectionWait);
-        link_.wait({inbox_.fd()}, deferred_.empty() && ticked_ ? left : kRolePoll);
+        link_.wait(inbox_.fd(), deferred_.empty() && ticked_ ? left : kRolePoll);
         link_.maintain(boot_now());
         decide_whether_to_stand(boot_now());
         take_inbox();

@@ -27,8 +27,7 @@ constexpr Nanos kDataFirst = 2s;
 }  // namespace
 
 Status VoteLink::open(const VoterList& list) {
-    link_ = TANIST_TRY(Link::create());
-    TANIST_TRY(peer_auth_.open(*link_));
+    TANIST_TRY(peer_auth_.open());
     list_id_ = list.config.id;
     for (const Member& address : list.addresses) {
         if (address.key == identity().key() || failover::is_authority(address.key)) continue;
@@ -58,7 +57,7 @@ Status VoteLink::write_voter_logs() const {
 }
 
 void VoteLink::reopen(Peer& peer, Instant now) {
-    if (peer.link != 0) link_->close(peer.link);
+    if (peer.link != 0) peer_auth_.link().close(peer.link);
     peer.link = 0;
     peer.opened = now;
     peer.asked = peer.held = Instant{0};
@@ -68,7 +67,7 @@ void VoteLink::reopen(Peer& peer, Instant now) {
         key = peer.attempts++ % 2 == 0 ? node->key : node->old_key;
         if (node->holds(peer.speaks_as)) key = peer.speaks_as;
     }
-    auto link = peer_auth_.connect(*link_, peer.address.endpoint, key);
+    auto link = peer_auth_.connect(peer.address.endpoint, key);
     if (link) peer.link = *link;
 }
 
@@ -88,12 +87,12 @@ bool VoteLink::put(Peer& peer, Body body, Instant now) {
     }
     const Envelope envelope{
         .epoch = peer.synced.epoch, .lsn = peer.synced.lsn, .offset = tag_of(peer.address.key)};
-    if (send_message(*link_, peer.link, {envelope, std::move(body)})) {
+    if (send_message(peer_auth_.link(), peer.link, {envelope, std::move(body)})) {
         if (peer.asked.ns == 0) peer.asked = now;
         peer.used = true;
         return true;
     }
-    link_->close(peer.link);
+    peer_auth_.link().close(peer.link);
     peer.link = 0;
     return false;
 }
@@ -144,7 +143,7 @@ bool VoteLink::is_outranked(Instant since) const {
 
 bool VoteLink::is_dead(Peer& peer, Instant now) const {
     const bool unsure = rotating(peer) != nullptr && peer.speaks_as.is_zero();
-    if (!link_->holds(peer.link)) {
+    if (!peer_auth_.link().holds(peer.link)) {
         if (peer.used) peer.patience = kSilentAfter;
         peer.held = Instant{0};
     } else if (peer.held.ns == 0) {
@@ -158,7 +157,7 @@ bool VoteLink::is_dead(Peer& peer, Instant now) const {
 void VoteLink::maintain(Instant now) {
     if (first_maintained_.ns == 0) first_maintained_ = now;
     receive_all(now);
-    if (key_polls_.allows(now)) peer_auth_.reload(*link_);
+    if (key_polls_.allows(now)) peer_auth_.reload();
     for (auto& [node, peer] : peers_) {
         if (is_dead(peer, now)) {
             peer.patience = std::min(2 * peer.patience, kSilentAtMost);
@@ -170,7 +169,7 @@ void VoteLink::maintain(Instant now) {
 }
 
 void VoteLink::receive_all(Instant now) {
-    while (auto incoming = link_->receive()) {
+    while (auto incoming = peer_auth_.link().receive()) {
         auto envelope = decode_envelope(incoming->envelope);
         if (!envelope || envelope->type != MessageType::voters_have) continue;
         auto body = decode_body(*envelope, incoming->body.bytes());

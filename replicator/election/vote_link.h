@@ -12,7 +12,6 @@
 #pragma once
 
 #include <map>
-#include <memory>
 #include <vector>
 
 #include "failover/core/values/message.h"
@@ -20,7 +19,6 @@
 #include "replicator/election/voter_list.h"
 #include "replicator/members/member_list.h"
 #include "replicator/peer/peer_auth.h"
-#include "replicator/wire/link.h"
 
 namespace tanist {
 
@@ -42,7 +40,7 @@ class VoteLink {
     bool all_sent_their_lists() const;
     // Whether such a voter, heard since `since`, has a list from a later forced promotion.
     bool is_outranked(Instant since) const;
-    void wait(const std::vector<int>& wake, Nanos timeout) { link_->wait(wake, timeout); }
+    void wait(int wake_fd, Nanos timeout) { peer_auth_.link().wait({wake_fd}, timeout); }
     // Handles received messages and timeouts.
     void maintain(Instant now);
 
@@ -75,7 +73,6 @@ class VoteLink {
     bool data_lacks_list(Instant now) const;
 
     PeerAuth peer_auth_;
-    std::unique_ptr<Link> link_;
     failover::ConfigId list_id_;  // zero: failover is manual, and the primary alone sends the list
     Instant first_maintained_{0};
     std::map<NodeKey, Peer> peers_;

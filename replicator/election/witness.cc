@@ -29,26 +29,25 @@ Witness::~Witness() {
 
 void Witness::run() {
     while (!stopping_.load()) {
-        host_.link().wait({wake_.fd(), host_.answers_fd()}, kWitnessBeat);
+        host_.peer_auth().link().wait({wake_.fd(), host_.answers_fd()}, kWitnessBeat);
         wake_.drain();
         control_->engine_beat_ns.store(boot_now().ns, std::memory_order_relaxed);
         receive_all();
         host_.send_answers();
-        host_.join_handler().tick(host_.link());
+        host_.join_handler().tick();
     }
 }
 
 void Witness::receive_all() {
-    Link& link = host_.link();
     PeerAuth& peer_auth = host_.peer_auth();
-    while (auto incoming = link.receive()) {
+    while (auto incoming = peer_auth.link().receive()) {
         auto envelope = decode_envelope(incoming->envelope);
-        if (!envelope || !peer_auth.admits(link, *incoming, *envelope)) continue;
+        if (!envelope || !peer_auth.admits(*incoming, *envelope)) continue;
         if (host_.serve(*incoming, *envelope)) continue;
         auto body = decode_body(*envelope, incoming->body.bytes());
         if (!body) continue;
         host_.join_handler().takes(
-            link, *incoming, *envelope, *body,
+            *incoming, *envelope, *body,
             {cluster_, host_.epoch_guard().leader(), host_.epoch_guard().votes(), std::nullopt});
     }
 }

@@ -36,7 +36,6 @@ struct Node::Parts final : RoleHost {
     const Layout layout{options.db_path};
     ShipLock ship_lock;
     Control control;
-    std::unique_ptr<Link> bound;
     std::vector<std::string> bound_endpoints;
     PeerAuth keys{layout, options.settings};
     JoinHandler joins{keys};
@@ -76,7 +75,6 @@ struct Node::Parts final : RoleHost {
     void handle(Divergence& found) { change.save_diverged(found); }
 
     // -- RoleHost
-    Link& link() override { return *bound; }
     JoinHandler& join_handler() override { return joins; }
     PeerAuth& peer_auth() override { return keys; }
     const std::vector<std::string>& endpoints() const override { return bound_endpoints; }
@@ -134,11 +132,9 @@ Status Node::Parts::open() {
 
 Status Node::Parts::bind() {
     limit_heap_growth(kHeapGrowthBytesMax);
-    bound = TANIST_TRY(Link::create());
-    TANIST_TRY(keys.open(*bound));
+    TANIST_TRY(keys.open());
     for (const std::string& endpoint : options.settings.listen) {
-        auto at = TANIST_TRY(keys.bind(*bound, endpoint));
-        bound_endpoints.push_back(std::move(at));
+        bound_endpoints.push_back(TANIST_TRY(keys.bind(endpoint)));
     }
     return ok_status();
 }
@@ -150,8 +146,7 @@ std::string Node::Parts::own_endpoint() const {
 
 Status Node::Parts::start() {
     if (role.role() == Role::replica || role.role() == Role::witness) {
-        invitations =
-            TANIST_TRY(joins.invite(*bound, bound_endpoints, options.settings.invite_expires));
+        invitations = TANIST_TRY(joins.invite(bound_endpoints, options.settings.invite_expires));
     }
     TANIST_TRY(change.start());
     if (votes.votes() && elections.missing().empty()) TANIST_TRY(elections.start());
@@ -184,9 +179,9 @@ bool Node::Parts::serve(const Incoming& incoming, const Envelope& envelope) {
                          (type == MessageType::hello && role.role() != Role::replica);
     if (!is_ours) return false;
     const Result<Body> body = decode_body(envelope, incoming.body.bytes());
-    if (!body || !keys.is_genuine(*bound, incoming, envelope, *body)) return true;
+    if (!body || !keys.is_genuine(incoming, envelope, *body)) return true;
     const auto answer = [&](Epoch epoch, Body said) {
-        send_message(*bound, incoming.from, envelope.session, epoch, std::move(said));
+        send_message(keys.link(), incoming.from, envelope.session, epoch, std::move(said));
     };
     // A node that may not lead could otherwise make every data member suspect.
     const auto may_count = [&](const NodeKey& from) {
@@ -202,7 +197,7 @@ bool Node::Parts::serve(const Incoming& incoming, const Envelope& envelope) {
             elections.deliver({vote->from, std::move(*message)});
     } else if (const auto* voters = std::get_if<Voters>(&*body)) {
         const Position synced = may_count(voters->from) ? elections.synced_log() : Position{};
-        send_message(*bound, incoming.from,
+        send_message(keys.link(), incoming.from,
                      {{.session = envelope.session, .epoch = synced.epoch, .lsn = synced.lsn},
                       elections.take_voters(*voters)});
     } else if (const auto* command = std::get_if<Command>(&*body)) {
@@ -216,11 +211,11 @@ bool Node::Parts::serve(const Incoming& incoming, const Envelope& envelope) {
 
 void Node::Parts::send_answers() {
     if (key_changed.exchange(false)) {
-        if (Status followed = keys.follow_identity(*bound); !followed) {
+        if (Status followed = keys.follow_identity(); !followed) {
             control.set_problem(followed.error().message);
         }
     }
-    commands.send_answers(*bound);
+    commands.send_answers(keys.link());
 }
 
 // The sender acts as this node's primary. The node with the lower epoch learns the higher one here.
@@ -279,7 +274,7 @@ void Node::stop(Nanos patience) {
     parts_->elections.stop(true);
     parts_->role.stop(patience);
     parts_->hooks.stop();
-    parts_->bound.reset();
+    parts_->keys.close();
     parts_->ship_lock.release();
 }
 

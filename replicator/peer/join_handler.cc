@@ -10,8 +10,7 @@
 
 namespace tanist {
 
-Result<std::vector<std::string>> JoinHandler::invite(Link& link,
-                                                     const std::vector<std::string>& endpoints,
+Result<std::vector<std::string>> JoinHandler::invite(const std::vector<std::string>& endpoints,
                                                      std::chrono::milliseconds expires) {
     std::vector<std::string> addresses;
     if (!peer_auth_.secured()) return addresses;
@@ -19,7 +18,7 @@ Result<std::vector<std::string>> JoinHandler::invite(Link& link,
         // A second use of the invitation must be refused and reported until the invitation expires.
         Result<Invitation> used = read_invitation(peer_auth_.layout().invitation());
         if (used && unix_now_ns() < used->expires_unix_ns) invitation_ = *used;
-        peer_auth_.set_inviting(link, invitation_.has_value());
+        peer_auth_.set_inviting(invitation_.has_value());
         return addresses;
     }
     InviteSecret secret;
@@ -27,7 +26,7 @@ Result<std::vector<std::string>> JoinHandler::invite(Link& link,
     const Invitation invitation{invite_digest(secret), unix_now_ns() + Nanos(expires).count(), {}};
     TANIST_TRY(write_invitation(peer_auth_.layout().invitation(), invitation));
     invitation_ = invitation;
-    peer_auth_.set_inviting(link, true);
+    peer_auth_.set_inviting(true);
     const std::string& advertised = peer_auth_.advertised();
     for (const std::string& endpoint :
          advertised.starts_with("tcp://") ? std::vector{advertised} : endpoints) {
@@ -38,17 +37,17 @@ Result<std::vector<std::string>> JoinHandler::invite(Link& link,
     return addresses;
 }
 
-bool JoinHandler::takes(Link& link, const Incoming& incoming, const Envelope& envelope,
-                        const Body& body, const Followed& followed) {
+bool JoinHandler::takes(const Incoming& incoming, const Envelope& envelope, const Body& body,
+                        const Followed& followed) {
     const auto* asked = std::get_if<Join>(&body);
     const auto* offered = std::get_if<MembersList>(&body);
-    if (asked != nullptr) join(link, incoming, envelope, *asked, followed);
-    if (offered != nullptr) take_list(link, incoming, envelope, *offered, followed);
+    if (asked != nullptr) join(incoming, envelope, *asked, followed);
+    if (offered != nullptr) take_list(incoming, envelope, *offered, followed);
     return asked != nullptr || offered != nullptr;
 }
 
-void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& envelope,
-                       const Join& join, const Followed& followed) {
+void JoinHandler::join(const Incoming& incoming, const Envelope& envelope, const Join& join,
+                       const Followed& followed) {
     const std::string who = "key " + to_string(join.node);
     // A member that may admit needs no invitation. It repeats a join whose answer may be lost.
     InviteAnswer answer;
@@ -57,7 +56,7 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
     } else if (incoming.caller.kind != Caller::Kind::member) {
         answer = present(invitation_, join.secret, unix_now_ns());
     }
-    const Status joined = answer.refusal.empty() ? take_first_list(link, incoming, join, followed)
+    const Status joined = answer.refusal.empty() ? take_first_list(incoming, join, followed)
                                                  : refused(answer.refusal);
     // A flood of joins must cost neither disk nor answers. Wrong secrets have their own limit, so
     // that nodes with the right secret still get answers.
@@ -76,16 +75,16 @@ void JoinHandler::join(Link& link, const Incoming& incoming, const Envelope& env
     if (!kept) note(NoteLevel::warning, "the audit log cannot be written", {});
     if (!joined) {
         return peer_auth_.refuse(
-            link, incoming.from, envelope,
+            incoming.from, envelope,
             answer.was_used ? RefuseCode::invitation_used : RefuseCode::invitation,
             joined.error().message);
     }
     note(NoteLevel::info, "joined a cluster", {{"by", who}});
-    send_message(link, incoming.from, envelope.session, Epoch{},
+    send_message(peer_auth_.link(), incoming.from, envelope.session, Epoch{},
                  Joined{peer_auth_.identity().key(), host_name()});
 }
 
-Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const Join& join,
+Status JoinHandler::take_first_list(const Incoming& incoming, const Join& join,
                                     const Followed& followed) {
     MemberList list = TANIST_TRY(decode_member_list(join.list));
     if (list == peer_auth_.list()) return ok_status();
@@ -108,15 +107,15 @@ Status JoinHandler::take_first_list(Link& link, const Incoming& incoming, const 
     }
     // Strangers stay admitted until the invitation expires, so that a second use is refused and
     // reported.
-    return store(link, std::move(list), followed);
+    return store(std::move(list), followed);
 }
 
 // Ignores a list that changes the voters while this node is one. Such a list arrives in a `voters`
 // message, and the node thread writes the hard state first (node/elections.h).
-Status JoinHandler::store(Link& link, MemberList offered, const Followed& followed) {
+Status JoinHandler::store(MemberList offered, const Followed& followed) {
     const failover::Config config = TANIST_TRY(config_of(offered));
     const File lock = TANIST_TRY(lock_directory(peer_auth_.layout().directory));
-    peer_auth_.reload(link);
+    peer_auth_.reload();
     const NodeKey& self = peer_auth_.identity().key();
     const Result<failover::Config> held = config_of(peer_auth_.list());
     const bool concerned = followed.votes || config.votes(self) || (held && held->votes(self));
@@ -126,7 +125,7 @@ Status JoinHandler::store(Link& link, MemberList offered, const Followed& follow
     show_list_write(peer_auth_.layout(), written);
     if (!written) return written;
     note(NoteLevel::info, "member list", {{"version", std::to_string(offered.version)}});
-    return peer_auth_.take_list(link, std::move(offered));
+    return peer_auth_.take_list(std::move(offered));
 }
 
 // While this node knows no primary, the author of the present list counts as the primary.
@@ -158,42 +157,42 @@ std::string JoinHandler::why_refused(const Caller& from, const MemberList& offer
     return why_list_refused(peer_auth_.list(), offered, NodeKey{});
 }
 
-void JoinHandler::take_list(Link& link, const Incoming& incoming, const Envelope& envelope,
+void JoinHandler::take_list(const Incoming& incoming, const Envelope& envelope,
                             const MembersList& offered, const Followed& followed) {
     if (!peer_auth_.keyed() && followed.session &&
         (followed.session != envelope.session || envelope.session == 0))
         return;
-    peer_auth_.reload(link);
+    peer_auth_.reload();
     const MemberList& held = peer_auth_.list();
     const Result<MemberList> list = decode_member_list(offered.list);
     std::string why = !list           ? list.error().message
                       : *list == held ? ""
                                       : why_refused(incoming.caller, *list, followed);
     if (why.empty() && (*list != held || !path_exists(peer_auth_.layout().members()))) {
-        if (Status taken = store(link, *list, followed); !taken) why = taken.error().message;
+        if (Status taken = store(*list, followed); !taken) why = taken.error().message;
     }
     // Versions of different epochs cannot be compared.
-    send_message(link, incoming.from, envelope.session, Epoch{},
+    send_message(peer_auth_.link(), incoming.from, envelope.session, Epoch{},
                  MembersHave{list && list->epoch == held.epoch ? held.version : 0});
     if (!why.empty()) peer_auth_.report("member list refused", why);
     if (!is_primary(incoming.caller, followed)) return;
     primary_ = incoming.from;
     session_ = envelope.session;
     announced_ = {};
-    announce(link);
+    announce();
 }
 
-void JoinHandler::tick(Link& link) {
+void JoinHandler::tick() {
     if (!polls_.allows(boot_now())) return;
-    peer_auth_.reload(link);
+    peer_auth_.reload();
     if (invitation_ && unix_now_ns() >= invitation_->expires_unix_ns) {
-        peer_auth_.set_inviting(link, false);
+        peer_auth_.set_inviting(false);
     }
-    announce(link);
+    announce();
 }
 
 // Steps 2 and 3 of a rotation (members/member_list.h).
-void JoinHandler::announce(Link& link) {
+void JoinHandler::announce() {
     if (primary_ == 0 || !path_exists(peer_auth_.layout().next_identity())) return;
     Result<Identity> next = Identity::load(peer_auth_.layout().next_identity());
     if (!next) return;
@@ -205,7 +204,7 @@ void JoinHandler::announce(Link& link) {
         // (node/voter_rotation.cc).
         if (peer_auth_.is_voter()) return;
         primary_ = 0;
-        if (Status taken = peer_auth_.take_next_identity(link); !taken) {
+        if (Status taken = peer_auth_.take_next_identity(); !taken) {
             note(NoteLevel::error, "the new key is not used", {{"reason", taken.error().message}});
         }
         return;
@@ -213,7 +212,7 @@ void JoinHandler::announce(Link& link) {
     if (announced_ == fresh) return;
     const Bytes statement = new_key_statement(peer_auth_.list().cluster, present, fresh);
     announced_ = fresh;
-    send_message(link, primary_, session_, Epoch{},
+    send_message(peer_auth_.link(), primary_, session_, Epoch{},
                  NewKey{fresh, peer_auth_.identity().sign(statement), next->sign(statement)});
 }
 

@@ -17,7 +17,7 @@ class JoinHandler {
 
     // Creates an invitation if an endpoint uses keys and this node has no member list. Returns the
     // addresses to print, one for each secured endpoint, or none without an invitation.
-    Result<std::vector<std::string>> invite(Link& link, const std::vector<std::string>& endpoints,
+    Result<std::vector<std::string>> invite(const std::vector<std::string>& endpoints,
                                             std::chrono::milliseconds expires);
     struct Followed {
         ClusterId cluster;                // this node's; zero: none yet
@@ -26,24 +26,23 @@ class JoinHandler {
         std::optional<uint64_t> session;  // a replica's current session; a witness has none
     };
     // Returns true if it handled the message. Requires: PeerAuth admitted the message.
-    bool takes(Link& link, const Incoming& incoming, const Envelope& envelope, const Body& body,
+    bool takes(const Incoming& incoming, const Envelope& envelope, const Body& body,
                const Followed& followed);
     // Announces identity.next when it appears. Stops admitting strangers when the invitation
     // expires.
-    void tick(Link& link);
+    void tick();
 
   private:
-    void join(Link& link, const Incoming& incoming, const Envelope& envelope, const Join& join,
+    void join(const Incoming& incoming, const Envelope& envelope, const Join& join,
               const Followed& followed);
-    Status take_first_list(Link& link, const Incoming& incoming, const Join& join,
-                           const Followed& followed);
-    void take_list(Link& link, const Incoming& incoming, const Envelope& envelope,
-                   const MembersList& offered, const Followed& followed);
+    Status take_first_list(const Incoming& incoming, const Join& join, const Followed& followed);
+    void take_list(const Incoming& incoming, const Envelope& envelope, const MembersList& offered,
+                   const Followed& followed);
     bool is_primary(const Caller& from, const Followed& followed) const;
     std::string why_refused(const Caller& from, const MemberList& offered,
                             const Followed& followed) const;
-    Status store(Link& link, MemberList offered, const Followed& followed);
-    void announce(Link& link);
+    Status store(MemberList offered, const Followed& followed);
+    void announce();
 
     PeerAuth& peer_auth_;
     std::optional<Invitation> invitation_;

@@ -28,28 +28,29 @@ bool MemberListSender::may_keep(const NodeKey& server, const NodeKey& member_key
     return server == member_key || (node != nullptr && node->holds(server));
 }
 
-void MemberListSender::say_list(Link& link, const MemberLink& member) {
+void MemberListSender::say_list(const MemberLink& member) {
     sent_.erase(member.link);
-    send_list(link, member);
+    send_list(member);
 }
 
-void MemberListSender::send_list(Link& link, const MemberLink& member) {
+void MemberListSender::send_list(const MemberLink& member) {
     const uint64_t version = peer_auth_.list().version;
     if (member.link == 0 || version == 0) return;
     Sent& sent = sent_[member.link];
     if (sent.version == version && (sent.kept || boot_now() - sent.at < kSendListEvery)) return;
     sent = {version, boot_now(), false};
-    send_message(link, member.link, member.session, Epoch{},
+    send_message(peer_auth_.link(), member.link, member.session, Epoch{},
                  MembersList{encode_member_list(peer_auth_.list())});
 }
 
-void MemberListSender::ask(Link& link, const MemberLink& member) {
+void MemberListSender::ask(const MemberLink& member) {
     if (host_ == nullptr) return;
     asked_.insert(member.endpoint);
-    send_message(link, member.link, 0, Epoch{}, Voters{peer_auth_.identity().key(), {}});
+    send_message(peer_auth_.link(), member.link, 0, Epoch{},
+                 Voters{peer_auth_.identity().key(), {}});
 }
 
-bool MemberListSender::takes(Link& link, const MemberLink& member, const Body& body) {
+bool MemberListSender::takes(const MemberLink& member, const Body& body) {
     if (const auto* facts = std::get_if<VotersHave>(&body)) {
         if (asked_.erase(member.endpoint) != 0) host_->heard({member.endpoint, *facts});
         return true;
@@ -64,7 +65,7 @@ bool MemberListSender::takes(Link& link, const MemberLink& member, const Body& b
     if (member.server.is_zero()) return true;
     // Each announcement costs syncs on the shipping thread.
     if (++sent_[member.link].new_keys > kNewKeysMax) return true;
-    Status entered = enter_new_key(link, member.server, *announced);
+    Status entered = enter_new_key(member.server, *announced);
     log_failure("a member's new key was refused", entered);
     Status kept =
         audit(peer_auth_.layout(), {.who = "key " + to_string(member.server),
@@ -73,12 +74,11 @@ bool MemberListSender::takes(Link& link, const MemberLink& member, const Body& b
                                     .result = entered ? "announced" : entered.error().message,
                                     .by_peer = true});
     log_failure("the audit log cannot be written", kept);
-    send_list(link, member);
+    send_list(member);
     return true;
 }
 
-Status MemberListSender::enter_new_key(Link& link, const NodeKey& old_key,
-                                       const NewKey& announced) {
+Status MemberListSender::enter_new_key(const NodeKey& old_key, const NewKey& announced) {
     const Bytes statement = new_key_statement(peer_auth_.list().cluster, old_key, announced.key);
     if (!verify(old_key, statement, announced.by_old) ||
         !verify(announced.key, statement, announced.by_new)) {
@@ -87,21 +87,21 @@ Status MemberListSender::enter_new_key(Link& link, const NodeKey& old_key,
     const Member* known = peer_auth_.list().node_of(old_key);
     // The member repeats the announcement because it missed the answer.
     if (known != nullptr && known->key == announced.key) return ok_status();
-    return store(link, [&](MemberList& list, const NodeKey&) {
+    return store([&](MemberList& list, const NodeKey&) {
         return begin_rotation(list, old_key, announced.key);
     });
 }
 
-Status MemberListSender::store(Link& link, const ListChange& change) {
+Status MemberListSender::store(const ListChange& change) {
     TANIST_TRY(change_member_list(peer_auth_.layout(), change));
-    peer_auth_.reload(link);
+    peer_auth_.reload();
     return ok_status();
 }
 
-void MemberListSender::end_rotation(Link& link, const NodeKey& key) {
+void MemberListSender::end_rotation(const NodeKey& key) {
     const Member* node = peer_auth_.list().node_of(key);
     if (node == nullptr || node->key != key || node->old_key.is_zero()) return;
-    const Status stored = store(link, [&](MemberList& list, const NodeKey&) {
+    const Status stored = store([&](MemberList& list, const NodeKey&) {
         if (Member* own = list.node_of(key); own != nullptr && own->key == key) own->old_key = {};
         return ok_status();
     });
@@ -118,7 +118,7 @@ uint64_t MemberListSender::kept_by_all(const std::vector<Member>& members) const
     return version;
 }
 
-void MemberListSender::finish_own(Link& link, const std::vector<Member>& members) {
+void MemberListSender::finish_own(const std::vector<Member>& members) {
     const NodeKey present = peer_auth_.identity().key();
     const Member* self = peer_auth_.list().node_of(present);
     if (self == nullptr || self->old_key.is_zero()) return;
@@ -126,28 +126,28 @@ void MemberListSender::finish_own(Link& link, const std::vector<Member>& members
         // For a voter the list of voters decides when to switch (node/voter_rotation.cc).
         if (peer_auth_.is_voter()) return;
         if (kept_by_all(members) < peer_auth_.list().version) return;
-        Status taken = peer_auth_.take_next_identity(link);
+        Status taken = peer_auth_.take_next_identity();
         log_failure("the new key is not used", taken);
         if (!taken) return;
     }
     // An earlier process may have switched the identity and ended before it changed the list.
-    end_rotation(link, peer_auth_.identity().key());
+    end_rotation(peer_auth_.identity().key());
 }
 
-void MemberListSender::maintain(Link& link, const std::vector<Member>& members,
+void MemberListSender::maintain(const std::vector<Member>& members,
                                 const std::vector<MemberLink>& links) {
     if (polls_.allows(boot_now())) {
-        peer_auth_.reload(link);
-        finish_own(link, members);
+        peer_auth_.reload();
+        finish_own(members);
         for (const MemberLink& member : links) {
-            if (host_ != nullptr && host_->seeks_voters()) ask(link, member);
+            if (host_ != nullptr && host_->seeks_voters()) ask(member);
         }
     }
     std::erase_if(sent_, [&](const auto& entry) {
         return std::none_of(links.begin(), links.end(),
                             [&](const MemberLink& member) { return member.link == entry.first; });
     });
-    for (const MemberLink& member : links) send_list(link, member);
+    for (const MemberLink& member : links) send_list(member);
 }
 
 }  // namespace tanist

@@ -31,30 +31,29 @@ class MemberListSender {
     MemberListSender(PeerAuth& peer_auth, RoleHost* host) : peer_auth_(peer_auth), host_(host) {}
 
     // Asks a member about itself. The host, if there is one, gets the answer.
-    void ask(Link& link, const MemberLink& member);
+    void ask(const MemberLink& member);
 
     // Returns the key to connect to. During a member's rotation this alternates between its new and
     // its old key.
     NodeKey key_for(const NodeKey& member_key, unsigned attempt) const;
     // True if a connection that was opened to `server` still reaches that member.
     bool may_keep(const NodeKey& server, const NodeKey& member_key) const;
-    void say_list(Link& link, const MemberLink& member);  // also if it was sent before
+    void say_list(const MemberLink& member);  // also if it was sent before
     // A node has shown that it uses `key`. Takes its old key off the list.
-    void end_rotation(Link& link, const NodeKey& key);
+    void end_rotation(const NodeKey& key);
     // Returns true if it handled the message.
-    bool takes(Link& link, const MemberLink& member, const Body& body);
+    bool takes(const MemberLink& member, const Body& body);
     // Call regularly: reads a changed list file, and continues a rotation. `members`: all that must
     // keep the list. `links`: the connected ones. May replace the PeerAuth's identity.
-    void maintain(Link& link, const std::vector<Member>& members,
-                  const std::vector<MemberLink>& links);
+    void maintain(const std::vector<Member>& members, const std::vector<MemberLink>& links);
     // Returns the newest list version that all members with keys have stored.
     uint64_t kept_by_all(const std::vector<Member>& members) const;
 
   private:
-    void send_list(Link& link, const MemberLink& member);
-    Status enter_new_key(Link& link, const NodeKey& old_key, const NewKey& announced);
-    Status store(Link& link, const ListChange& change);
-    void finish_own(Link& link, const std::vector<Member>& members);
+    void send_list(const MemberLink& member);
+    Status enter_new_key(const NodeKey& old_key, const NewKey& announced);
+    Status store(const ListChange& change);
+    void finish_own(const std::vector<Member>& members);
 
     PeerAuth& peer_auth_;
     RoleHost* host_;

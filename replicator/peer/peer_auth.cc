@@ -46,34 +46,34 @@ PeerAuth::PeerAuth(Layout layout, const Settings& settings)
     policy_.status_strangers = settings.status_open.value_or(false);
 }
 
-Status PeerAuth::open(Link& link) {
+Status PeerAuth::open() {
     identity_ = TANIST_TRY(Identity::load(layout_.identity()));
-    MemberList list = TANIST_TRY(read_member_list(layout_));
-    return take_list(link, std::move(list));
+    link_ = TANIST_TRY(Link::create());
+    return take_list(TANIST_TRY(read_member_list(layout_)));
 }
 
-Status PeerAuth::secure(Link& link) {
+Status PeerAuth::secure() {
     policy_.keyed = list_.binds(identity_->key());
-    return link.secure(identity_->curve(), {keyed() ? list_.allowed() : std::vector<AllowedKey>{},
-                                            policy_.inviting || policy_.status_strangers});
+    return link_->secure(identity_->curve(), {keyed() ? list_.allowed() : std::vector<AllowedKey>{},
+                                              policy_.inviting || policy_.status_strangers});
 }
 
-Status PeerAuth::take_list(Link& link, MemberList list) {
+Status PeerAuth::take_list(MemberList list) {
     list_ = std::move(list);
     for (const Member& node : list_.nodes) {
         if (!node.old_key.is_zero()) first_keys_[node.key] = first_key_of(node.old_key);
     }
-    return secure(link);
+    return secure();
 }
 
-void PeerAuth::reload(Link& link) {
+void PeerAuth::reload() {
     const Result<Bytes> bytes = read_file(layout_.members(), kMemberListBytesMax);
     // An unreadable file is reported below, once.
     const Bytes found = bytes ? *bytes : Bytes();
     if (std::exchange(file_, found) == found) return;
     Result<MemberList> list = read_member_list(layout_);
     if (list && (list->version == 0 || *list == list_)) return;
-    const Status taken = list ? take_list(link, std::move(list).value()) : list.error();
+    const Status taken = list ? take_list(std::move(list).value()) : list.error();
     if (!taken) note(NoteLevel::error, "member list not read", {{"reason", taken.error().message}});
 }
 
@@ -93,44 +93,44 @@ bool PeerAuth::is_same_node(const NodeKey& one, const NodeKey& other) const {
     return (node != nullptr && node->holds(other)) || first_key_of(one) == first_key_of(other);
 }
 
-Status PeerAuth::take_next_identity(Link& link) {
+Status PeerAuth::take_next_identity() {
     TANIST_TRY(rename_path(layout_.next_identity(), layout_.identity()));
     TANIST_TRY(sync_directory(layout_.directory));
-    return follow_identity(link);
+    return follow_identity();
 }
 
-Status PeerAuth::follow_identity(Link& link) {
+Status PeerAuth::follow_identity() {
     identity_ = TANIST_TRY(Identity::load(layout_.identity()));
     note(NoteLevel::info, "this node has a new key", {{"key", to_string(identity_->key())}});
-    return secure(link);
+    return secure();
 }
 
-void PeerAuth::set_inviting(Link& link, bool inviting) {
+void PeerAuth::set_inviting(bool inviting) {
     if (policy_.inviting == inviting) return;
     policy_.inviting = inviting;
-    if (Status secured = secure(link); !secured) {
+    if (Status secured = secure(); !secured) {
         note(NoteLevel::error, "keys not in force", {{"reason", secured.error().message}});
     }
 }
 
-Result<std::string> PeerAuth::bind(Link& link, const std::string& endpoint) {
-    if (is_local_endpoint(endpoint) && !curve_) return link.bind(endpoint);
-    Result<std::string> bound = link.bind_secured(endpoint);
+Result<std::string> PeerAuth::bind(const std::string& endpoint) {
+    if (is_local_endpoint(endpoint) && !curve_) return link_->bind(endpoint);
+    Result<std::string> bound = link_->bind_secured(endpoint);
     if (bound) secured_ = true;
     return bound;
 }
 
-Result<LinkId> PeerAuth::connect(Link& link, const std::string& endpoint, const NodeKey& key) {
+Result<LinkId> PeerAuth::connect(const std::string& endpoint, const NodeKey& key) {
     if (key.is_zero()) {
         TANIST_TRY(check_endpoint(endpoint));
-        return link.connect(endpoint);
+        return link_->connect(endpoint);
     }
     std::optional<CurveKey> server = curve_key_of(key);
     if (!server) return invalid(endpoint + ": the member's key is no public key");
-    return link.connect_secured(endpoint, *server);
+    return link_->connect_secured(endpoint, *server);
 }
 
-bool PeerAuth::admits(Link& link, const Incoming& incoming, const Envelope& envelope) {
+bool PeerAuth::admits(const Incoming& incoming, const Envelope& envelope) {
     const char* why = why_denied(incoming.caller, envelope.type, policy_);
     if (incoming.caller.other_user && envelope.type == MessageType::hello &&
         would_be_overwritten(layout_))
@@ -141,17 +141,16 @@ bool PeerAuth::admits(Link& link, const Incoming& incoming, const Envelope& enve
     report_denied(incoming.caller, envelope.type, why);
     if (envelope.type == MessageType::hello || envelope.type == MessageType::join ||
         envelope.type == MessageType::status_ask || envelope.type == MessageType::command) {
-        refuse(link, incoming.from, envelope, RefuseCode::not_allowed, why);
+        refuse(incoming.from, envelope, RefuseCode::not_allowed, why);
     }
     return false;
 }
 
-bool PeerAuth::is_genuine(Link& link, const Incoming& incoming, const Envelope& envelope,
-                          const Body& body) {
+bool PeerAuth::is_genuine(const Incoming& incoming, const Envelope& envelope, const Body& body) {
     const char* why = why_forged(incoming.caller, body);
     if (*why == 0) return true;
     report_denied(incoming.caller, envelope.type, why);
-    refuse(link, incoming.from, envelope, RefuseCode::not_allowed, why);
+    refuse(incoming.from, envelope, RefuseCode::not_allowed, why);
     return false;
 }
 
@@ -171,9 +170,8 @@ void PeerAuth::report(const std::string& what, const std::string& why) {
     if (reports_.allows(boot_now())) note(NoteLevel::warning, what, {{"reason", why}});
 }
 
-void PeerAuth::refuse(Link& link, LinkId to, const Envelope& asked, RefuseCode code,
-                      const std::string& text) {
-    send_message(link, to, asked.session, asked.epoch, Refuse{code, text});
+void PeerAuth::refuse(LinkId to, const Envelope& asked, RefuseCode code, const std::string& text) {
+    send_message(*link_, to, asked.session, asked.epoch, Refuse{code, text});
 }
 
 }  // namespace tanist

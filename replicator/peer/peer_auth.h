@@ -1,11 +1,11 @@
 // This folder has the contact with other nodes, for both roles. It may use sqlite, log, wire, shm,
 // config, members, process, apply, sync and failover/core.
 //
-// The keys of a running node: its identity and the signed member list. They secure the link's
+// A link, and the keys of this node: its identity and the signed member list. They secure its
 // endpoints and connections, and decide which messages a sender may send. Rules: wire/authority.h,
 // members/member_list.h and members/invitation.h.
 //
-// Thread rule: used by the thread that owns the link, after open() and bind().
+// Thread rule: one thread at a time.
 #pragma once
 
 #include <map>
@@ -47,21 +47,21 @@ class PeerAuth {
   public:
     PeerAuth(Layout layout, const Settings& settings);
 
-    // Reads the identity and the member list, and secures the link. Requires: the identity file
-    // exists.
-    Status open(Link& link);
+    // Reads the identity, which must exist, and the member list. Creates the link.
+    Status open();
+    void close() { link_.reset(); }
+    Link& link() const { return *link_; }
     // On ipc and loopback without CURVE unless `curve` is set; elsewhere with CURVE.
-    Result<std::string> bind(Link& link, const std::string& endpoint);
+    Result<std::string> bind(const std::string& endpoint);
     // Connects to the holder of `key`. Zero: connects without CURVE; refused unless the endpoint is
     // local.
-    Result<LinkId> connect(Link& link, const std::string& endpoint, const NodeKey& key);
+    Result<LinkId> connect(const std::string& endpoint, const NodeKey& key);
 
     // True if the sender may send this type of message. If not, some types are answered with
     // `refuse`, and the denial is noted, at most once in 5 s.
-    bool admits(Link& link, const Incoming& incoming, const Envelope& envelope);
+    bool admits(const Incoming& incoming, const Envelope& envelope);
     // False: the body names another node than the sender. That is refused and noted.
-    bool is_genuine(Link& link, const Incoming& incoming, const Envelope& envelope,
-                    const Body& body);
+    bool is_genuine(const Incoming& incoming, const Envelope& envelope, const Body& body);
 
     const std::string& advertised() const { return advertised_; }
     const Layout& layout() const { return layout_; }
@@ -78,25 +78,25 @@ class PeerAuth {
     NodeKey first_key_of(const NodeKey& key) const;
     // True if both keys belong to one node, before and after a rotation of its key.
     bool is_same_node(const NodeKey& one, const NodeKey& other) const;
-    void set_inviting(Link& link, bool inviting);
+    void set_inviting(bool inviting);
     // Applies a list that is on the disk.
-    Status take_list(Link& link, MemberList list);
+    Status take_list(MemberList list);
     // Applies the file if it has changed. If it is gone or damaged, the present list stays in
     // force.
-    void reload(Link& link);
+    void reload();
     // Replaces the identity by the one in identity.next.
-    Status take_next_identity(Link& link);
+    Status take_next_identity();
     // Reads the identity file again after another thread replaced it.
-    Status follow_identity(Link& link);
+    Status follow_identity();
     // Notes a fault that a peer can cause again and again, at most once in 5 s.
     void report(const std::string& what, const std::string& why);
-    void refuse(Link& link, LinkId to, const Envelope& asked, RefuseCode code,
-                const std::string& text);
+    void refuse(LinkId to, const Envelope& asked, RefuseCode code, const std::string& text);
 
   private:
-    Status secure(Link& link);
+    Status secure();
     void report_denied(const Caller& caller, MessageType type, const char* why);
 
+    std::unique_ptr<Link> link_;
     Layout layout_;
     bool curve_;
     std::string advertised_;

@@ -9,7 +9,6 @@
 #include "replicator/peer/epoch_guard.h"
 #include "replicator/peer/join_handler.h"
 #include "replicator/peer/local/diverged_tail.h"
-#include "replicator/wire/link.h"
 #include "replicator/wire/message.h"
 
 namespace tanist {
@@ -33,10 +32,9 @@ struct MemberSaid {
 class RoleHost {
   public:
     virtual ~RoleHost() = default;
-    // A link that is already bound. Only the role's network thread uses it, from the role's start
+    // Its link is already bound. Only the role's network thread uses it, from the role's start
     // to its stop. The role closes its own connections when it stops.
-    virtual Link& link() = 0;
-    virtual PeerAuth& peer_auth() = 0;  // the keys of that link
+    virtual PeerAuth& peer_auth() = 0;
     virtual JoinHandler& join_handler() = 0;
     virtual const std::vector<std::string>& endpoints() const = 0;
     // The address that other machines are told; "" if this node does not listen.

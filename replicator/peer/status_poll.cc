@@ -6,7 +6,6 @@
 #include "replicator/base/text/json_text.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/endpoint_probe.h"
-#include "replicator/wire/link.h"
 #include "replicator/wire/message.h"
 
 namespace tanist {
@@ -41,7 +40,7 @@ class Poll {
     void ask(PeerAuth& peer_auth, const Member& member, Nanos patience, PolledStatus& answer) {
         EndpointProbe probe(member.endpoint);
         if (probe.poll() == EndpointProbe::Seen::refused) return;
-        auto to = peer_auth.connect(link_, member.endpoint, member.server_key());
+        auto to = peer_auth.connect(member.endpoint, member.server_key());
         if (!to) return;
         if (!send_message(link_, *to, 0, Epoch{}, StatusAsk{})) return;
         asked_.push_back({*to, &answer, std::move(probe), began_ + patience});
@@ -157,12 +156,9 @@ std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& sett
                                       const std::vector<Member>& members, Nanos patience) {
     std::vector<PolledStatus> answers(members.size());
     for (size_t i = 0; i < members.size(); ++i) answers[i].endpoint = members[i].endpoint;
-    if (members.empty()) return answers;
-    auto link = Link::create();
-    if (!link) return answers;
     PeerAuth peer_auth(layout, settings);
-    if (!peer_auth.open(**link)) return answers;
-    Poll poll(**link, boot_now());
+    if (members.empty() || !peer_auth.open()) return answers;
+    Poll poll(peer_auth.link(), boot_now());
     for (size_t i = 0; i < members.size(); ++i)
         poll.ask(peer_auth, members[i], patience, answers[i]);
     poll.run();

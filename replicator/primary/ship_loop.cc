@@ -29,17 +29,15 @@ ShipLoop::~ShipLoop() { stop(Nanos(0)); }
 Status ShipLoop::start() {
     resume_risk();
     if (options_.host != nullptr) {
-        link_ = &options_.host->link();
         peer_auth_ = &options_.host->peer_auth();
         endpoints_ = options_.host->endpoints();
         own_endpoint_ = options_.host->own_endpoint();
     } else {
-        own_link_ = TANIST_TRY(Link::create());
-        link_ = own_link_.get();
         own_peer_auth_ = std::make_unique<PeerAuth>(options_.layout, options_.settings);
         peer_auth_ = own_peer_auth_.get();
-        TANIST_TRY(peer_auth_->open(*link_));
+        TANIST_TRY(peer_auth_->open());
     }
+    link_ = &peer_auth_->link();
     const Member* listed = peer_auth_->list().node_of(options_.self.node);
     options_.self.is_group = options_.layout.is_group();
     options_.self.name =
@@ -85,9 +83,9 @@ void ShipLoop::stop(Nanos patience, bool rests) {
         if (peer->main != 0) send_message(*link_, peer->main, goodbye);
     }
     for (auto& peer : peers_) perform(*peer, replica_progress_action::Disconnect{});
-    witness_links_->maintain(*link_, {}, boot_now());  // the daemon's link outlives this engine
+    witness_links_->maintain({}, boot_now());  // the daemon's link outlives this engine
     syncs_.reset();
-    own_link_.reset();
+    if (own_peer_auth_) own_peer_auth_->close();
 }
 
 void ShipLoop::open_wake_pipe() {
@@ -201,9 +199,9 @@ void ShipLoop::maintain_keys() {
     }
     if (options_.ships) {
         members.insert(members.end(), witnesses_.begin(), witnesses_.end());
-        witness_links_->maintain(*link_, witnesses_, now);
+        witness_links_->maintain(witnesses_, now);
     }
-    if (may_take_list()) member_list_sender_->maintain(*link_, members, links);
+    if (may_take_list()) member_list_sender_->maintain(members, links);
     members_kept_.store(member_list_sender_->kept_by_all(members));
     if (options_.self.node == peer_auth_->identity().key()) return;
     options_.self.node = peer_auth_->identity().key();
@@ -234,7 +232,7 @@ void ShipLoop::receive_all() {
     while (auto incoming = link_->receive()) {
         auto envelope = decode_envelope(incoming->envelope);
         if (!envelope) continue;
-        if (witness_links_->takes(*link_, *incoming, *envelope)) continue;
+        if (witness_links_->takes(*incoming, *envelope)) continue;
         auto at = by_link_.find(incoming->from);
         if (served_apart(at == by_link_.end() ? nullptr : at->second, *incoming, *envelope)) {
             continue;
@@ -247,7 +245,7 @@ void ShipLoop::receive_all() {
             continue;
         }
         const MemberLink member{incoming->from, peer.session, peer.server, peer.member.endpoint};
-        if (member_list_sender_->takes(*link_, member, *body)) continue;
+        if (member_list_sender_->takes(member, *body)) continue;
         if (const auto* welcome = std::get_if<Welcome>(&*body)) {
             if (envelope->session != peer.session) continue;
             if (was_set_back(peer, *welcome, Lsn(envelope->offset))) {
@@ -258,8 +256,8 @@ void ShipLoop::receive_all() {
             peer.is_held = (welcome->capabilities & kIsHeld) != 0;
             peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
             reached_by(peer, welcome->node);
-            member_list_sender_->say_list(*link_, member);
-            member_list_sender_->end_rotation(*link_, member.server);
+            member_list_sender_->say_list(member);
+            member_list_sender_->end_rotation(member.server);
         }
         if (const auto* have = std::get_if<DivergedHave>(&*body)) {
             diverged_heard_[peer.member.name] = have->sets;
@@ -331,7 +329,7 @@ bool ShipLoop::refuses_epoch(const Peer& peer, const Incoming& incoming,
 // Handles messages that do not concern the session's ReplicaProgress. True: done.
 bool ShipLoop::served_apart(Peer* peer, const Incoming& incoming, const Envelope& envelope) {
     if (peer == nullptr) {
-        if (!peer_auth_->admits(*link_, incoming, envelope)) return true;
+        if (!peer_auth_->admits(incoming, envelope)) return true;
         return options_.host != nullptr && options_.host->serve(incoming, envelope);
     }
     if (envelope.type == MessageType::history_ask) {
@@ -397,7 +395,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Connect&) {
         return;
     }
     peer.server = member_list_sender_->key_for(peer.member.server_key(), peer.attempts++);
-    auto link = peer_auth_->connect(*link_, peer.member.endpoint, peer.server);
+    auto link = peer_auth_->connect(peer.member.endpoint, peer.server);
     if (!link) {
         pending_.emplace_back(&peer, replica_progress_event::LinkFailed{link.error().message});
         return;
@@ -405,7 +403,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Connect&) {
     peer.main = *link;
     peer.deltas = {};
     by_link_[peer.main] = &peer;
-    member_list_sender_->ask(*link_, {peer.main, 0, peer.server, peer.member.endpoint});
+    member_list_sender_->ask({peer.main, 0, peer.server, peer.member.endpoint});
 }
 
 void ShipLoop::act(Peer& peer, replica_progress_action::Disconnect&) {
@@ -444,7 +442,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::LookUp& action) {
 
 void ShipLoop::act(Peer& peer, replica_progress_action::StartSync&) {
     auto base = settled_point(peer);
-    auto link = peer_auth_->connect(*link_, peer.member.endpoint, peer.server);
+    auto link = peer_auth_->connect(peer.member.endpoint, peer.server);
     if (!link || !base) {
         if (link) link_->close(*link);
         pending_.emplace_back(&peer, replica_progress_event::SyncSourceFailed{

@@ -146,8 +146,7 @@ class ShipLoop {
     Event wake_;
     WakePipe wake_pipe_;
     Mailbox<std::pair<std::string, Body>> posted_;  // endpoint, message
-    std::unique_ptr<Link> own_link_;
-    Link* link_ = nullptr;  // ours, or the host's
+    Link* link_ = nullptr;                          // of peer_auth_
     std::unique_ptr<PeerAuth> own_peer_auth_;
     PeerAuth* peer_auth_ = nullptr;  // ours, or the host's
     std::unique_ptr<MemberListSender> member_list_sender_;

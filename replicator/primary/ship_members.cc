@@ -82,7 +82,7 @@ void ShipLoop::reload_members() {
         });
         show_list_write(layout, stored);
     }
-    if (may_take_list()) peer_auth_->reload(*link_);
+    if (may_take_list()) peer_auth_->reload();
     has_members_ = true;
     ship_to(list.others(peer_auth_->identity().key()));
 }

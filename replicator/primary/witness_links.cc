@@ -11,43 +11,43 @@ constexpr int kListsUnansweredMax = 3;
 
 }  // namespace
 
-void WitnessLinks::maintain(Link& link, const std::vector<Member>& witnesses, Instant now) {
+void WitnessLinks::maintain(const std::vector<Member>& witnesses, Instant now) {
     std::erase_if(peers_, [&](const auto& entry) {
         const bool stays = std::ranges::any_of(witnesses, [&](const Member& w) {
             return w.endpoint == entry.first &&
                    (entry.second.link == 0 ||
                     member_list_sender_.may_keep(entry.second.server, w.server_key()));
         });
-        if (!stays && entry.second.link != 0) link.close(entry.second.link);
+        if (!stays && entry.second.link != 0) peer_auth_.link().close(entry.second.link);
         return !stays;
     });
     for (const Member& witness : witnesses) {
         Peer& peer = peers_[witness.endpoint];
-        if (peer.lists.allows(now)) say(link, witness, peer);
+        if (peer.lists.allows(now)) say(witness, peer);
     }
 }
 
-void WitnessLinks::say(Link& link, const Member& witness, Peer& peer) {
+void WitnessLinks::say(const Member& witness, Peer& peer) {
     // A distant witness needs five round trips. During a rotation the other key is tried sooner.
     if (peer.link != 0 &&
         peer.unanswered >= (witness.old_key.is_zero() ? kListsUnansweredMax : 1)) {
-        link.close(peer.link);
+        peer_auth_.link().close(peer.link);
         peer.link = 0;
     }
     peer.unanswered = peer.link == 0 ? 1 : peer.unanswered + 1;
     if (peer.link == 0) {
         peer.server = member_list_sender_.key_for(witness.server_key(), peer.attempts++);
         peer.session = random_u64() | 1;
-        auto opened = peer_auth_.connect(link, witness.endpoint, peer.server);
+        auto opened = peer_auth_.connect(witness.endpoint, peer.server);
         if (!opened) return;
         peer.link = *opened;
     }
     const MemberLink member{peer.link, peer.session, peer.server, witness.endpoint};
-    member_list_sender_.ask(link, member);
-    member_list_sender_.say_list(link, member);
+    member_list_sender_.ask(member);
+    member_list_sender_.say_list(member);
 }
 
-bool WitnessLinks::takes(Link& link, const Incoming& incoming, const Envelope& envelope) {
+bool WitnessLinks::takes(const Incoming& incoming, const Envelope& envelope) {
     const auto found = std::ranges::find_if(
         peers_, [&](const auto& entry) { return entry.second.link == incoming.from; });
     if (found == peers_.end()) return false;
@@ -56,8 +56,8 @@ bool WitnessLinks::takes(Link& link, const Incoming& incoming, const Envelope& e
     if (!body) return true;
     peer.unanswered = 0;
     const MemberLink member{peer.link, peer.session, peer.server, found->first};
-    member_list_sender_.takes(link, member, *body);
-    member_list_sender_.end_rotation(link, peer.server);
+    member_list_sender_.takes(member, *body);
+    member_list_sender_.end_rotation(peer.server);
     return true;
 }
 

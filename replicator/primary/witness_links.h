@@ -21,9 +21,9 @@ class WitnessLinks {
     WitnessLinks(PeerAuth& peer_auth, MemberListSender& member_list_sender)
         : peer_auth_(peer_auth), member_list_sender_(member_list_sender) {}
     // Requires: `witnesses` is the complete list.
-    void maintain(Link& link, const std::vector<Member>& witnesses, Instant now);
+    void maintain(const std::vector<Member>& witnesses, Instant now);
     // True: the message came from a witness and was handled.
-    bool takes(Link& link, const Incoming& incoming, const Envelope& envelope);
+    bool takes(const Incoming& incoming, const Envelope& envelope);
 
   private:
     struct Peer {
@@ -34,7 +34,7 @@ class WitnessLinks {
         RateLimit lists{1s};
         int unanswered = 0;  // lists on this connection, in a row
     };
-    void say(Link& link, const Member& witness, Peer& peer);
+    void say(const Member& witness, Peer& peer);
 
     PeerAuth& peer_auth_;
     MemberListSender& member_list_sender_;

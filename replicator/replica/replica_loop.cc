@@ -22,8 +22,8 @@ constexpr size_t kCommandsTogether = 96;
 }  // namespace
 
 void ReplicaLoop::start(ReceiverStart start) {
-    link_ = &shared_.host->link();
     peer_auth_ = &shared_.host->peer_auth();
+    link_ = &peer_auth_->link();
     if (const Result<Bytes> kept = read_file(shared_.layout.copies(), kCopiesBytesMax))
         copies_ = *kept;
     for (ByteReader in(copies_); in.left() >= sizeof(uint32_t);) start.copies.push_back(in.u32());
@@ -53,7 +53,7 @@ void ReplicaLoop::run() {
         if (stopping_.load()) return;
         receive_all();
         shared_.host->send_answers();
-        shared_.host->join_handler().tick(*link_);
+        shared_.host->join_handler().tick();
         if (tail_check_.waiting()) check_tail();
         step(receiver_event::Tick{});
         publish_view();
@@ -85,7 +85,7 @@ void ReplicaLoop::receive_all() {
             peer_auth_->report("message refused", envelope.error().message);
             continue;
         }
-        if (!peer_auth_->admits(*link_, *incoming, *envelope)) continue;
+        if (!peer_auth_->admits(*incoming, *envelope)) continue;
         if (envelope->type == MessageType::status_ask) publish_view();
         if (shared_.host->serve(*incoming, *envelope)) continue;
         auto body = decode_body(*envelope, incoming->body.bytes());
@@ -93,10 +93,10 @@ void ReplicaLoop::receive_all() {
             peer_auth_->report("message refused", body.error().message);
             continue;
         }
-        if (!peer_auth_->is_genuine(*link_, *incoming, *envelope, *body)) continue;
+        if (!peer_auth_->is_genuine(*incoming, *envelope, *body)) continue;
         const bool is_list =
             envelope->type == MessageType::members || envelope->type == MessageType::roster;
-        if (shared_.host->join_handler().takes(*link_, *incoming, *envelope, *body, followed()) ||
+        if (shared_.host->join_handler().takes(*incoming, *envelope, *body, followed()) ||
             is_list) {
             if (is_list) record_primary();
             continue;
@@ -210,8 +210,7 @@ bool ReplicaLoop::admitted(const Incoming& incoming, const Envelope& envelope, c
     Envelope answer = envelope;
     answer.epoch = std::max(envelope.epoch, guard.promised());
     peer_auth_->refuse(
-        *link_, incoming.from, answer,
-        stale ? RefuseCode::stale_epoch : RefuseCode::unknown_session,
+        incoming.from, answer, stale ? RefuseCode::stale_epoch : RefuseCode::unknown_session,
         stale ? "a later epoch was granted here" : "the token of this epoch has not come here yet");
     return false;
 }

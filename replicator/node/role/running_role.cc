@@ -40,7 +40,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     start.db_path = site_.layout.db;
     start.settings = site_.settings;
     PeerAuth& keys = site_.host.peer_auth();  // no network thread runs between two roles
-    keys.reload(site_.host.link());
+    keys.reload();
     if (const auto config = config_of(keys.list()); config && !keys.list().voters.empty())
         start.settings.commit = commit_policy_of(*config, start.settings.commit);
     start.leave_when_idle = site_.options.leave_when_idle && !votes;
