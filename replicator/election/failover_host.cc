@@ -19,15 +19,7 @@ constexpr Nanos kListCountsFor = 10s;  // voters are asked every two seconds
 
 }  // namespace
 
-Result<std::unique_ptr<FailoverHost>> FailoverHost::start(FailoverStart start,
-                                                          EpochGuard& epoch_guard) {
-    std::unique_ptr<FailoverHost> host(new FailoverHost(std::move(start), epoch_guard));
-    TANIST_TRY(host->open());
-    host->thread_ = std::thread([raw = host.get()] { raw->run(); });
-    return host;
-}
-
-Status FailoverHost::open() {
+Status FailoverHost::start() {
     TANIST_TRY(link_.open(start_.list));
     signer_.emplace(link_.identity());
     control_ = TANIST_TRY(Control::open(start_.layout.control(), true, false));
@@ -75,6 +67,7 @@ Status FailoverHost::open() {
         epoch_guard_.voters_[voter.endpoint] = voter.key;
     epoch_guard_.wake_ = [this] { post(failover::event::Tick{}); };
     set_gate({});
+    thread_ = std::thread([this] { run(); });
     return ok_status();
 }
 
@@ -84,7 +77,7 @@ void FailoverHost::stop(bool for_good) {
     stopping_.store(true);
     post(failover::event::Tick{});
     if (thread_.joinable()) thread_.join();
-    if (keeper_) keeper_->stop();
+    keeper_.reset();
     std::lock_guard lock(epoch_guard_.mutex_);
     epoch_guard_.node_ = nullptr;
     epoch_guard_.wake_ = nullptr;

@@ -48,8 +48,9 @@ struct FailoverStart {
 class FailoverHost {
   public:
     // `epoch_guard` must outlive the host.
-    static Result<std::unique_ptr<FailoverHost>> start(FailoverStart start,
-                                                       EpochGuard& epoch_guard);
+    FailoverHost(FailoverStart start, EpochGuard& epoch_guard)
+        : start_(std::move(start)), epoch_guard_(epoch_guard) {}
+    Status start();
     ~FailoverHost() { stop(false); }
     // `for_good`: a leader closes its gate. Otherwise another host continues from here.
     void stop(bool for_good);
@@ -68,9 +69,6 @@ class FailoverHost {
     failover::OperatorCert sign(failover::OperatorCert order) const;
 
   private:
-    FailoverHost(FailoverStart start, EpochGuard& epoch_guard)
-        : start_(std::move(start)), epoch_guard_(epoch_guard) {}
-    Status open();
     void run();
     void decide_whether_to_stand(Instant now);
     void take_inbox();

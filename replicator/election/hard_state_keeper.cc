@@ -22,8 +22,7 @@ HardStateKeeper::HardStateKeeper(failover::HardStateStore store, std::string can
       post_(std::move(post)),
       thread_([this] { run(); }) {}
 
-void HardStateKeeper::stop() {
-    if (!thread_.joinable()) return;
+HardStateKeeper::~HardStateKeeper() {
     orders_.close();
     thread_.join();
 }

@@ -19,9 +19,8 @@ class HardStateKeeper {
     using Post = std::function<void(failover::Event)>;  // called on the keeper's thread
     HardStateKeeper(failover::HardStateStore store, std::string canary, Nanos canary_every,
                     Post post);
-    ~HardStateKeeper() { stop(); }
+    ~HardStateKeeper();  // writes the waiting states first
     void put(failover::action::Persist order) { orders_.put(std::move(order)); }
-    void stop();                                            // writes the waiting states first
     bool disk_fails() const { return disk_fails_.load(); }  // or is full; each change sends a Tick
 
   private:

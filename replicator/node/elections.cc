@@ -276,7 +276,8 @@ Status Elections::start_host() {
                         role_.file().epoch,
                         log_state,
                         [this](failover::Action order) { orders_.put(std::move(order)); }};
-    auto started = TANIST_TRY(FailoverHost::start(std::move(start), site_.host.epoch_guard()));
+    auto started = std::make_unique<FailoverHost>(std::move(start), site_.host.epoch_guard());
+    TANIST_TRY(started->start());
     std::lock_guard lock(mutex_);
     host_ = std::move(started);
     was_away_ = false;

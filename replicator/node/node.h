@@ -15,20 +15,18 @@
 // role. After a crash the next start completes the change.
 #pragma once
 
-#include <memory>
-#include <string>
-#include <vector>
-
-#include "replicator/node/role/site.h"
+#include "replicator/node/admin_commands.h"
+#include "replicator/node/handover.h"
+#include "replicator/peer/local/ship_lock.h"
 
 namespace tanist {
 
-class Node {
+class Node final : RoleHost {
   public:
     // Takes the flock, binds the endpoints, and starts the role in the node file. refused: another
     // process serves this database.
     static Result<std::unique_ptr<Node>> start(const SqliteApi& api, NodeOptions options);
-    ~Node();
+    ~Node() override { stop(Nanos(0)); }
     // For a planned stop. If this node is the primary and a replica can take over, that
     // replica does. Returns when this is decided, or after `patience`.
     void hand_over(Nanos patience);
@@ -37,22 +35,77 @@ class Node {
     bool finished(std::string* reason) const;
     // True if the node's directory was moved, replaced or deleted. Nothing may be written at its
     // old path. The process must end as if it were killed.
-    bool lost_its_directory() const;
+    bool lost_its_directory() const { return !ship_lock_.is_in_place(); }
     // The current path of the moved directory's database; "" if there is none.
     std::string new_place() const;
     // True if the node has ended because a sync of its log failed. A new Node can continue from the
     // state on the disk.
-    bool lost_sync() const;
+    bool lost_sync() const { return role_.lost_sync(); }
     void wait_finished(int wake_fd);  // returns when finished or wake_fd is readable
-    Role role() const;
-    const std::vector<std::string>& endpoints() const;  // as bound
+    Role role() const { return role_.role(); }
+    const std::vector<std::string>& endpoints() const override { return endpoints_; }  // as bound
     // tanist:// addresses with an open invitation, if this node waits to be added to a cluster.
-    std::vector<std::string> invitations() const;
+    const std::vector<std::string>& invitations() const { return invitations_; }
 
   private:
-    struct Parts;
-    explicit Node(std::unique_ptr<Parts> parts);
-    std::unique_ptr<Parts> parts_;
+    Node(const SqliteApi& api, NodeOptions options)
+        : options_(std::move(options)), site_{api, layout_, options_, control_, *this} {}
+    Status open();
+    Status bind();
+    Status start_threads();
+    void run();
+    Refuse refusal_of(const Hello& hello, Epoch theirs, Epoch ours);
+
+    void handle(node_order::Command& command);
+    void handle(node_order::Leave& order) { handover_.carry_out(order); }
+    void handle(failover::event::Received& vote) { elections_.take(vote); }
+    void handle(MemberList& given) { elections_.adopt(given); }
+    void handle(failover::Action& order) { handover_.carry_out(order); }
+    void handle(MemberSaid& said) { elections_.take(said); }
+    void handle(Superseded& news) { change_.supersede(news); }
+    void handle(Divergence& found) { change_.save_diverged(found); }
+
+    // -- RoleHost
+    JoinHandler& join_handler() override { return join_handler_; }
+    PeerAuth& peer_auth() override { return peer_auth_; }
+    std::string own_endpoint() const override;
+    bool serve(const Incoming& incoming, const Envelope& envelope) override;
+    int answers_fd() const override { return commands_.answers_fd(); }
+    void send_answers() override;
+    bool changes_members() const override { return commands_.changes_members(); }
+    EpochGuard& epoch_guard() override { return epoch_guard_; }
+    // If this node votes, a higher epoch takes effect only with its token.
+    void superseded(const Superseded& news) override {
+        if (!epoch_guard_.votes()) orders_.put(news);
+    }
+    bool seeks_voters() const override { return elections_.seeks_voters(); }
+    void heard(MemberSaid said) override { orders_.put(std::move(said)); }
+    Status suspect_log() override { return elections_.suspect_log(); }
+    void diverged(const Divergence& found) override { orders_.put(found); }
+
+    const NodeOptions options_;
+    const Layout layout_{options_.db_path};
+    ShipLock ship_lock_;
+    Control control_;
+    std::vector<std::string> endpoints_;
+    PeerAuth peer_auth_{layout_, options_.settings};
+    JoinHandler join_handler_{peer_auth_};
+    std::vector<std::string> invitations_;
+    EpochGuard epoch_guard_;
+    Mailbox<NodeOrder> orders_;
+    std::atomic<bool> key_changed_{false};  // tells the network thread to load the new identity
+    const Site site_;
+    AdminCommands commands_{layout_, peer_auth_, orders_};
+    HookRunner hooks_{options_.settings.hooks};  // called by the node thread, or before it runs
+    RunningRole role_{site_, hooks_};
+    RoleChange change_{site_, role_};
+    Elections elections_{site_, role_, orders_, [this] {
+                             key_changed_.store(true);
+                             commands_.wake_network();
+                         }};
+    Handover handover_{site_, role_, change_, elections_};
+    std::atomic<bool> stopping_{false};
+    std::thread thread_;  // the node thread
 };
 
 // Node::start() for a daemon whose disk is full; `tanist status` shows the reason meanwhile. If a
