@@ -517,12 +517,13 @@ Status Engine::sync_log() {
     const uint64_t end = state_->log->end().position.lsn.value;
     const Instant give_up = boot_now() + kSyncPatience;
     state_->control->local_sync_asked.fetch_add(1, std::memory_order_seq_cst);
-    while (state_->control->durable_lsn.load(std::memory_order_acquire) < end) {
+    for (;;) {
+        const uint32_t tick = state_->control->ack_tick.load();
+        if (state_->control->durable_lsn.load() >= end) return ok_status();
         if (boot_now() >= give_up) return Error{Errc::busy, "the log's disk takes too long"};
         state_->control.wake_engine(true);
-        pause_for(kSyncPoll);
+        state_->control.wait_acks(tick, kSyncPoll, true);
     }
-    return ok_status();
 }
 
 Status Engine::settle_under_write_lock() { return state_->capture->settle_under_write_lock(); }

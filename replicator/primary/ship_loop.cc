@@ -44,12 +44,8 @@ Status ShipLoop::start() {
         listed != nullptr ? listed->name : own_name(options_.layout, options_.self.node);
     member_list_sender_ = std::make_unique<MemberListSender>(*peer_auth_, options_.host);
     witness_links_ = std::make_unique<WitnessLinks>(*peer_auth_, *member_list_sender_);
-    // libzmq's threads start with the first socket and inherit the priority of the creating thread.
-    std::thread([this] {
-        give_way(kShippingGivesWay);
-        syncs_ = std::make_unique<SyncWorker>(api_, options_.layout.db, capture_.file_use());
-        reload_members();
-    }).join();
+    syncs_ = std::make_unique<SyncWorker>(api_, options_.layout.db, capture_.file_use());
+    reload_members();
     open_wake_pipe();
     thread_ = std::thread([this] { run(); });
     return ok_status();

@@ -23,17 +23,16 @@ Result<bool> has_mark(SqliteHandle& handle) {
 
 Result<WriteHold> WriteHold::take(const SqliteApi& api, const std::string& db, Nanos patience) {
     WriteHold hold;
-    hold.slots_ = TANIST_TRY(SqliteHandle::open(api, db, {}));
-    hold.sql_ = TANIST_TRY(SqliteHandle::open(api, db, {}));
+    hold.handle_ = TANIST_TRY(SqliteHandle::open(api, db, {}));
     const Instant deadline = boot_now() + patience;
     for (Nanos pause = kRetryFirst;; pause = std::min(2 * pause, kRetryEvery)) {
-        Status locked = hold.slots_->lock(kLockWrite, 1, true);
+        Status locked = hold.handle_->lock(kLockWrite, 1, true);
         if (locked) {
-            auto header = TANIST_TRY(hold.slots_->header());
+            auto header = TANIST_TRY(hold.handle_->header());
             if (header.has_value()) return hold;
             // A killed writer left an invalid header. SQLite recovers it, which needs the lock.
-            hold.slots_->unlock(kLockWrite, 1, true);
-            TANIST_TRY(hold.sql_->touch());
+            hold.handle_->unlock(kLockWrite, 1, true);
+            TANIST_TRY(hold.handle_->touch());
         } else if (locked.error().code != Errc::busy) {
             return std::move(locked).error();
         }
@@ -45,33 +44,33 @@ Result<WriteHold> WriteHold::take(const SqliteApi& api, const std::string& db, N
 }
 
 WriteHold::~WriteHold() {
-    if (slots_) slots_->unlock(kLockWrite, 1, true);
+    if (handle_) handle_->unlock(kLockWrite, 1, true);
 }
 
 Result<bool> WriteHold::set_writable(bool writable) {
-    PageReader reader = TANIST_TRY(PageReader::open(*slots_));
+    PageReader reader = TANIST_TRY(PageReader::open(*handle_));
     Bytes image(reader.page_bytes());
     TANIST_TRY(reader.read(1, image));
     set_replica_page_1(image);
     if (!is_replica_page_1(image)) return false;
     if (writable) set_primary_page_1(image);
-    WalWriter writer(*slots_, *sql_);
+    WalWriter writer(*handle_, *handle_);
     FirstPage page(std::move(image), reader.db_pages());
     TANIST_TRY(writer.commit_under_lock(page, true));
     return true;
 }
 
-Result<bool> WriteHold::is_marked() { return has_mark(*slots_); }
+Result<bool> WriteHold::is_marked() { return has_mark(*handle_); }
 
 Result<uint32_t> WriteHold::visible_change() {
-    auto header = TANIST_TRY(slots_->header());
-    if (!header) return Error{Errc::busy, slots_->path() + ": the wal-index does not settle"};
+    auto header = TANIST_TRY(handle_->header());
+    if (!header) return Error{Errc::busy, handle_->path() + ": the wal-index does not settle"};
     return header->change;
 }
 
 Status WriteHold::sync() {
-    TANIST_TRY(slots_->sync_wal());
-    return slots_->sync_db();
+    TANIST_TRY(handle_->sync_wal());
+    return handle_->sync_db();
 }
 
 Status mark_read_only(const SqliteApi& api, const std::string& db, Nanos patience) {

@@ -33,8 +33,7 @@ class WriteHold {
 
   private:
     WriteHold() = default;
-    std::unique_ptr<SqliteHandle> slots_;
-    std::unique_ptr<SqliteHandle> sql_;
+    std::unique_ptr<SqliteHandle> handle_;
 };
 
 // Makes `db` read-only for stock processes. If the first page is encrypted, this is impossible and

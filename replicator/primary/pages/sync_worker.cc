@@ -1,6 +1,7 @@
 #include "replicator/primary/pages/sync_worker.h"
 
 #include "replicator/base/limits.h"
+#include "replicator/os/priority.h"
 
 namespace tanist {
 namespace {
@@ -69,6 +70,7 @@ bool SyncWorker::offer(SyncWorkerAnswer answer) {
 }
 
 void SyncWorker::run() {
+    give_way(kShippingGivesWay);
     Instant used;
     while (!stopping_.load()) {
         std::deque<SyncWorkerAsk> asks = asks_.wait(pages_.is_open() ? kSourcePoll : Nanos(1h));
