@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "extension/database_file.h"
+#include "replicator/shm/rules_in_force.h"
 #include "replicator/sqlite/wal_index.h"
 
 namespace tanist {
@@ -33,7 +34,7 @@ int brake(DatabaseFile& file) {
     const Instant deadline = boot_now() + kPatience;
     bool slowed = false;
     while (true) {
-        if (file.control.is_degrade_ordered()) return SQLITE_OK;
+        if (is_waived(file.control, kRuleOfMaxLag)) return SQLITE_OK;
         const uint32_t tick = file.control->ack_tick.load(std::memory_order_seq_cst);
         const uint32_t used =
             used_percent(bound, file.control.at_risk(visible_wal(file), boot_now()));
@@ -50,7 +51,7 @@ int brake(DatabaseFile& file) {
     }
     file.ensure_engine();
     if (pack(bound) != file.control->max_lag.load())
-        file.control.report_connection_rule({AckLevel::durable, 1, false}, boot_now());
+        report_policy(file.control, {.rule = kRuleOfMaxLag}, boot_now());
     file.last_error = "more than max_lag of " + file.layout.db +
                       " is on no replica yet, so nothing is written until they have caught up";
     return SQLITE_BUSY;

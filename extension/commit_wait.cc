@@ -11,6 +11,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/shm/prepare_slot.h"
+#include "replicator/shm/rules_in_force.h"
 #include "replicator/shm/waited.h"
 #include "replicator/sqlite/wal_index.h"
 
@@ -89,7 +90,7 @@ void let_engine_ask_members(DatabaseFile& file) {
 void await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable) {
     file.control.wait_acks(seen_tick, std::min(left, kEnginePoll), for_durable);
     file.engine_after_commit(true);
-    file.report_own_rule();
+    report_policy(file.control, file.settings.commit, boot_now());
 }
 
 // The engine asks the replicas for a receipt when it ships the commit.
@@ -99,11 +100,6 @@ void want_receipt(const Control& control) {
 
 void want_applied(const Control& control) {
     control->applied_wanted_ns.store(boot_now().ns, std::memory_order_relaxed);
-}
-
-// True: the voters decide how many confirmations are enough, and no committer does.
-bool voters_decide(const Control& control) {
-    return control->confirmations.load(std::memory_order_acquire) != 0;
 }
 
 std::string sentence(const CommitPolicy& policy, const std::string& how_it_ended) {
@@ -116,7 +112,7 @@ std::string sentence(const CommitPolicy& policy, const std::string& how_it_ended
 // If the voters decide, their degrade begins after the timeout and takes a moment.
 Instant CommitWait::deadline_from(Instant now, const Control& control) const {
     if (policy_.on_timeout == OnTimeout::wait) return Instant{INT64_MAX};
-    const bool by_vote = policy_.on_timeout == OnTimeout::degrade && voters_decide(control);
+    const bool by_vote = follows_voters(control, policy_);
     return now + (by_vote ? 2 * policy_.timeout + kDegradeTakes : policy_.timeout);
 }
 
@@ -126,7 +122,7 @@ bool CommitWait::may_degrade(const Control& control) const {
 }
 
 bool CommitWait::passes_unconfirmed(const Control& control, bool timed_out) const {
-    return control.is_degrade_ordered() || (timed_out && may_degrade(control));
+    return is_waived(control, policy_.rule) || (timed_out && may_degrade(control));
 }
 
 const char* to_string(LastCommit last) {
@@ -149,9 +145,9 @@ int CommitWait::may_begin(DatabaseFile& file) {
 }
 
 int CommitWait::may_wait(DatabaseFile& file) {
-    file.report_own_rule();
+    if (file.control) report_policy(file.control, file.settings.commit, boot_now());
     Status possible = check_commit_mode(file.layout, file.settings.commit);
-    const bool is_ordered = file.control && file.control.is_degrade_ordered();
+    const bool is_ordered = file.control && is_waived(file.control, file.settings.commit.rule);
     if (possible && file.settings.commit.on_timeout == OnTimeout::fail && !is_ordered)
         possible = file.check_rule(file.settings.commit.rule);
     if (possible.ok() && !file.control) {
@@ -194,8 +190,8 @@ void CommitWait::began(DatabaseFile& file) {
         resolve_leftover(file);
     }
     if (!policy_.rule.waits()) return;
-    degraded_ = file.control->degraded.load(std::memory_order_acquire) != 0 &&
-                (policy_.on_timeout == OnTimeout::degrade || file.control.is_degrade_ordered());
+    degraded_ = is_waived(file.control, policy_.rule) ||
+                (policy_.on_timeout == OnTimeout::degrade && file.control->degraded.load() != 0);
     urgent_ = !degraded_;
     withholds_ = urgent_ && policy_.mode == CommitMode::before_visible && file.wal != nullptr;
 }
@@ -524,7 +520,7 @@ bool CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const {
     const Control& control = file.control;
     const uint32_t replicas = control->peers.load(std::memory_order_acquire);
     // For `degrade`, the number of confirmations that a majority of the voters stored is enough.
-    if (policy_.on_timeout == OnTimeout::degrade && voters_decide(control)) {
+    if (follows_voters(control, policy_)) {
         const uint32_t enough = control->confirmations.load(std::memory_order_acquire) - 1;
         if (enough == 0) return true;
         rule.replicas = static_cast<uint16_t>(std::min(enough, replicas_needed(rule, replicas)));
@@ -588,7 +584,7 @@ bool CommitWait::await_rule(DatabaseFile& file) {
 
 // Logged once for all commits that degrade, until the engine has seen the replicas catch up.
 void CommitWait::degrade(DatabaseFile& file) {
-    if (!may_degrade(file.control)) return;  // an operator has ordered it
+    if (!may_degrade(file.control) || is_waived(file.control, policy_.rule)) return;
     uint32_t nobody = 0;
     if (!file.control->degraded.compare_exchange_strong(nobody, pack(policy_.rule))) return;
     file.control->degradations.fetch_add(1, std::memory_order_relaxed);

@@ -300,14 +300,6 @@ void DatabaseFile::obey_engine() {
     take_rule(*this, unpack_commit_policy(commit), unpack_lag_bound(lag));
 }
 
-void DatabaseFile::report_own_rule() const {
-    const CommitPolicy& own = settings.commit;
-    if (!control || own.on_timeout == OnTimeout::degrade) return;
-    const CommitPolicy node = unpack_commit_policy(control->commit_policy.load());
-    if (own.rule != node.rule || node.on_timeout == OnTimeout::degrade)
-        control.report_connection_rule(own.rule, boot_now());
-}
-
 // A running engine knows its members. Without one, the members file counts.
 Status DatabaseFile::check_rule(const AckRule& rule) {
     if (!rule.waits()) return ok_status();

@@ -93,8 +93,6 @@ struct DatabaseFile {
     void follow_control();
     // Takes over the engine's settings for commits, except those that this connection chose itself.
     void obey_engine();
-    // Tells the status of a rule that blocks this connection and not the others.
-    void report_own_rule() const;
     // invalid: the rule can never be met; the message says why.
     Status check_rule(const AckRule& rule);
     // Requires: a primary. Checks the engine's lock, because the engine may have been killed since

@@ -98,15 +98,18 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     // Behind some NATs a node cannot reach its own address. So that address is named only if
     // nothing else explains why the voters do not elect.
     if (safe && missing.empty() && move.is_object()) return move;
-    if (safe) return best.said.leads ? Json() : way(why, best, "promote", "");
-    // Only its connections may know that the commits of a last survivor would wait.
-    const bool is_last = std::ranges::all_of(answering, [&](const Asked& node) {
-        return &node == &best || node.said.role == "witness";
+    const auto replicas = std::ranges::count_if(answering, [&](const Asked& node) {
+        return &node != &best && node.said.role != "witness";
     });
+    const uint32_t needed =
+        replicas_needed(best.said.ack, static_cast<uint32_t>(replicas + missing.size()));
+    if (safe && best.said.leads) return {};
+    if (safe && replicas >= needed) return way(why, best, "promote", "");
+    const std::string force = " --force --accept-loss --assert-fenced " +
+                              shell_word(missing.empty() ? "none" : missing.front());
+    // Only its connections may know that the commits of a last survivor would wait.
     return way(why + ", at the risk of losing commits", best, "promote",
-               " --force --accept-loss --assert-fenced " +
-                   shell_word(missing.empty() ? "none" : missing.front()) +
-                   (is_last ? " --degrade" : ""));
+               (safe ? "" : force) + (replicas < std::max(needed, 1u) ? " --degrade" : ""));
 }
 
 // The voters if this node votes, else the members with data.
@@ -200,25 +203,24 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     return chosen;
 }
 
-// The primary is open, but its commits may wait for replicas that are gone.
-Json way_of_primary(const Json& status, const Asked& self) {
-    const Json& rule = at(status, "commit_rule");
-    const Result<AckRule> ack = parse_ack_rule(text(rule, "ack"));
-    if (!ack || flag(at(status, "commits_confirmed"), "ordered")) return {};
-    const Json& replicas = status["replicas"];
-    const auto present = std::count_if(replicas.begin(), replicas.end(), [](const Json& replica) {
-        return replica["state"] == "streaming" || replica["state"] == "syncing";
-    });
-    const bool lags = present == 0 && flag(at(status, "data_at_risk"), "at_max_lag");
-    const auto members = static_cast<uint32_t>(replicas.size());
-    const Result<AckRule> own = parse_ack_rule(text(rule, "connection_ack"));
-    const AckRule needed = stricter(text(rule, "on_timeout") == "degrade" ? AckRule{} : *ack,
-                                    own ? *own : AckRule{}, members);
-    const bool waits = present < replicas_needed(needed, members);
-    if (!lags && !waits) return {};
-    return way("too few replicas follow for " + (waits ? to_string(needed) : "max_lag") +
-                   "; start or add one, or at the risk of losing commits with this node",
-               self, "degrade", "");
+// The commits of an open primary may wait for replicas that are gone.
+Json way_of_primary(const Asked& primary) {
+    if (primary.said.role == "fenced") return way("the primary is fenced", primary, "unfence", "");
+    if (!primary.said.open || primary.said.unmet.empty()) return {};
+    return way("too few replicas follow for " + primary.said.unmet +
+                   "; start, add or wait for one, or at the risk of losing commits with this node",
+               primary, "degrade", "");
+}
+
+// Only the primary knows whether it takes writes.
+Json way_of_replica(const Layout& layout, const Json& status, const MemberList& keys,
+                    const Asked& self) {
+    if (self.said.role != "replica" || self.said.sessions.empty()) return {};
+    const Result<Member> primary = find_member(keys.others({}), self.said.sessions.front());
+    if (!primary) return {};
+    const PolledStatus said = poll_status(layout, Settings{}, {*primary}, kPollPatience)[0];
+    if (said.leaderless || said.suspect) return way_without_primary(layout, status, keys, self);
+    return way_of_primary({primary->name, true, said});
 }
 
 }  // namespace
@@ -230,16 +232,15 @@ Json find_way_on(const Layout& layout, const Json& status) {
     if (!identity || !keys) return {};
     Asked self{own_name(layout, identity->key()), keys->may_lead(identity->key()), {}};
     read_status(json_line(status), Epoch{}, self.said);
-    const Json& failover = at(status, "failover");
-    if (self.said.open) return way_of_primary(status, self);
+    if (self.said.open) return way_of_primary(self);
     const Result<NodeFile> node = read_node_file(layout.node());
     if (node && node->behind) return way_without_primary(layout, status, *keys, self);
-    if (self.said.role == "fenced") return way("the primary is fenced", self, "unfence", "");
+    if (self.said.role == "fenced") return way_of_primary(self);
     const bool leaderless = self.said.votes
-                                ? flag(failover, "leaderless")
+                                ? self.said.leaderless
                                 : text(status, "link") == "waiting" &&
                                       text(status, "data") == "whole" && !has_voters(layout);
-    return leaderless ? way_without_primary(layout, status, *keys, self) : Json();
+    return (leaderless ? way_without_primary : way_of_replica)(layout, status, *keys, self);
 }
 
 }  // namespace tanist

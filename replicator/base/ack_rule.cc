@@ -110,10 +110,6 @@ uint32_t replicas_needed(const AckRule& rule, uint32_t replicas) {
     return rule.majority ? std::max(1u, (replicas + 1) / 2) : rule.replicas;
 }
 
-AckRule stricter(const AckRule& first, const AckRule& second, uint32_t replicas) {
-    return replicas_needed(second, replicas) > replicas_needed(first, replicas) ? second : first;
-}
-
 std::string why_impossible(const AckRule& rule, uint32_t replicas) {
     const uint32_t needed = rule.waits() ? replicas_needed(rule, replicas) : 0;
     if (needed <= replicas) return "";

@@ -65,8 +65,15 @@ struct AckPoint {
 };
 // How many of `replicas` must acknowledge. `durable:majority` needs at least one.
 uint32_t replicas_needed(const AckRule& rule, uint32_t replicas);
-// The rule that needs more of `replicas` replicas; `first` if both need as many.
-AckRule stricter(const AckRule& first, const AckRule& second, uint32_t replicas);
+// How many replicas can confirm at each level. `received` counts as `durable`.
+struct alignas(2) ReplicaCounts {
+    uint8_t durable = 0;
+    uint8_t applied = 0;
+    bool meet(const AckRule& rule, uint32_t replicas) const {
+        return (rule.level == AckLevel::applied ? applied : durable) >=
+               replicas_needed(rule, replicas);
+    }
+};
 // Why `replicas` replicas can never satisfy the rule; "" if they can.
 std::string why_impossible(const AckRule& rule, uint32_t replicas);
 // Requires: rule.waits(). Absent replicas may have entries of zeros in `points`.

@@ -4,6 +4,7 @@
 #include "replicator/election/failover_status.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/random.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -294,11 +295,17 @@ void FailoverHost::publish(Instant now) {
         if (control_.peer_at(voter.endpoint, kNoWait).value_or(PeerReport{}).held)
             held.push_back(voter.key);
     }
-    control_.set_failover(
-        failover_status({start_.list, link_, seen, self(), log_.value_or(failover::LogState{}),
-                         start_.endpoint, now - led_ > start_.list.config.timing.lease,
-                         following(now), start_.settings.failover.authority,
-                         authority_ ? authority_->report() : AuthorityReport{}, std::move(held)}));
+    uint32_t in_use = 0;
+    for (const AckRule& rule : leads ? rules_in_force(control_, now) : std::vector<AckRule>()) {
+        // A rule that needs more than all replicas fails without a failover, too.
+        const uint32_t needed = replicas_needed(rule, control_->peers);
+        if (needed <= control_->peers) in_use = std::max(in_use, needed);
+    }
+    control_.set_failover(failover_status(
+        {start_.list, link_, seen, self(), log_.value_or(failover::LogState{}), start_.endpoint,
+         now - led_ > start_.list.config.timing.lease, following(now),
+         start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
+         in_use, std::move(held)}));
 }
 
 }  // namespace tanist

@@ -76,7 +76,8 @@ std::string why_irreplaceable(const FailoverFacts& facts) {
                         (!member.nofailover && std::ranges::count(facts.held, member.node) == 0);
         }
     }
-    if (failover::is_majority(config, others) && electable && data >= data_needed(facts)) return "";
+    const size_t needed = std::max(data_needed(facts), facts.replicas_in_use + 1);
+    if (failover::is_majority(config, others) && electable && data >= needed) return "";
     if (!missing.empty()) {
         return "it needs " + missing +
                "; start it, let this node reach it, or add it anew if it lost its directory";

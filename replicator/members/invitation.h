@@ -2,8 +2,8 @@
 // text. The file has only the BLAKE2b digest of the secret; 128 random bits need no slow hash. The
 // decisions are pure.
 //
-// The right secret is accepted once. Wrong secrets are refused; after five of them in a
-// minute, further ones get no answer. Wrong secrets never block the right one. Otherwise anyone who
+// The right secret is accepted once. Wrong secrets are refused; after five of them, most
+// further ones get no answer. Wrong secrets never block the right one. Otherwise anyone who
 // can reach the port could prevent the node from being added.
 #pragma once
 

@@ -3,6 +3,7 @@
 #include "replicator/config/state/hold.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -42,8 +43,8 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
 
 Json degrade(const Site& site, const RunningRole& role, bool ordered) {
     if (role.engine() == nullptr) return failure(not_the_primary(site));
-    if (!ordered) site.control.end_degrade();
-    const Status done = ordered ? site.control.order_degrade() : ok_status();
+    if (!ordered) site.control->order.store({});
+    const Status done = ordered ? order_degrade(site.control) : ok_status();
     return done ? success() : failure(done.error());
 }
 

@@ -1,6 +1,7 @@
 #include "replicator/node/handover.h"
 
 #include "replicator/os/notes.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -160,7 +161,7 @@ void Handover::finish(const Status& outcome) {
     if (!outcome && role_.engine()) role_.engine()->keep_open(false);
     done.result["seconds"] = static_cast<double>((boot_now() - done.began).count()) / 1e9;
     if (outcome && done.asked.kind == Kind::promote && done.asked.degrade) {
-        const Status ordered = site_.control.order_degrade();
+        const Status ordered = order_degrade(site_.control);
         audit_outcome(site_.layout, to_string(Kind::degrade), done.target, ordered, done.asked.who);
         done.result["degraded"] = ordered.ok();
     }

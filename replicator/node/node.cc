@@ -65,6 +65,8 @@ Status Node::open() {
     }).join();
     TANIST_TRY(std::move(listening));
     control_ = TANIST_TRY(Control::open(layout_.control(), true, false));
+    const CommitPolicy& commit = options_.settings.commit;
+    control_->ack_as_primary = commit.on_timeout == OnTimeout::degrade ? 0 : pack(commit.rule);
     return elections_.open(key);
 }
 

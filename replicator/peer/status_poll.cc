@@ -137,6 +137,12 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     for (const Json& member : at(json, "members")) {
         if (text(member, "state") == state) into.sessions.push_back(text(member, "name"));
     }
+    const Json& rule = at(json, "commit_rule");
+    into.unmet = text(rule, "unmet");
+    const bool fails = text(rule, "on_timeout") != "degrade";
+    const auto ack =
+        parse_ack_rule(text(json, "ack_as_primary") + (fails ? text(rule, "ack") : ""));
+    if (ack) into.ack = *ack;
     const Json& failover = at(json, "failover");
     into.votes = failover.is_object();
     if (!into.votes) return;
@@ -146,6 +152,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.open = into.open && text(failover, "gate") == "open";
     into.data_needed = number(failover, "data_needed");
     into.suspect = flag(failover, "suspect");
+    into.leaderless = flag(failover, "leaderless");
     into.lost_hard_state = flag(failover, "lost_ballot");
     const double seconds = real(failover, "withholds_seconds").value_or(0);
     if (seconds > 0 && seconds < kWithholdsSecondsMax)

@@ -34,6 +34,8 @@ struct PolledStatus {
     std::string key;  // hex; "": the node runs a version with member lists of format 1
     std::pair<Epoch, uint64_t> list;  // epoch and version of its member list
     std::string members;              // digest of the names, keys and rights in that list
+    std::string unmet;                // the rule at which its commits fail; "": none
+    AckRule ack;                      // at which they would fail after a promotion
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;           // epoch of the newest token that the node knows
@@ -42,6 +44,7 @@ struct PolledStatus {
     bool leads = false;      // the node holds an epoch
     size_t data_needed = 0;  // data members for a promotion that loses nothing
     bool lost_hard_state = false;
+    bool leaderless = false;
 };
 
 // Reads another node's status. Fields that are absent or of another type stay as they are, and

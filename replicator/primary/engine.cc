@@ -243,6 +243,7 @@ bool Engine::State::was_left_at_log_end() const {
 // LSNs of a log that is gone mean nothing.
 void Engine::State::begin_acks() {
     control->acks.store(0);
+    control->following.store({});
     for (size_t i = 0; i < limits::kMembersMax; ++i) control.set_ack(i, {});
     control->durable_lsn.store(log->end().position.lsn.value);
     control->committed_lsn.store(0);

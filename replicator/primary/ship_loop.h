@@ -133,6 +133,7 @@ class ShipLoop {
     void publish_risk(Instant now);
     size_t streaming_peers() const;
     void rearm_when_caught_up();
+    void narrow_order(ReplicaCounts following, Instant now);
     LogView log_view();
     Result<LogPoint> settled_point(Peer& peer);
     size_t free_slot() const;
@@ -168,6 +169,7 @@ class ShipLoop {
     SyncJob jobs_ = 0;
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions
     Rearm rearm_;
+    Rearm order_rearm_;
     Gathering gathering_;
     uint64_t earlier_bytes_ = 0;      // of the log, from before this engine; see resume_risk()
     bool has_heard_replica_ = false;  // until then, ControlBlock::safe_lsn is an earlier engine's

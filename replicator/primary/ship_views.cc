@@ -4,8 +4,11 @@
 
 #include "replicator/os/notes.h"
 #include "replicator/primary/ship_loop.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
+
+constexpr Nanos kFollowsWithin = 1s;
 
 void ShipLoop::publish_views() {
     const Instant now = boot_now();
@@ -15,6 +18,7 @@ void ShipLoop::publish_views() {
     bool served = true;
     bool present_served = true;
     uint64_t late = 0;
+    ReplicaCounts following;
     const AckPoints acks = control_.acks();
     for (size_t i = 0; i < peers_.size(); ++i) {
         ReplicaProgressView view = peers_[i]->progress->view();
@@ -27,6 +31,8 @@ void ShipLoop::publish_views() {
         needed = std::min(needed, view.needs);
         late |= uint64_t{view.late} << i;
         const Lag lag = history_.behind(view.reached(), now);
+        following.durable += streams && history_.behind(view.durable, now).age < kFollowsWithin;
+        following.applied += streams && !view.late && lag.age < kFollowsWithin;
         control_.set_peer(i, {.state = view.state,
                               .received = view.received,
                               .durable = view.durable,
@@ -39,8 +45,10 @@ void ShipLoop::publish_views() {
                               .held = peers_[i]->is_held});
     }
     control_->late_peers.store(late, std::memory_order_relaxed);
+    control_->following.store(following, std::memory_order_relaxed);
     publish_risk(now);
     rearm_when_caught_up();
+    narrow_order(following, now);
     capture_.set_needed(needed);
     shipped_to_.store(shipped ? end.value : 0);
     served_to_.store(served ? end.value : 0);
@@ -100,11 +108,11 @@ void ShipLoop::publish_risk(Instant now) {
     control_->unsafe_since_ns.store(since_ns, std::memory_order_relaxed);
 }
 
-// A committer or an operator has given up waiting (degraded). Commits wait again once enough
+// A committer has given up waiting (degraded). Commits wait again once enough
 // replicas hold the log's end. A replica that is gone may hold it, too, until the next commit.
 void ShipLoop::rearm_when_caught_up() {
     const uint32_t word = control_->degraded.load(std::memory_order_acquire);
-    const AckRule rule = control_.degraded_rule();
+    const AckRule rule = unpack_ack_rule(word);
     if (word != degraded_logged_ && word != 0) {
         note(NoteLevel::warning, "degraded: commits are no longer confirmed by replicas",
              {{"database", options_.layout.db}, {"rule", to_string(rule)}});
@@ -120,6 +128,25 @@ void ShipLoop::rearm_when_caught_up() {
     note(NoteLevel::info, "enough replicas have caught up: commits are confirmed again",
          {{"database", options_.layout.db},
           {"unconfirmed", std::to_string(control_->degraded_commits.load())}});
+}
+
+// An operator's order counts on each replica again as soon as that has caught up.
+void ShipLoop::narrow_order(ReplicaCounts following, Instant now) {
+    DegradeOrder order = control_->order;
+    if (!order.given) return order_rearm_.idle();
+    DegradeOrder next = order;
+    if (is_order_needless(control_, order.counts, now)) {
+        next = {};
+    } else if (following.durable > order.counts.durable ||
+               following.applied > order.counts.applied) {
+        const AckRule all{AckLevel::durable, following.durable, false};
+        const Lsn reached = confirmed(all, control_.acks().all(), control_->peers);
+        if (order_rearm_.step(reached, log_.end().position.lsn, now))
+            next.counts = {std::max(following.durable, order.counts.durable),
+                           std::max(following.applied, order.counts.applied)};
+    }
+    if (control_->order.compare_exchange_strong(order, next) && !next.given)
+        note(NoteLevel::info, "the order to degrade has ended", {{"database", options_.layout.db}});
 }
 
 }  // namespace tanist

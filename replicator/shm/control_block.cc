@@ -358,46 +358,6 @@ bool Control::batch_is_complete() const {
     return static_cast<int32_t>(commits - at) >= 0;
 }
 
-// A word expires, because nothing tells when an application has dropped its rule.
-AckRule Control::connection_rule(Instant now) const {
-    constexpr int64_t kKeptSeconds = 600;
-    const uint64_t word = block_->connection_rule.load(std::memory_order_relaxed);
-    if (now.ns / 1'000'000'000 - static_cast<int64_t>(word >> 32) > kKeptSeconds) return {};
-    return unpack_ack_rule(static_cast<uint32_t>(word));
-}
-
-// If two writers race, the stricter one reports again with its next commit.
-void Control::report_connection_rule(const AckRule& rule, Instant now) const {
-    if (stricter(rule, connection_rule(now), block_->peers.load()) != rule) return;
-    const uint64_t word = static_cast<uint64_t>(now.ns / 1'000'000'000) << 32 | pack(rule);
-    if (block_->connection_rule.load(std::memory_order_relaxed) != word)
-        block_->connection_rule.store(word, std::memory_order_relaxed);
-}
-
-// An asynchronous primary waits for one durable copy in `max_lag`.
-AckRule Control::degraded_rule() const {
-    const uint32_t word = block_->degraded.load();
-    if (word != 0 && word != kDegradeOrdered) return unpack_ack_rule(word);
-    const AckRule rule = stricter(unpack_commit_policy(block_->commit_policy.load()).rule,
-                                  connection_rule(boot_now()), block_->peers.load());
-    return rule.waits() ? rule : AckRule{AckLevel::durable, 1, false};
-}
-
-Status Control::order_degrade() const {
-    const uint32_t members = std::min<uint32_t>(block_->peers.load(), limits::kMembersMax);
-    uint32_t streaming = 0;
-    for (size_t i = 0; i < members; ++i) streaming += peer(i).state == PeerState::streaming;
-    const AckRule rule = degraded_rule();
-    if (streaming >= replicas_needed(rule, members) &&
-        satisfied(rule, acks().all(), members, captured().position.lsn)) {
-        return refused("enough replicas follow for " + to_string(rule) +
-                       ", so a degrade would end at once");
-    }
-    if (block_->degraded.exchange(kDegradeOrdered) == 0) ++block_->degradations;
-    bump_acks(true);
-    return ok_status();
-}
-
 void Control::set_commit_rule(const CommitPolicy& policy, const LagBound& max_lag) const {
     block_->max_lag.store(pack(max_lag), std::memory_order_relaxed);
     block_->commit_policy.store(pack(policy), std::memory_order_release);

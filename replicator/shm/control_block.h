@@ -202,7 +202,11 @@ struct ControlGroup {
 // The subject of a problem or notice, for code that withdraws only its own.
 enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2 };
 
-constexpr uint32_t kDegradeOrdered = 1u << 31;  // no packed AckRule has this value
+// See rules_in_force.h.
+struct alignas(4) DegradeOrder {
+    ReplicaCounts counts;
+    uint16_t given = 0;
+};
 
 struct ControlBlock {
     std::atomic<uint32_t> magic;
@@ -287,7 +291,7 @@ struct ControlBlock {
     // Every record up to here is visible on the primary, or taken back by an ABORT up to here.
     std::atomic<uint64_t> committed_lsn;
     // Not zero: the AckRule (packed) for which commits no longer wait. A committer sets it if its
-    // rule is not met and its policy is to degrade. `tanist degrade` sets kDegradeOrdered.
+    // rule is not met and its policy is to degrade.
     // The engine clears it when enough replicas have caught up.
     std::atomic<uint32_t> degraded;
     std::atomic<uint32_t> degradations;      // how often `degraded` was set
@@ -374,11 +378,15 @@ struct ControlBlock {
     std::atomic<uint32_t> rules_published;  // a count; incremented after both are stored
     // Of a group. Primary: beside the entries of `ack`. Replica: the last one, beside shown_lsn.
     ControlLateFiles late[limits::kMembersMax + 1];
-    // See Control::connection_rule(): boot clock seconds << 32 | the packed AckRule.
-    std::atomic<uint64_t> connection_rule;
+    // Primary; see rules_in_force.h. Each rule is: boot clock seconds << 32 | the packed AckRule.
+    std::atomic<uint64_t> connection_rules[8];
+    std::atomic<DegradeOrder> order;
+    std::atomic<ReplicaCounts> following;  // engine: those that are at most a second behind
+    std::atomic<uint32_t> ack_as_primary;  // the packed AckRule at which commits would fail here
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);
+static_assert(std::atomic<DegradeOrder>::is_always_lock_free);
 static_assert(std::atomic<ReplicaCondition>::is_always_lock_free);
 
 // The counts are those since the daemon took its role.
@@ -495,17 +503,6 @@ class Control {
     bool batch_is_complete() const;
     // Engine. Connections follow these settings from their next transaction on.
     void set_commit_rule(const CommitPolicy& policy, const LagBound& max_lag) const;
-    // Primary, by an operator's order: no commit waits for a replica, whatever its `ack`,
-    // `on_timeout` or `max_lag`. The order ends as any degrade does, and with the role or the boot.
-    // refused: degraded_rule() is met already.
-    Status order_degrade() const;
-    void end_degrade() const { block_->degraded.store(0); }
-    bool is_degrade_ordered() const { return block_->degraded.load() == kDegradeOrdered; }
-    AckRule degraded_rule() const;  // ends the degrade; for an order, the strictest rule in force
-    // A writer depends on this rule, and the node's settings do not say so.
-    void report_connection_rule(const AckRule& rule, Instant now) const;
-    // The strictest rule that a writer has reported within ten minutes; async if there is none.
-    AckRule connection_rule(Instant now) const;
     void set_problem(const std::string& sentence, Topic topic = Topic::other);  // engine
     std::string problem() const;
     // Engine. Wakes committers that wait for a confirmation. `durable`: something became durable.

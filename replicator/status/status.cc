@@ -15,6 +15,7 @@
 #include "replicator/members/setup.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -86,13 +87,16 @@ Json commit_rule(const Control& control) {
     const uint64_t word = control->commit_policy.load();
     if (word == 0) return {};
     const CommitPolicy policy = unpack_commit_policy(word);
-    const AckRule asked = control.connection_rule(boot_now());
+    Json asked = Json::array();
+    for (const AckRule& rule : connection_rules(control, boot_now()))
+        asked.push_back(to_string(rule));
     return {{"ack", to_string(policy.rule)},
             {"commit_mode", to_string(policy.mode)},
             {"ack_timeout_seconds", static_cast<double>(policy.timeout.count()) / 1000},
             {"on_timeout", to_string(policy.on_timeout)},
             {"max_lag", to_string(unpack_lag_bound(control->max_lag.load()))},
-            {"connection_ack", asked.waits() ? Json(to_string(asked)) : Json()}};
+            {"of_connections", asked},
+            {"unmet", unmet_rule(control, boot_now())}};
 }
 
 // The result of the last comparison of the replicas' databases. Null: there was none.
@@ -187,7 +191,8 @@ std::string why_rule_is_old(const Control& control, const Layout& layout, Role r
 // The rule that commits should wait for and do not; null: there is none. With manual failover a
 // writer gives the rule up. With automatic failover the voters store a smaller k.
 Json degraded_rule(const Control& control) {
-    if (control->degraded.load() != 0) return to_string(control.degraded_rule());
+    if (const auto waived = waived_rule(control, boot_now())) return to_string(*waived);
+    if (const uint32_t word = control->degraded) return to_string(unpack_ack_rule(word));
     Json failover = parse_json(control.failover());
     if (!failover.is_object() || failover["gate"] != "open") return {};
     const Json policy = failover.value("policy", Json::object());
@@ -209,7 +214,7 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
                                  {"degraded", degraded_rule(control)},
                                  {"degradations", control->degradations.load()},
                                  {"unconfirmed", control->degraded_commits.load()},
-                                 {"ordered", control.is_degrade_ordered()}};
+                                 {"ordered", control->order.load().given != 0}};
     json["commit_rule"] = commit_rule(control);
     json["data_at_risk"] = live ? data_at_risk(control, now) : Json();
     json["archive"] = live ? archive_json(control) : Json();
@@ -242,6 +247,7 @@ void add_replica(Json& json, const Control& control, uint64_t applied, Instant n
     json["received"] = control.captured().position.lsn.value;
     json["durable"] = durable;
     json["applied"] = applied;
+    json["ack_as_primary"] = to_string(unpack_ack_rule(control->ack_as_primary));
     json["state"] = describe(condition);
     json["link"] = to_string(condition.link);
     json["data"] = to_string(condition.data);

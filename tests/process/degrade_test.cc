@@ -47,9 +47,16 @@ TEST_CASE_FIXTURE(Waiting,
     CHECK(json("status a.db")["commits_confirmed"]["unconfirmed"] == 1);
     b.start(dir);
     REQUIRE(
-        eventually([&] { return json("status a.db")["commits_confirmed"]["ordered"] == false; }));
+        eventually([&] { return json("status a.db")["commits_confirmed"]["degraded"].is_null(); }));
     b.daemon.kill();
     CHECK_FALSE(commits());
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: it ends when all members follow") {
+    c.daemon.kill();
+    REQUIRE(eventually([&] { return run("degrade a.db").code == 0; }));
+    c.start(dir);
+    CHECK(eventually([&] { return json("status a.db")["commits_confirmed"]["ordered"] == false; }));
 }
 
 TEST_CASE_FIXTURE(Waiting, "degrade: a primary at its max_lag is degraded, and released") {
@@ -100,6 +107,58 @@ TEST_CASE_FIXTURE(Waiting, "degrade: the status names it for a connection's own 
     CHECK(application.run(insert) == "0");
 }
 
+TEST_CASE_FIXTURE(Waiting, "degrade: a commit whose rule can be met still waits") {
+    Application greedy(a.db, with_extension("&ack=durable:3"));
+    REQUIRE(greedy.run("INSERT INTO t VALUES(1)") != "ok");
+    REQUIRE(eventually([&] { return run("switchover --dry-run a.db --to b").code == 0; }));
+    must(advice(*this, a.db, "degrade"));
+    Application modest(a.db, with_extension("&ack=durable:1"));
+    const std::string commit = "INSERT INTO t VALUES(1); SELECT tanist_last_commit()";
+    CHECK(modest.run(commit) == "confirmed");
+    CHECK(greedy.run(commit) == "unconfirmed");
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: a held replica does not count for `applied`") {
+    c.daemon.kill();
+    must("hold b.db");
+    restart_with("ack = \"applied:1\"\nack_timeout = \"50ms\"\n");
+    must(advice(*this, b.db, "degrade"));
+    CHECK(commits());
+    must("hold --release b.db");
+    CHECK(
+        eventually([&] { return json("status a.db")["commits_confirmed"]["degraded"].is_null(); }));
+}
+
+TEST_CASE("degrade: with voters, a connection that asks for more than the node gets no less") {
+    Electorate group(false, "durable:1", {}, {}, false);
+    group.c.daemon.kill();
+    Application application(group.a.db,
+                            with_extension("&ack=durable:2&ack_timeout=50ms&on_timeout=degrade"));
+    const std::string commit = "INSERT INTO t VALUES('x'); SELECT tanist_last_commit()";
+    CHECK(application.run(commit) != "confirmed");
+    group.must(advice(group, "a.db", "degrade"));
+    CHECK(application.run(commit) == "unconfirmed");
+}
+
+TEST_CASE("degrade: a successor that could not meet a connection's rule is a problem") {
+    Electorate group(false, "durable:1", {}, {}, false);
+    REQUIRE(Application(group.a.db, with_extension("&ack=durable:2"))
+                .run("INSERT INTO t VALUES('x')") == "ok");
+    CHECK(eventually(
+        [&] { return group.run("status a.db").says("too few replicas would be left"); }));
+}
+
+TEST_CASE("degrade: one command brings writes back if a successor has too few replicas") {
+    Electorate group(false, "durable:2", {}, {}, false);
+    group.a.daemon.kill();
+    const std::string command = advice(group, "b.db", "--degrade");
+    CHECK(advice(group, "c.db", "--degrade") == command);
+    group.must(command + " --yes");
+    CHECK_MESSAGE(
+        group.writes_soon(command.find("b.db") != std::string::npos ? group.b : group.c, "on"),
+        group.story());
+}
+
 TEST_CASE_FIXTURE(Waiting, "degrade: it is for the primary, and ends with its role") {
     CHECK(run("degrade b.db").says("is not the primary"));
     restart_with("ack = \"durable:2\"\n");
@@ -115,7 +174,8 @@ TEST_CASE_FIXTURE(Waiting, "degrade: it ends by the ack that is in force, not by
     c.daemon.kill();
     must(advice(*this, a.db, "degrade"));
     restart_with("ack = \"durable:1\"\n");
-    CHECK(eventually([&] { return json("status a.db")["commits_confirmed"]["ordered"] == false; }));
+    CHECK(
+        eventually([&] { return json("status a.db")["commits_confirmed"]["degraded"].is_null(); }));
 }
 
 TEST_CASE_FIXTURE(Waiting, "degrade: it is refused if it would end at once") {

@@ -4,6 +4,7 @@
 #include "replicator/config/state/audit.h"
 #include "replicator/config/state/hold.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/shm/rules_in_force.h"
 #include "replicator/wire/admin_endpoint.h"
 #include "replicator/wire/endpoint_probe.h"
 
@@ -47,8 +48,8 @@ Status degrade_without_daemon(const Options& options, const Layout& layout) {
     const Control control = TANIST_TRY(Control::open(layout.control(), false, false));
     if (static_cast<Role>(control->role.load()) != Role::primary)
         return refused(options.target + " is not the primary, or is just starting");
-    if (options.release) control.end_degrade();
-    const Status done = options.release ? ok_status() : control.order_degrade();
+    if (options.release) control->order.store({});
+    const Status done = options.release ? ok_status() : order_degrade(control);
     audit_outcome(layout, options.release ? "degrade --release" : "degrade", layout.db, done);
     return done;
 }

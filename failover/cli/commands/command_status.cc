@@ -156,8 +156,8 @@ std::string render_rule(const Json& status) {
                " after " + say_time(rule, "ack_timeout_seconds");
     }
     if (std::string lag = text(rule, "max_lag"); lag != "off") out += ", max_lag " + lag;
-    if (std::string own = text(rule, "connection_ack"); !own.empty())
-        out += "; a connection depends on " + own;
+    for (const Json& own : at(rule, "of_connections"))
+        out += "; a connection depends on " + own.get<std::string>();
     return out + "\n";
 }
 

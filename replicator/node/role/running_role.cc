@@ -67,7 +67,8 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
 
 Status RunningRole::start_replica() {
     site_.control.forget_risk();  // a later engine must not count an earlier role's lag
-    site_.control.end_degrade();
+    site_.control->degraded.store(0);
+    site_.control->order.store({});
     finished_log_.reset();
     ReplicaOptions start;
     start.db_path = site_.layout.db;

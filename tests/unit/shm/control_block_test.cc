@@ -31,18 +31,6 @@ TEST_CASE("control: two mappings see one block") {
     CHECK(client->role.load() == static_cast<uint32_t>(Role::primary));
 }
 
-TEST_CASE("control: the strictest rule of a connection is kept, for ten minutes") {
-    TempDir dir;
-    const Control control = made(dir.path("control"), false);
-    const AckRule one{AckLevel::durable, 1, false};
-    const AckRule two{AckLevel::durable, 2, false};
-    const Instant start{1'000'000'000};
-    control.report_connection_rule(two, start);
-    control.report_connection_rule(one, start + std::chrono::minutes(9));
-    CHECK(control.connection_rule(start + std::chrono::minutes(9)) == two);
-    CHECK_FALSE(control.connection_rule(start + std::chrono::minutes(11)).waits());
-}
-
 TEST_CASE("control: an unmade block is not found unless it may be made") {
     TempDir dir;
     auto control = Control::open(dir.path("control"), false, false);

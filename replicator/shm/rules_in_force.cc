@@ -1,0 +1,111 @@
+#include "replicator/shm/rules_in_force.h"
+
+#include <algorithm>
+
+namespace tanist {
+namespace {
+
+constexpr Nanos kInForceFor = 10min;
+
+CommitPolicy policy_of_node(const Control& control) {
+    return unpack_commit_policy(control->commit_policy.load());
+}
+
+// The rule at which a commit with this policy fails; async if it always goes through.
+AckRule failing_rule(const Control& control, const CommitPolicy& policy) {
+    if (policy.on_timeout != OnTimeout::degrade) return policy.rule;
+    if (!voters_decide(control)) return {};
+    if (!follows_voters(control, policy)) return policy.rule;
+    // The voters see only what is durable.
+    const uint32_t enough =
+        std::min(control->confirmations - 1, replicas_needed(policy.rule, control->peers));
+    if (policy.rule.level != AckLevel::applied || enough == 0) return {};
+    return {AckLevel::applied, static_cast<uint16_t>(enough), false};
+}
+
+// An order also serves `max_lag`, and a primary whose next connection may wait.
+std::optional<AckRule> first_beyond(const Control& control, ReplicaCounts counts, Instant now) {
+    std::vector<AckRule> rules = rules_in_force(control, now);
+    rules.push_back(kRuleOfMaxLag);
+    for (const AckRule& rule : rules) {
+        if (!counts.meet(rule, control->peers)) return rule;
+    }
+    return {};
+}
+
+}  // namespace
+
+bool voters_decide(const Control& control) { return control->confirmations.load() != 0; }
+
+bool follows_voters(const Control& control, const CommitPolicy& policy) {
+    if (policy.on_timeout != OnTimeout::degrade || !voters_decide(control)) return false;
+    const uint32_t peers = control->peers;
+    return replicas_needed(policy.rule, peers) <=
+           replicas_needed(policy_of_node(control).rule, peers);
+}
+
+// A new rule takes the oldest entry. If two writers race, the loser reports again.
+void report_policy(const Control& control, const CommitPolicy& policy, Instant now) {
+    const AckRule rule = failing_rule(control, policy);
+    if (!rule.waits() || rule == failing_rule(control, policy_of_node(control))) return;
+    auto& entries = control->connection_rules;
+    auto* entry = std::ranges::find(entries, pack(rule),
+                                    [](auto& word) { return static_cast<uint32_t>(word); });
+    if (entry == std::end(entries))
+        entry = std::ranges::min_element(entries, {}, [](auto& word) { return word.load(); });
+    const uint64_t word = static_cast<uint64_t>(Nanos(now.ns) / 1s) << 32 | pack(rule);
+    if (*entry != word) *entry = word;
+}
+
+std::vector<AckRule> connection_rules(const Control& control, Instant now) {
+    std::vector<AckRule> rules;
+    for (const uint64_t word : control->connection_rules) {
+        if (word != 0 && Nanos(now.ns) - std::chrono::seconds(word >> 32) <= kInForceFor)
+            rules.push_back(unpack_ack_rule(static_cast<uint32_t>(word)));
+    }
+    return rules;
+}
+
+std::vector<AckRule> rules_in_force(const Control& control, Instant now) {
+    std::vector<AckRule> rules = connection_rules(control, now);
+    const AckRule of_node = failing_rule(control, policy_of_node(control));
+    if (of_node.waits()) rules.insert(rules.begin(), of_node);
+    return rules;
+}
+
+std::string unmet_rule(const Control& control, Instant now) {
+    const auto fails = [&](const AckRule& rule) {
+        return !control->following.load().meet(rule, control->peers) && !is_waived(control, rule);
+    };
+    for (const AckRule& rule : rules_in_force(control, now)) {
+        if (fails(rule)) return to_string(rule);
+    }
+    const LagBound bound = unpack_lag_bound(control->max_lag);
+    const bool brakes = control->peers != 0 && used_percent(bound, control.at_risk({}, now)) >= 100;
+    return brakes && fails(kRuleOfMaxLag) ? "max_lag" : "";
+}
+
+bool is_order_needless(const Control& control, ReplicaCounts counts, Instant now) {
+    return counts.durable >= control->peers && !first_beyond(control, counts, now);
+}
+
+Status order_degrade(const Control& control) {
+    const ReplicaCounts following = control->following;
+    if (is_order_needless(control, following, boot_now()))
+        return refused("enough replicas follow for every ack in use, so nothing needs a degrade");
+    if (!control->order.exchange({.counts = following, .given = 1}).given) ++control->degradations;
+    control.bump_acks(true);
+    return ok_status();
+}
+
+bool is_waived(const Control& control, const AckRule& rule) {
+    const DegradeOrder order = control->order;
+    return order.given != 0 && !order.counts.meet(rule, control->peers);
+}
+
+std::optional<AckRule> waived_rule(const Control& control, Instant now) {
+    const DegradeOrder order = control->order;
+    return order.given != 0 ? first_beyond(control, order.counts, now) : std::nullopt;
+}
+
+}  // namespace tanist

@@ -1,0 +1,39 @@
+// The rules at which a primary's commits can fail, and an operator's order to waive some of them
+// (`tanist degrade`). Any thread of any process may call.
+//
+// An order counts on the replicas that followed when it was given. It waives every rule that needs
+// more. The engine raises these numbers as replicas catch up, and ends the order when it is
+// needless. The order also ends with the role and with the boot.
+#pragma once
+
+#include <vector>
+
+#include "replicator/shm/control_block.h"
+
+namespace tanist {
+
+// True: the voters decide how many confirmations are enough, and no committer does.
+bool voters_decide(const Control& control);
+// True: the voters may lower this policy's number. They know nothing of a higher one.
+bool follows_voters(const Control& control, const CommitPolicy& policy);
+
+// A writer with this policy is at work. Its rule is then in force for ten minutes, because nothing
+// tells when an application has dropped it.
+void report_policy(const Control& control, const CommitPolicy& policy, Instant now);
+std::vector<AckRule> connection_rules(const Control& control, Instant now);
+std::vector<AckRule> rules_in_force(const Control& control, Instant now);  // the node's, too
+// A rule at which commits fail now, or "max_lag"; "" if there is none.
+std::string unmet_rule(const Control& control, Instant now);
+
+constexpr AckRule kRuleOfMaxLag{AckLevel::durable, 1, false};
+
+// True if `counts` has all members, and meets every rule. While a member is missing, a connection
+// that needs it may still come.
+bool is_order_needless(const Control& control, ReplicaCounts counts, Instant now);
+// refused: it would be needless.
+Status order_degrade(const Control& control);
+bool is_waived(const Control& control, const AckRule& rule);
+// The first rule that the order waives; nothing if there is none.
+std::optional<AckRule> waived_rule(const Control& control, Instant now);
+
+}  // namespace tanist
