@@ -37,7 +37,7 @@ constexpr Nanos kUnwatchedLongest = 20ms;
 // A program that notifies reports each commit, but a watch would wake two threads for each of its
 // writes. So for this long after a notification the file is polled instead.
 constexpr Nanos kNotifiesFor = 20ms;
-constexpr Nanos kPollBetweenNotifications = 2ms;
+constexpr Nanos kPollBetweenNotifications = 10ms;
 constexpr Nanos kMaintainEvery = 100ms;
 // No commit waits for this sync. The log's files that are recycled before the next sync never have
 // to reach the disk, which the application needs for its own syncs.

@@ -164,8 +164,10 @@ class ShipLoop {
     RateLimit member_polls_{500ms};
     Instant list_polled_{0};
     RateLimit key_polls_{10ms};
-    Instant news_waits_until_{0};  // see LogView
-    Instant members_changing_{0};  // when a command was last changing members
+    Instant news_waits_until_{0};    // see LogView
+    Instant settled_at_{0};          // when a commit that waits was last settled
+    bool commits_are_close_ = true;  // the last one followed that within a moment
+    Instant members_changing_{0};    // when a command was last changing members
     SyncJob jobs_ = 0;
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions
     Rearm rearm_;

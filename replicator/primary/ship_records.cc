@@ -19,15 +19,22 @@ bool is_wanted(const std::atomic<int64_t>& since) {
 }  // namespace
 
 // Captures and ships in one go, without waking another thread. When a held-back commit is settled,
-// usually only the replicas' readers need to know. So the next commit carries that news.
+// usually only the replicas' readers need to know. If commits follow each other closely, the next
+// one carries that news.
 void ShipLoop::ship_what_is_waited_for() {
     const uint32_t commits = control_->gather.commits.load();
+    const Lsn end_before = log_.end().position.lsn;
+    const uint64_t committed_before = control_->committed_lsn.load();
     capture_.poll_here();
     const Instant now = boot_now();
-    gathering_.shipped(commits, log_.end().position.lsn);
+    const Lsn end = log_.end().position.lsn;
+    if (control_->committed_lsn.load() != committed_before) settled_at_ = now;
+    if (end != end_before) commits_are_close_ = now - settled_at_ < kNewsWait;
+    gathering_.shipped(commits, end);
     control_->gather.shipped_ns.store(now.ns, std::memory_order_relaxed);
     control_.set_gather(gathering_.complete_at());
-    news_waits_until_ = is_wanted(control_->applied_wanted_ns) ? Instant{0} : now + kNewsWait;
+    const bool news_waits = commits_are_close_ && !is_wanted(control_->applied_wanted_ns);
+    news_waits_until_ = news_waits ? now + kNewsWait : Instant{0};
     for (auto& peer : peers_) step(*peer, replica_progress_event::Tick{});
     capture_.sync_from_here();
 }

@@ -26,7 +26,7 @@ struct Pace {
     Nanos quick_turn;
     Nanos apply_together;
 };
-constexpr Pace kPace{700us, 2ms};
+constexpr Pace kPace{1500us, 4ms};
 constexpr Pace kPaceOfGroup{2ms, 6ms};
 constexpr int kQuickTurns = 3;
 constexpr uint64_t kWorthAPause = 2;  // records
