@@ -442,11 +442,11 @@ CommitWait::End CommitWait::await_grant(DatabaseFile& file, Instant deadline) {
             decide_slot(control, PreparePhase::refused);
             return End::refused;
         }
-        if (logged &&
-            (!local || control->durable_lsn.load(std::memory_order_acquire) >= lsn_.value) &&
-            met(file, rule, lsn_)) {
-            return decide_slot(control, PreparePhase::granted) ? End::confirmed : End::refused;
-        }
+        const bool is_here =
+            logged &&
+            (!local || control->durable_lsn.load(std::memory_order_acquire) >= lsn_.value);
+        if (const std::optional<End> end = is_here ? met(file, rule, lsn_) : std::nullopt)
+            return decide_slot(control, PreparePhase::granted) ? *end : End::refused;
         const Nanos left = deadline - boot_now();
         if (passes_unconfirmed(control, left.count() <= 0)) {
             if (!decide_slot(control, PreparePhase::granted)) return End::refused;
@@ -516,18 +516,17 @@ std::optional<Lsn> CommitWait::lsn_of(const Control& control, Unconfirmed& commi
     return now.position.lsn;
 }
 
-bool CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const {
+auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> std::optional<End> {
     const Control& control = file.control;
     const uint32_t replicas = control->peers.load(std::memory_order_acquire);
-    // For `degrade`, the number of confirmations that a majority of the voters stored is enough.
-    if (follows_voters(control, policy_)) {
-        const uint32_t enough = control->confirmations.load(std::memory_order_acquire) - 1;
-        if (enough == 0) return true;
-        rule.replicas = static_cast<uint16_t>(std::min(enough, replicas_needed(rule, replicas)));
-        rule.majority = false;
-    }
     const AckPoints points = control.acks(file.name_in_group);
-    return satisfied(rule, points.all(), replicas, lsn);
+    if (satisfied(rule, points.all(), replicas, lsn)) return End::confirmed;
+    // The number of confirmations that a majority of the voters has stored lets a commit pass.
+    const uint32_t stored = control->confirmations.load(std::memory_order_acquire);
+    if (stored == 0 || !follows_voters(control, policy_)) return {};
+    const AckRule lowered{rule.level, static_cast<uint16_t>(stored - 1), false};
+    if (stored == 1 || satisfied(lowered, points.all(), replicas, lsn)) return End::unconfirmed;
+    return {};
 }
 
 int CommitWait::confirm(DatabaseFile& file) {
@@ -565,15 +564,15 @@ bool CommitWait::await_rule(DatabaseFile& file) {
         const uint32_t tick = control->ack_tick.load(std::memory_order_seq_cst);
         // An old commit gets the log's present end as its LSN, which must not move with each look.
         commit.lsn = lsn_of(control, commit).value_or(Lsn(0));
-        const bool is_met = commit.lsn.value != 0 && met(file, policy_.rule, commit.lsn);
+        const auto end = commit.lsn.value != 0 ? met(file, policy_.rule, commit.lsn) : std::nullopt;
         // An engine of a later epoch may answer for a file that has lost the commit.
         if (commit.question && control->epoch.load() != commit.epoch) return false;
-        if (is_met) {
+        if (end == End::confirmed) {
             last_ = LastCommit::confirmed;
             return true;
         }
         const Nanos left = deadline - boot_now();
-        if (passes_unconfirmed(control, left.count() <= 0)) break;
+        if (end || passes_unconfirmed(control, left.count() <= 0)) break;
         if (left.count() <= 0) return false;
         await_acks(file, tick, left, policy_.rule.level == AckLevel::durable);
     }

@@ -112,7 +112,8 @@ class CommitWait {
     void withdraw(DatabaseFile& file);
     void resolve_leftover(DatabaseFile& file);
     std::optional<Lsn> lsn_of(const Control& control, Unconfirmed& commit) const;
-    bool met(const DatabaseFile& file, AckRule rule, Lsn lsn) const;
+    // Nothing: the commit must wait.
+    std::optional<End> met(const DatabaseFile& file, AckRule rule, Lsn lsn) const;
     bool await_rule(DatabaseFile& file);
     int sync_wal(DatabaseFile& file);
     Instant deadline_from(Instant now, const Control& control) const;

@@ -193,8 +193,10 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     Json chosen =
         choose_way(answering, missing, votes, votes && flag(authority, "would_elect"), move);
     if (chosen.is_object() && moved != nullptr) {
-        return way(moved->name + " runs, and does not answer at " + moved->endpoint,
-                   {moved->name, true, self.said}, "status", "");
+        return {
+            {"why", moved->name + " was heard just now, and does not answer at " + moved->endpoint},
+            {"on", moved->name},
+            {"command", "tanist status DATABASE"}};
     }
     // A primary that does not listen cannot be asked.
     if (chosen.is_object() && self.said.role == "replica" && !self.said.votes && missing.empty()) {
@@ -205,7 +207,8 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
 
 // The commits of an open primary may wait for replicas that are gone.
 Json way_of_primary(const Asked& primary) {
-    if (primary.said.role == "fenced") return way("the primary is fenced", primary, "unfence", "");
+    if (primary.said.role == "fenced" && !primary.said.superseded)
+        return way("the primary is fenced", primary, "unfence", "");
     if (!primary.said.open || primary.said.unmet.empty()) return {};
     return way("too few replicas follow for " + primary.said.unmet +
                    "; start, add or wait for one, or at the risk of losing commits with this node",

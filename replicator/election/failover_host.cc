@@ -295,7 +295,7 @@ void FailoverHost::publish(Instant now) {
         if (control_.peer_at(voter.endpoint, kNoWait).value_or(PeerReport{}).held)
             held.push_back(voter.key);
     }
-    uint32_t in_use = 0;
+    uint32_t in_use = leads && control_->max_lag != 0;  // that needs one replica
     for (const AckRule& rule : leads ? rules_in_force(control_, now) : std::vector<AckRule>()) {
         // A rule that needs more than all replicas fails without a failover, too.
         const uint32_t needed = replicas_needed(rule, control_->peers);

@@ -28,11 +28,11 @@ constexpr Nanos kPollEvery = 500ms;  // otherwise
 Result<std::unique_ptr<Node>> Node::start(const SqliteApi& api, NodeOptions options) {
     // If the start fails, the destructor stops what has begun.
     std::unique_ptr<Node> node(new Node(api, std::move(options)));
-    TANIST_TRY(node->open());
-    const Status started = node->start_threads();
+    Status started = node->open();
+    if (started) started = node->start_threads();
     if (started) return node;
     // Nobody reads the output of an engine that an application started.
-    node->control_.set_problem(started.error().message);
+    if (node->control_) node->control_.set_problem(started.error().message);
     return started.error();
 }
 
@@ -54,6 +54,7 @@ Status Node::open() {
     TANIST_TRY(prepare_member_list(layout_, options_.settings, role_.file().role));
     TANIST_TRY(finish_key_change(layout_));
     auto key = TANIST_TRY(load_or_create_identity(layout_.identity()));
+    control_ = TANIST_TRY(Control::open(layout_.control(), true, false));
     // libzmq starts its threads with the first socket. They inherit the priority of the thread that
     // creates the socket.
     Status listening = ok_status();
@@ -61,10 +62,10 @@ Status Node::open() {
         give_way(role_.file().role == Role::replica ? replica_gives_way(layout_, options_.settings)
                                                     : kShippingGivesWay);
         listening = refuse_second_instance(layout_, options_.settings, key);
+        if (!listening) change_.fence_copy();
         if (listening) listening = bind();
     }).join();
     TANIST_TRY(std::move(listening));
-    control_ = TANIST_TRY(Control::open(layout_.control(), true, false));
     const CommitPolicy& commit = options_.settings.commit;
     control_->ack_as_primary = commit.on_timeout == OnTimeout::degrade ? 0 : pack(commit.rule);
     return elections_.open(key);

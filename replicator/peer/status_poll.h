@@ -24,10 +24,11 @@ struct PolledStatus {
     Lsn applied;
     bool late = false;  // it applies late on purpose
     bool held = false;
-    bool suspect = false;  // its log may lack confirmed commits
-    bool whole = false;    // its log can bring its database up to log_end
-    bool open = false;     // it takes writes
-    Lsn primary_end;       // as a replica last heard it
+    bool suspect = false;     // its log may lack confirmed commits
+    bool whole = false;       // its log can bring its database up to log_end
+    bool superseded = false;  // it is about to become a replica
+    bool open = false;        // it takes writes
+    Lsn primary_end;          // as a replica last heard it
     Position primary_synced;
     std::string database;
     std::vector<std::string> sessions;  // names of the members with which it exchanges records

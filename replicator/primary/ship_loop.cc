@@ -9,6 +9,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kTrySecondAddressEvery = std::chrono::minutes(1);
+constexpr Nanos kKeepsPlaceFor = 1500ms;  // after its session; the ship thread looks each second
 constexpr Nanos kShipWait = 1s;
 // If a member without a connection does not return within this time, stop() does not wait for it.
 constexpr Nanos kReturnsWithin = 2s;
@@ -122,6 +123,8 @@ void ShipLoop::run() {
 
 // Only a connection that still holds a message back can have an obstacle.
 void ShipLoop::tick(Peer& peer) {
+    if (peer.progress->view().state >= PeerState::syncing)
+        peer.keeps_place_until = boot_now() + kKeepsPlaceFor;
     const bool waits = peer.main != 0 && link_->holds(peer.main);
     std::string obstacle = waits ? link_->obstacle(peer.main) : "";
     if (obstacle.empty()) return step(peer, replica_progress_event::Tick{});
@@ -251,7 +254,7 @@ void ShipLoop::receive_all() {
             }
             peer.is_held = (welcome->capabilities & kIsHeld) != 0;
             peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
-            reached_by(peer, welcome->node);
+            if (!reached_by(peer, welcome->node)) continue;
             member_list_sender_->say_list(member);
             member_list_sender_->end_rotation(member.server);
         }
@@ -280,24 +283,40 @@ bool ShipLoop::was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) cons
     return own ? own->chain != welcome.end_chain : welcome.end.lsn > log_.end().position.lsn;
 }
 
-// A replica that was added with two addresses is one node, and must confirm only once. The endpoint
-// that answered last counts. The other one is tried now and then: it may lead to another node by
-// then.
-void ShipLoop::reached_by(Peer& peer, const NodeKey& node) {
-    peer.same_as.clear();
+// A replica with two addresses, or a replica and its clone, is one node and must confirm only once.
+// The member that has a session keeps its place. Returns "" if that is not another one.
+std::string ShipLoop::why_double(const Peer& peer) const {
+    for (const auto& other : peers_) {
+        if (other.get() == &peer || peer.answered_as.is_zero() ||
+            other->answered_as != peer.answered_as || boot_now() >= other->keeps_place_until)
+            continue;
+        return "it is the same node as " + other->member.endpoint +
+               ", or a copy of it; remove one of the two with `tanist members remove`";
+    }
+    return "";
+}
+
+// False: the session has been ended.
+bool ShipLoop::reached_by(Peer& peer, const NodeKey& node) {
     peer.answered_as = node;
+    peer.answered_at = boot_now();
+    if (std::string why = why_double(peer); !why.empty()) {
+        control_.set_ack(peer.slot, {});
+        step(peer, replica_progress_event::LinkFailed{std::move(why)});
+        return false;
+    }
+    peer.keeps_place_until = peer.answered_at + kKeepsPlaceFor;
     if (peer.member.plain && peer.member.key != node) {
         members_file_.reset();
         member_polls_.reset();
         key_polls_.reset();
     }
     for (const auto& other : peers_) {
-        if (other.get() == &peer || node.is_zero() || other->progress->view().node != node)
-            continue;
-        other->same_as = peer.member.endpoint;
-        other->same_since = boot_now();
+        if (other.get() == &peer || node.is_zero() || other->answered_as != node) continue;
         control_.set_ack(other->slot, {});
+        step(*other, replica_progress_event::LinkFailed{why_double(*other)});
     }
+    return true;
 }
 
 void ShipLoop::end_settled() {
@@ -384,10 +403,10 @@ void ShipLoop::perform(Peer& peer, ReplicaProgressAction&& action) {
 }
 
 void ShipLoop::act(Peer& peer, replica_progress_action::Connect&) {
-    if (!peer.same_as.empty() && boot_now() - peer.same_since < kTrySecondAddressEvery) {
-        pending_.emplace_back(&peer, replica_progress_event::LinkFailed{
-                                         "it is the same node as " + peer.same_as +
-                                         "; remove one of the two with `tanist members remove`"});
+    // The address of a double is tried now and then: it may lead to another node by then.
+    if (std::string why = why_double(peer);
+        !why.empty() && boot_now() - peer.answered_at < kTrySecondAddressEvery) {
+        pending_.emplace_back(&peer, replica_progress_event::LinkFailed{std::move(why)});
         return;
     }
     peer.server = member_list_sender_->key_for(peer.member.server_key(), peer.attempts++);
@@ -480,7 +499,6 @@ void ShipLoop::act(Peer& peer, replica_progress_action::StopSync&) {
 
 // A committer may wait for this acknowledgement.
 void ShipLoop::act(Peer& peer, replica_progress_action::Acknowledged& action) {
-    if (!peer.same_as.empty()) return;
     has_heard_replica_ = true;
     const AckPoint point{action.received, action.durable, action.applied};
     const auto count = [&] {

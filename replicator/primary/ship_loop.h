@@ -19,6 +19,7 @@
 #include "replicator/peer/role_host.h"
 #include "replicator/primary/capture_loop.h"
 #include "replicator/primary/pages/sync_worker.h"
+#include "replicator/primary/ship/ack_delay.h"
 #include "replicator/primary/ship/gathering.h"
 #include "replicator/primary/ship/rearm.h"
 #include "replicator/primary/ship/replica_progress.h"
@@ -86,8 +87,9 @@ class ShipLoop {
         NodeKey answered_as;    // in its last WELCOME
         unsigned attempts = 0;  // connections opened
         NodeKey server;         // the key that the present connection expects
-        std::string same_as;    // the other endpoint of the same node, if there is one
-        Instant same_since{0};
+        AckDelay durable, applied;
+        Instant answered_at{0};
+        Instant keeps_place_until{0};  // see why_double()
     };
 
     void run();
@@ -101,7 +103,8 @@ class ShipLoop {
     void ship_to(std::vector<Member> members);
     bool was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) const;
     void keep_diverged();
-    void reached_by(Peer& peer, const NodeKey& node);
+    std::string why_double(const Peer& peer) const;
+    bool reached_by(Peer& peer, const NodeKey& node);
     void send_posted();
     void send_apart(Peer& peer, Body message);
     void maintain_keys();

@@ -8,8 +8,6 @@
 
 namespace tanist {
 
-constexpr Nanos kFollowsWithin = 1s;
-
 void ShipLoop::publish_views() {
     const Instant now = boot_now();
     const Lsn end = log_view().end.position.lsn;
@@ -19,6 +17,7 @@ void ShipLoop::publish_views() {
     bool present_served = true;
     uint64_t late = 0;
     ReplicaCounts following;
+    const Nanos timeout = shortest_timeout(control_, now);
     const AckPoints acks = control_.acks();
     for (size_t i = 0; i < peers_.size(); ++i) {
         ReplicaProgressView view = peers_[i]->progress->view();
@@ -31,8 +30,10 @@ void ShipLoop::publish_views() {
         needed = std::min(needed, view.needs);
         late |= uint64_t{view.late} << i;
         const Lag lag = history_.behind(view.reached(), now);
-        following.durable += streams && history_.behind(view.durable, now).age < kFollowsWithin;
-        following.applied += streams && !view.late && lag.age < kFollowsWithin;
+        Peer& peer = *peers_[i];
+        following.durable += peer.durable.step(streams, view.durable, history_, now) < timeout;
+        following.applied +=
+            peer.applied.step(streams && !peer.is_held, view.applied, history_, now) < timeout;
         control_.set_peer(i, {.state = view.state,
                               .received = view.received,
                               .durable = view.durable,

@@ -378,10 +378,13 @@ struct ControlBlock {
     std::atomic<uint32_t> rules_published;  // a count; incremented after both are stored
     // Of a group. Primary: beside the entries of `ack`. Replica: the last one, beside shown_lsn.
     ControlLateFiles late[limits::kMembersMax + 1];
-    // Primary; see rules_in_force.h. Each rule is: boot clock seconds << 32 | the packed AckRule.
-    std::atomic<uint64_t> connection_rules[8];
+    // Primary; see rules_in_force.h.
+    struct Reported {
+        std::atomic<uint64_t> policy;  // packed
+        std::atomic<int64_t> second;   // of the boot clock; 0: none
+    } connection_rules[8];
     std::atomic<DegradeOrder> order;
-    std::atomic<ReplicaCounts> following;  // engine: those that are at most a second behind
+    std::atomic<ReplicaCounts> following;  // engine: those that confirm in time
     std::atomic<uint32_t> ack_as_primary;  // the packed AckRule at which commits would fail here
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);

@@ -7,6 +7,12 @@ namespace {
 
 constexpr Nanos kInForceFor = 10min;
 
+using Reported = ControlBlock::Reported;
+
+bool is_in_force(const Reported& entry, Instant now) {
+    return entry.second != 0 && Nanos(now.ns) - std::chrono::seconds(entry.second) <= kInForceFor;
+}
+
 CommitPolicy policy_of_node(const Control& control) {
     return unpack_commit_policy(control->commit_policy.load());
 }
@@ -46,24 +52,38 @@ bool follows_voters(const Control& control, const CommitPolicy& policy) {
 
 // A new rule takes the oldest entry. If two writers race, the loser reports again.
 void report_policy(const Control& control, const CommitPolicy& policy, Instant now) {
-    const AckRule rule = failing_rule(control, policy);
-    if (!rule.waits() || rule == failing_rule(control, policy_of_node(control))) return;
+    const CommitPolicy own{.rule = failing_rule(control, policy), .timeout = policy.timeout};
+    const CommitPolicy node = policy_of_node(control);
+    if (!own.rule.waits() ||
+        (own.rule == failing_rule(control, node) && own.timeout >= node.timeout))
+        return;
     auto& entries = control->connection_rules;
-    auto* entry = std::ranges::find(entries, pack(rule),
-                                    [](auto& word) { return static_cast<uint32_t>(word); });
-    if (entry == std::end(entries))
-        entry = std::ranges::min_element(entries, {}, [](auto& word) { return word.load(); });
-    const uint64_t word = static_cast<uint64_t>(Nanos(now.ns) / 1s) << 32 | pack(rule);
-    if (*entry != word) *entry = word;
+    Reported* entry =
+        std::ranges::find(entries, pack(own), [](auto& e) { return e.policy.load(); });
+    if (entry == std::end(entries)) {
+        entry = std::ranges::min_element(entries, {}, [](auto& e) { return e.second.load(); });
+        entry->policy = pack(own);
+    }
+    if (const int64_t second = Nanos(now.ns) / 1s; entry->second != second) entry->second = second;
 }
 
 std::vector<AckRule> connection_rules(const Control& control, Instant now) {
     std::vector<AckRule> rules;
-    for (const uint64_t word : control->connection_rules) {
-        if (word != 0 && Nanos(now.ns) - std::chrono::seconds(word >> 32) <= kInForceFor)
-            rules.push_back(unpack_ack_rule(static_cast<uint32_t>(word)));
+    for (const Reported& entry : control->connection_rules) {
+        const AckRule rule = unpack_commit_policy(entry.policy).rule;
+        if (is_in_force(entry, now) && std::ranges::count(rules, rule) == 0) rules.push_back(rule);
     }
     return rules;
+}
+
+Nanos shortest_timeout(const Control& control, Instant now) {
+    const CommitPolicy node = policy_of_node(control);
+    Nanos shortest = failing_rule(control, node).waits() ? node.timeout : Nanos::max();
+    for (const Reported& entry : control->connection_rules) {
+        if (is_in_force(entry, now))
+            shortest = std::min<Nanos>(shortest, unpack_commit_policy(entry.policy).timeout);
+    }
+    return shortest == Nanos::max() ? CommitPolicy().timeout : shortest;
 }
 
 std::vector<AckRule> rules_in_force(const Control& control, Instant now) {

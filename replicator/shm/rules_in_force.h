@@ -22,6 +22,8 @@ bool follows_voters(const Control& control, const CommitPolicy& policy);
 void report_policy(const Control& control, const CommitPolicy& policy, Instant now);
 std::vector<AckRule> connection_rules(const Control& control, Instant now);
 std::vector<AckRule> rules_in_force(const Control& control, Instant now);  // the node's, too
+// Of these rules. A replica follows if it confirms within this time.
+Nanos shortest_timeout(const Control& control, Instant now);
 // A rule at which commits fail now, or "max_lag"; "" if there is none.
 std::string unmet_rule(const Control& control, Instant now);
 

@@ -546,6 +546,7 @@ Json status_document(const Layout& layout) {
     }
     add_problem(json, "directory", node ? describe_copy(layout, *node) : node.error().message);
     if (json["problem"] != "") return json;
+    if (node->superseded_by.value != 0) json["superseded_by"] = node->superseded_by.value;
     if (node->behind) {
         json["set_back"] = true;
         add_problem(

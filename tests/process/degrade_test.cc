@@ -129,6 +129,39 @@ TEST_CASE_FIXTURE(Waiting, "degrade: a held replica does not count for `applied`
         eventually([&] { return json("status a.db")["commits_confirmed"]["degraded"].is_null(); }));
 }
 
+TEST_CASE_FIXTURE(Waiting, "degrade: a late replica counts while it confirms within the timeout") {
+    for (TrioNode* node : {&b, &c}) node->daemon.kill();
+    write_text(Layout(b.db).settings(), "apply_delay = \"300ms\"\n");
+    b.start(dir);
+    restart_with("ack = \"applied:1\"\nack_timeout = \"60s\"\n");
+    REQUIRE(commits());
+    CHECK(eventually([&] { return json("status a.db")["way_on"].is_null(); }));
+    Application hasty(a.db, with_extension("&ack_timeout=100ms"));
+    REQUIRE(hasty.run("INSERT INTO t VALUES(1)") != "ok");
+    must(advice(*this, a.db, "degrade"));
+    CHECK(hasty.run("INSERT INTO t VALUES(1)") == "ok");
+}
+
+TEST_CASE("degrade: a commit that the voters let pass is unconfirmed") {
+    Electorate group(true);
+    group.b.daemon.kill();
+    REQUIRE(group.writes_soon(group.a, "alone"));
+    CHECK(Application(group.a.db, with_extension())
+              .run("INSERT INTO t VALUES('x'); SELECT tanist_last_commit()") == "unconfirmed");
+}
+
+TEST_CASE("degrade: a successor that would stop at its max_lag is a problem") {
+    Electorate group(true, "async");
+    for (auto* node : {&group.a, &group.b}) {
+        node->daemon.kill();
+        write_text(Layout(node->db).settings(), "max_lag = \"100 commits\"\n");
+    }
+    for (auto* node : {&group.a, &group.b}) group.start(*node);
+    const Voter* primary = group.elected({&group.a, &group.b});
+    REQUIRE(primary != nullptr);
+    CHECK(eventually([&] { return group.run("status " + primary->db).says("would be left"); }));
+}
+
 TEST_CASE("degrade: with voters, a connection that asks for more than the node gets no less") {
     Electorate group(false, "durable:1", {}, {}, false);
     group.c.daemon.kill();

@@ -170,3 +170,21 @@ TEST_CASE("members: a replica that was added with two addresses confirms once") 
                                         "tanist_ack='durable:2'; INSERT INTO t VALUES(1)\"");
     CHECK_MESSAGE(both.code != 0, both.text);
 }
+
+TEST_CASE(
+    "members: a replica keeps its place beside its second address, and after that is removed") {
+    TempDir dir;
+    StockSqlite(dir.path("app.db")).must("PRAGMA journal_mode=WAL; CREATE TABLE t(x)");
+    const auto says = [&](const std::string& command, const std::string& text) {
+        return eventually([&] { return shell(dir, kTanist + " " + command).says(text); });
+    };
+    const std::string one = "ipc://" + dir.path("one"), two = "ipc://" + dir.path("two");
+    const Daemon replica(dir, {"--db", dir.path("r.db"), "--listen", one, "--listen", two});
+    REQUIRE(shell(dir, kTanist + " init app.db").code == 0);
+    const Daemon engine(dir, {"--db", dir.path("app.db"), "--replicas", one});
+    REQUIRE(says("status app.db", "streaming"));
+    REQUIRE(shell(dir, kTanist + " members add app.db " + two).code == 0);
+    CHECK(says("status app.db", "it is the same node as " + one));
+    REQUIRE(shell(dir, kTanist + " members remove app.db " + two).code == 0);
+    CHECK(says("status app.db", "streaming"));
+}

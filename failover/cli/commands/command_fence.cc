@@ -83,9 +83,10 @@ Exit run_resume(const Options& options) {
 
 Exit run_degrade(const Options& options) {
     const std::string done =
-        options.release ? ": new transactions wait for replicas again"
-                        : ": commits wait for no replica, and are lost if this node is lost.\n"
-                          "  They wait again when enough replicas have caught up, or after a boot.";
+        options.release
+            ? ": new transactions wait for replicas again"
+            : ": commits pass if too few replicas follow, and are lost with this node.\n"
+              "  They wait again when enough replicas have caught up, or after a boot.";
     if (!options.is_here() || !is_served_by_application(Layout(options.target)))
         return run(options, Kind::degrade, done, done);
     TANIST_TRY(degrade_without_daemon(options, Layout(options.target)));

@@ -56,7 +56,8 @@ void print_promoted(const std::string& target, const Json& result) {
             target + " runs.");
     }
     if (flag(result, "degraded"))
-        print_line("  DEGRADED: commits wait for no replica until enough have caught up.");
+        print_line(
+            "  DEGRADED: commits pass without their ack until enough replicas have caught up.");
     print_line(target + " is the primary, at " + text(result, "position"));
 }
 

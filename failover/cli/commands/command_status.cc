@@ -271,6 +271,8 @@ std::string render(const Json& status) {
     out += render_rule(status);
     if (std::string rule = text(at(status, "commits_confirmed"), "degraded"); !rule.empty()) {
         out += "  degraded   commits are not confirmed by " + rule + "\n";
+    } else if (flag(at(status, "commits_confirmed"), "ordered")) {
+        out += "  degrade    ordered while a member is missing; every ack in use is met\n";
     }
     out += render_archive(status) + render_verified(status);
     out += "  at risk    " + say_lag(at(status, "data_at_risk")) + "\n";

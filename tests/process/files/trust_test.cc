@@ -249,6 +249,14 @@ TEST_CASE_FIXTURE(Trio, "trust: the clone of a member does not start while the m
     CHECK(Daemon(dir, arguments).ready());
 }
 
+TEST_CASE_FIXTURE(Trio, "trust: the clone of a primary is fenced, and its status says why") {
+    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r a.db* clone'").code == 0);
+    must("init --keep clone/a.db");
+    REQUIRE(Daemon(dir, {"--db", dir.path("clone/a.db")}).says("is a copy of the member"));
+    CHECK(run("status clone/a.db").says("is a copy of the member"));
+    CHECK(json("status clone/a.db")["role"] == "fenced");
+}
+
 // A loopback port is free for every local user while its daemon is down.
 TEST_CASE("trust: another user who takes a replica's port is sent nothing") {
     if (!is_root()) return;

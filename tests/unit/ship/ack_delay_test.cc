@@ -1,0 +1,19 @@
+#include "replicator/primary/ship/ack_delay.h"
+
+#include <doctest/doctest.h>
+
+using namespace tanist;
+
+TEST_CASE("ack delay: it is that of the last record, unless the next one has waited longer") {
+    const Instant start{1};
+    LagHistory log;
+    AckDelay delay;
+    log.note(Lsn(1), 100, start);
+    CHECK(delay.step(false, Lsn(0), log, start + 9s) == Nanos::max());
+    CHECK(delay.step(true, Lsn(1), log, start + 10s) == 0s);
+    log.note(Lsn(2), 200, start + 11s);
+    CHECK(delay.step(true, Lsn(2), log, start + 13s) == 2s);
+    log.note(Lsn(3), 300, start + 20s);
+    CHECK(delay.step(true, Lsn(2), log, start + 21s) == 2s);
+    CHECK(delay.step(true, Lsn(2), log, start + 25s) == 5s);
+}
