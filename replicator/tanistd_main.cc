@@ -360,11 +360,11 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
                                             int stop_fd) {
     const Instant give_up = boot_now() + kTurnPatience;
     Instant asked = boot_now();
-    std::optional<WaiterLock> place;
+    std::optional<File> place;
     Result<Control> control = Control::open(layout.control(), false, false);
     while (control && engine_lives(layout.ship_lock())) {
         if (!place) {
-            auto taken = WaiterLock::take(layout.ship_lock());
+            auto taken = take_place_in_line(layout.ship_lock());
             if (taken && *taken) place = std::move(*taken);
         }
         const Instant now = boot_now();
@@ -377,7 +377,7 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
 }
 
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
-               int stop_fd, std::optional<WaiterLock> place) {
+               int stop_fd, std::optional<File> place) {
     // A replica takes the patterns of its primary.
     if (const auto file = read_node_file(layout.node());
         arguments.patterns && file && file->role != Role::replica) {
@@ -522,11 +522,11 @@ Result<int> serve(Arguments& arguments) {
                                             : become_new_replica(layout, arguments.replace));
     }
     TANIST_TRY(leave_image_layer(layout, node.role));
-    std::optional<WaiterLock> place;
+    std::optional<File> place;
     if (arguments.engine) {
         // Take the place before this process ends or detaches, so that the process that started it
         // can see it.
-        place = TANIST_TRY(WaiterLock::take(layout.ship_lock()));
+        place = TANIST_TRY(take_place_in_line(layout.ship_lock()));
         if (!place) return kExitDone;
         if (arguments.detached) {
             TANIST_TRY(leave_caller(layout.engine_log(), place->fd()));

@@ -43,20 +43,12 @@ Error invalid_command(const std::string& why) {
     return {Errc::invalid, "the command is not valid: " + why};
 }
 
-Status take_kind(const Json& value, OperatorCommand& command) {
-    if (!value.is_string()) return invalid_command("its name is no text");
-    const auto& name = value.get_ref<const std::string&>();
-    const Result<Kind> known = parse_choice<Kind>(kNames, name);
-    if (!known) {
-        return invalid_command("this tanistd does not know \"" + name.substr(0, kTextBytesMax) +
-                               "\"");
-    }
-    command.kind = *known;
-    return ok_status();
+Error unknown_word(const std::string& word) {
+    return invalid_command("this tanistd does not know \"" + word.substr(0, kTextBytesMax) + "\"");
 }
 
 Status take_field(const std::string& name, const Json& value, OperatorCommand& command) {
-    if (name == "command") return take_kind(value, command);
+    if (name == "command") return ok_status();
     for (const auto& field : kTexts) {
         if (name != field.name) continue;
         if (!value.is_string()) return invalid_command(name + " is no text");
@@ -71,8 +63,7 @@ Status take_field(const std::string& name, const Json& value, OperatorCommand& c
         command.*field.at = value.get<bool>();
         return ok_status();
     }
-    return invalid_command("this tanistd does not know \"" + name.substr(0, kTextBytesMax) +
-                           "\" in it");
+    return unknown_word(name);
 }
 
 }  // namespace
@@ -96,8 +87,10 @@ bool is_about_members(Kind kind) {
 Result<OperatorCommand> parse_operator_command(std::string_view text) {
     const Json json = parse_json(text);
     if (!json.is_object()) return invalid_command("it is no JSON object");
-    if (!json.contains("command")) return invalid_command("it has no name");
-    OperatorCommand command;
+    const std::string kind = tanist::text(json, "command");
+    const Result<Kind> known = parse_choice<Kind>(kNames, kind);
+    if (!known) return kind.empty() ? invalid_command("it has no name") : unknown_word(kind);
+    OperatorCommand command{.kind = *known};
     for (const auto& [name, value] : json.items()) TANIST_TRY(take_field(name, value, command));
     return command;
 }

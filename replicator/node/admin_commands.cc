@@ -1,6 +1,5 @@
 #include "replicator/node/admin_commands.h"
 
-#include "replicator/os/notes.h"
 #include "replicator/os/random.h"
 #include "replicator/peer/membership.h"
 #include "replicator/status/status.h"
@@ -41,13 +40,8 @@ void audit_answer(const Layout& layout, const OperatorCommand& command, const Js
                   target.empty() ? layout.db : target, outcome, command.who);
 }
 
-void AdminCommands::start() {
-    if (const Status opened = open_socket(); !opened)
-        note(NoteLevel::warning, "no commands are taken", {{"reason", opened.error().message}});
-}
-
 // The endpoint's text is valid only while the endpoint lives.
-Status AdminCommands::open_socket() {
+Status AdminCommands::start() {
     auto endpoint = AdminEndpoint::in(layout_.directory);
     auto link = TANIST_TRY(endpoint ? Link::create() : endpoint.error());
     TANIST_TRY(link->bind(endpoint->text()));

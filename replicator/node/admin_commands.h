@@ -27,7 +27,7 @@ class AdminCommands {
         : layout_(layout), keys_(keys), orders_(orders) {}
     ~AdminCommands() { stop(); }
     // Opens the admin socket. Without it, commands over the network still work.
-    void start();
+    Status start();
     // Finishes the running command about members. Later commands are not answered. Idempotent.
     void stop();
 
@@ -51,7 +51,6 @@ class AdminCommands {
     static node_order::Answer answer_by(const Replies& replies, LinkId to, uint64_t session);
     static void send_replies(Link& link, Mailbox<Reply>& replies);
     void begin(Result<OperatorCommand> command, node_order::Answer answer);  // any thread
-    Status open_socket();
     void serve_socket(Link& link);
     void change_members();
 

@@ -49,9 +49,7 @@ Status Elections::open(const NodeKey& self) {
     const bool hopeful = role_.file().role == Role::primary && missing_.empty();
     site_.control->writers_wait.store(hopeful ? 1 : 0);
     site_.control->lease_deadline_ns.store(kLeaseOver);
-    if (!missing_.empty()) {
-        note(NoteLevel::error, "it does not vote", {{"reason", missing_}});
-    }
+    if (!missing_.empty()) note(NoteLevel::error, "it does not vote", {{"reason", missing_}});
     return ok_status();
 }
 

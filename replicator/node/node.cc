@@ -92,7 +92,8 @@ Status Node::start_threads() {
     }
     TANIST_TRY(change_.start());
     if (epoch_guard_.votes() && elections_.missing().empty()) TANIST_TRY(elections_.start());
-    commands_.start();
+    if (const Status opened = commands_.start(); !opened)
+        note(NoteLevel::warning, "no commands are taken", {{"reason", opened.error().message}});
     thread_ = std::thread([this] { run(); });
     return ok_status();
 }

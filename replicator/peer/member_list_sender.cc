@@ -19,8 +19,7 @@ void log_failure(const char* what, const Status& outcome) {
 NodeKey MemberListSender::key_for(const NodeKey& member_key, unsigned attempt) const {
     const Member* node = peer_auth_.list().node_of(member_key);
     if (node == nullptr) return member_key;
-    if (node->old_key.is_zero()) return node->key;
-    return attempt % 2 == 0 ? node->key : node->old_key;
+    return attempt % 2 == 0 || node->old_key.is_zero() ? node->key : node->old_key;
 }
 
 bool MemberListSender::may_keep(const NodeKey& server, const NodeKey& member_key) const {

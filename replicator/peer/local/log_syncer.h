@@ -19,8 +19,6 @@ class LogSyncer {
     LogSyncer(std::function<void(Lsn)> durable, std::function<void()> again)
         : durable_(std::move(durable)), again_(std::move(again)), thread_([this] { run(); }) {}
     ~LogSyncer();  // finishes the queued syncs
-    LogSyncer(const LogSyncer&) = delete;
-    LogSyncer& operator=(const LogSyncer&) = delete;
 
     struct Done {
         LogSync task;

@@ -37,8 +37,6 @@ Result<ShipLock> ShipLock::take(const std::string& path) {
     return lock;
 }
 
-bool ShipLock::is_in_place() const { return file_.is_in_place(); }
-
 std::string ShipLock::present_path() const {
     struct stat found {};
     std::array<char, PATH_MAX> path{};
@@ -54,19 +52,15 @@ void ShipLock::release() {
     file_.close();
 }
 
-Result<std::optional<WaiterLock>> WaiterLock::take(const std::string& path) {
+Result<std::optional<File>> take_place_in_line(const std::string& path) {
     auto file = TANIST_TRY(File::open(path, File::Mode::create));
     struct flock lock = {};
     lock.l_type = F_WRLCK;
     lock.l_whence = SEEK_SET;
     lock.l_len = 1;
-    if (::fcntl(file.fd(), F_OFD_SETLK, &lock) != 0) {
-        if (errno == EAGAIN || errno == EACCES) return std::optional<WaiterLock>();
-        return Error{Errc::io, path + ": cannot be locked: " + std::strerror(errno)};
-    }
-    WaiterLock place;
-    place.file_ = std::move(file);
-    return std::optional<WaiterLock>(std::move(place));
+    if (::fcntl(file.fd(), F_OFD_SETLK, &lock) == 0) return std::optional(std::move(file));
+    if (errno == EAGAIN || errno == EACCES) return std::optional<File>();
+    return Error{Errc::io, path + ": cannot be locked: " + std::strerror(errno)};
 }
 
 bool wait_readable(int fd, Nanos timeout) {

@@ -24,7 +24,7 @@ class ShipLock {
     void release();
     // False: the lock's directory was moved, replaced or deleted. The files at the path now do not
     // belong to this process.
-    bool is_in_place() const;
+    bool is_in_place() const { return file_.is_in_place(); }
     // The current path of the lock file; "" if it was deleted.
     std::string present_path() const;
 
@@ -34,19 +34,8 @@ class ShipLock {
 
 // The right to wait for ship.lock. If several engines start while another one dies or drains, only
 // one needs to wait. This is an open file description lock on the file's first byte, independent of
-// the flock. A forked child keeps it.
-class WaiterLock {
-  public:
-    // Returns nothing if another process holds the lock.
-    static Result<std::optional<WaiterLock>> take(const std::string& path);
-    WaiterLock(WaiterLock&&) noexcept = default;
-    WaiterLock& operator=(WaiterLock&&) noexcept = default;
-    int fd() const { return file_.fd(); }
-
-  private:
-    WaiterLock() = default;
-    File file_;
-};
+// the flock. A forked child keeps it. Returns nothing if another process holds the lock.
+Result<std::optional<File>> take_place_in_line(const std::string& path);
 
 // True if the descriptor became readable within the time.
 bool wait_readable(int fd, Nanos timeout);
