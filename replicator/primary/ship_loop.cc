@@ -258,6 +258,10 @@ void ShipLoop::receive_all() {
             member_list_sender_->say_list(member);
             member_list_sender_->end_rotation(member.server);
         }
+        if (const auto* ack = std::get_if<Ack>(&*body);
+            ack != nullptr && ack->echo_unix_ns != 0 &&
+            std::exchange(peer.echo_unix_ns, ack->echo_unix_ns) != ack->echo_unix_ns)
+            peer.round_trip = std::max(Nanos(unix_now_ns() - ack->echo_unix_ns), Nanos(0));
         if (const auto* have = std::get_if<DivergedHave>(&*body)) {
             diverged_heard_[peer.member.name] = have->sets;
             continue;

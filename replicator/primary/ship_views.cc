@@ -31,9 +31,11 @@ void ShipLoop::publish_views() {
         late |= uint64_t{view.late} << i;
         const Lag lag = history_.behind(view.reached(), now);
         Peer& peer = *peers_[i];
-        following.durable += peer.durable.step(streams, view.durable, history_, now) < timeout;
+        if (view.state < PeerState::syncing) peer.round_trip.reset();
+        const std::optional<Nanos> none, trip = streams ? peer.round_trip : none;
+        following.durable += peer.durable.step(trip, view.durable, history_, now) < timeout;
         following.applied +=
-            peer.applied.step(streams && !peer.is_held, view.applied, history_, now) < timeout;
+            peer.applied.step(peer.is_held ? none : trip, view.applied, history_, now) < timeout;
         control_.set_peer(i, {.state = view.state,
                               .received = view.received,
                               .durable = view.durable,

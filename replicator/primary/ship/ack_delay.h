@@ -10,27 +10,28 @@ namespace tanist {
 
 class AckDelay {
   public:
-    // `confirms`: the replica can acknowledge at all. `reached`: its last acknowledgement. Returns
-    // how long the last record took, or how long the next one has waited if that is longer.
-    Nanos step(bool confirms, Lsn reached, const LagHistory& log, Instant now) {
-        if (!confirms) {
-            *this = {};
+    // `round_trip`: of the last heartbeat; nothing if the replica cannot acknowledge. `reached`:
+    // its last acknowledgement. Returns how long the last record would take on the link as it is
+    // now, or how long the next record has waited if that is longer.
+    Nanos step(std::optional<Nanos> round_trip, Lsn reached, const LagHistory& log, Instant now) {
+        if (!round_trip) {
+            since_.reset();
             return Nanos::max();
         }
         if (!since_) since_ = now;
-        if (reached > reached_) {
+        if (reached != reached_) {
             // A record from before the replica came back says nothing about its speed.
             const Nanos age = log.behind(Lsn(reached.value - 1), now).age;
-            last_ = age < now - *since_ ? age : Nanos(0);
+            if (age < now - *since_) work_ = std::max(age - *round_trip, Nanos(0));
             reached_ = reached;
         }
-        return std::max(last_, log.behind(reached, now).age);
+        return std::max(*round_trip + work_, log.behind(reached, now).age);
     }
 
   private:
-    std::optional<Instant> since_;  // it confirms
+    std::optional<Instant> since_;  // it acknowledges
     Lsn reached_;
-    Nanos last_{0};
+    Nanos work_{0};  // the share of the replica itself
 };
 
 }  // namespace tanist
