@@ -364,6 +364,7 @@ def a_file_of_the_replica_s_own_never_expires(lab):
     pathlib.Path('b/x.db').write_text('precious' * 999)
     create('a/x.db', 1)
     shows('b/x.db', 1)
+    eventually(lambda: not os.path.exists('b/x.db-wal'))  # else the copy lacks the row
     shutil.copy('b/x.db', 'b/mine.db')
     eventually(lambda: lab.saved('b') == [None, [1]])
 
