@@ -100,6 +100,10 @@ CapturePoint resume_point(const CapturePoint& logged, const ControlNotes& notes,
                           const WalIndexHeader& now) {
     const WalSalt salt = salt_of(notes.captured);
     CapturePoint later = logged;
+    if (now.salt == salt_of(notes.held_first) && now.salt != WalSalt{}) {
+        later.wal = {now.salt.salt1, now.salt.salt2, 0, notes.held_first.change - 1, 0, 0};
+        return later;
+    }
     if (salt == salt_of(logged.wal) && notes.captured.frame == logged.wal.frame) {
         later.wal.change = notes.captured.change;
     } else if (salt != salt_of(logged.wal) && notes.captured.frame == 0) {

@@ -54,6 +54,9 @@ struct ControlNotes {
     // The newest WAL that the engine or a program with the extension began.
     WalSalt begun;
     WalPoint begun_after;  // where the WAL before `begun` ended
+    // The log's last record, if it is held back and is the first commit of its WAL. An engine logs
+    // such a commit only if the log has everything before that WAL.
+    WalPoint held_first;
 };
 
 // Where a new engine continues after an earlier one. This is `logged`, the place of the log's last

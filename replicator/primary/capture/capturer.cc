@@ -187,6 +187,7 @@ Status Capturer::State::resume_from_control(LogReader& reader, Lsn known_lsn,
     if (record.position() != said.position) return ok_status();
     ControlNotes notes = read_begun();
     notes.captured = {said.salt1, said.salt2, said.frame, said.change, 0, 0};
+    if (prepared && control->prepare.first_frame.load() == 1) notes.held_first = prepared->wal;
     known = resume_point(known, notes, now);
     return ok_status();
 }

@@ -51,11 +51,20 @@ TEST_CASE("elections: what a replica had acknowledged is kept although the clien
     OpenOptions options;
     options.extension = kExtension;
     options.parameters = "vfs=tanist&ack=durable:1";
+    std::optional<Application> reader;
+    SUBCASE("whatever the WAL holds") {}
+    SUBCASE("as the first commit of a new WAL, in which a reader prevents the mark of iChange") {
+        REQUIRE(eventually([&] { return !std::filesystem::exists(group.a.db + "-wal"); }));
+        group.a.pause();
+        REQUIRE(reader.emplace(group.a.db).run("BEGIN; SELECT x FROM t") == "before");
+        group.a.go_on();
+    }
     Application writer(group.a.db, options);
     writer.send("INSERT INTO t VALUES('held')", Accident::stop_after_commit_frame);
     REQUIRE(writer.answer() == "stopped");
     group.a.daemon.kill();
     writer.kill();
+    if (reader) reader->kill();
     group.b.daemon.kill();  // it knows what is on its disk
     // c lacks the commit and asks b, which does not stand while it is held.
     group.must("hold b.db");

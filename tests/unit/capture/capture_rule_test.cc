@@ -106,6 +106,14 @@ TEST_CASE(
     CHECK_FALSE(begun_point(resumed, begun, header(104, 2, 2)));
 }
 
+TEST_CASE("capture_rule: a held-back commit that began a WAL proves that WAL, and no other") {
+    const CapturePoint logged = known(5, 3, false);
+    ControlNotes held = notes({});
+    held.held_first = {103, 7, 2, 1, 11, 12};
+    CHECK(resume_point(logged, held, header(103, 2, 0)).wal == WalPoint{103, 7, 0, 0, 0, 0});
+    CHECK(resume_point(logged, held, header(104, 2, 0)).wal == logged.wal);
+}
+
 // The engine saw the restart and died; the writer that restarted had taken WRITE before it.
 TEST_CASE("capture_rule: a WAL begun after the place that was restarted follows the log") {
     ControlNotes begun = notes(kRestarted);
