@@ -490,6 +490,7 @@ TEST_CASE_FIXTURE(Electorate,
         return eventually([&] { return run(command).code == 0; });
     };
     REQUIRE((hands_over(a, b) && hands_over(b, a) && hands_over(a, c)));
+    REQUIRE(elected({&c}) == &c);  // a reports the vote; c takes the role a moment later
     must("members remove c.db b");
     REQUIRE(eventually([&] { return failover(c)["voters"].size() == 2; }));
     CHECK_MESSAGE(writes_soon(c, "confirmed by a"), story());
