@@ -45,7 +45,7 @@ struct ReplicaProgress::State {
     bool refused = false;    // the last session ended by a refusal; for the view
     bool renew = false;      // the epoch changed: the session must say HELLO again
     bool late = false;       // see ReplicaProgressView
-    bool following = false;  // histories matched when last seen: `received` says what it needs
+    bool following = false;  // histories matched when last seen: `durable` says what it needs
     std::string reason;
     NodeKey node;
     Lsn received, durable, applied;
@@ -480,8 +480,9 @@ ReplicaProgressView ReplicaProgress::view() const {
     view.received = s.received;
     view.durable = s.durable;
     view.applied = s.applied;
-    if (s.following) view.needs = s.received.next();
-    if (s.sync >= State::SyncStep::begun) view.needs = std::max(s.received, s.sync_base).next();
+    // A replica that is killed loses what it has only received, and asks for it again.
+    if (s.following) view.needs = s.durable.next();
+    if (s.sync >= State::SyncStep::begun) view.needs = std::max(s.durable, s.sync_base).next();
     view.heard = s.heard;
     view.late = s.late;
     return view;

@@ -322,3 +322,12 @@ TEST_CASE_FIXTURE(ReplicaProgressFixture, "follower: while commits wait, it hear
     CHECK(action<act::Send>() != nullptr);
     CHECK(progress.deadline() == now + limits::kHeartbeatEvery);
 }
+
+TEST_CASE_FIXTURE(ReplicaProgressFixture,
+                  "follower: what a replica has received is needed until it is durable there") {
+    stream();
+    log_grows(5);
+    receive(Ack{.received = Lsn(15), .durable = Lsn(12), .applied = Lsn(12)});
+    CHECK(progress.view().received == Lsn(15));
+    CHECK(progress.view().needs == Lsn(13));
+}
