@@ -22,8 +22,6 @@ namespace {
 constexpr Nanos kEnginePoll = 100ms;
 constexpr Nanos kAbortPatience = 2s;
 
-constexpr Nanos kCompareWithin = 1s;  // for a connection without a busy timeout
-constexpr Nanos kAskMembersWithin = 1500ms;
 constexpr auto kDegradeTakes = 1s;
 
 constexpr uint64_t kEarlySyncBytes = 256u << 10;
@@ -41,50 +39,6 @@ bool take_header_back(DatabaseFile& file, const ControlPrepare& slot) {
     const uint32_t page_bytes = slot.page_bytes.load(std::memory_order_relaxed);
     return write_real(file.wal, kNoHeader,
                       static_cast<int64_t>(wal_frame_offset(frame, page_bytes))) == SQLITE_OK;
-}
-
-// After a power cut the database may lack commits that were confirmed. The first engine of a boot
-// restores them, and until then writes must wait. Databases whose commits never waited need no such
-// wait.
-bool engine_has_compared(DatabaseFile& file) {
-    // The first commit that waits must not create the file `waited` before the engine has looked.
-    if (!file.settings.commit.rule.waits() && !path_exists(file.layout.waited())) return true;
-    const std::string before = std::exchange(file.last_error, "");
-    const Instant deadline = boot_now() + kCompareWithin;
-    bool has_timeout = false;
-    while (file.control->role.load(std::memory_order_acquire) ==
-           static_cast<uint32_t>(Role::unknown)) {
-        file.ensure_engine();
-        // Wait only in the busy handler. SQLite calls it after each refusal, so other waits would
-        // multiply.
-        if (file.application_waits()) {
-            has_timeout = true;
-            continue;
-        }
-        const Nanos left = deadline - boot_now();
-        if (has_timeout || left.count() <= 0) {
-            file.last_error = "no engine has compared " + file.layout.db +
-                              " with its log since the machine was started" +
-                              (file.last_error.empty() ? "; see " + file.layout.engine_log()
-                                                       : ": " + file.last_error);
-            return false;
-        }
-        const uint32_t tick = file.control->captured_tick.load(std::memory_order_seq_cst);
-        file.control.wait_captured(tick, std::min(left, kEnginePoll));
-    }
-    file.last_error = before;
-    return true;
-}
-
-// The first engine of a boot asks the members whether another node was promoted meanwhile. A commit
-// that waits for no replica must not depend on an engine, so this wait is short and never fails.
-void let_engine_ask_members(DatabaseFile& file) {
-    if (!path_exists(file.layout.members())) return;
-    for (const Instant give_up = boot_now() + kAskMembersWithin; boot_now() < give_up;) {
-        if (file.control->role.load() != static_cast<uint32_t>(Role::unknown)) return;
-        if (!file.ensure_engine() || !file.control.problem().empty()) return;
-        pause_for(1ms);
-    }
 }
 
 void await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable) {
@@ -134,13 +88,7 @@ const char* to_string(LastCommit last) {
 
 int CommitWait::may_begin(DatabaseFile& file) {
     file.obey_engine();
-    if (file.control && file.control->role.load(std::memory_order_acquire) ==
-                            static_cast<uint32_t>(Role::unknown)) {
-        if (!engine_has_compared(file)) return SQLITE_BUSY;
-        if (!std::exchange(has_let_ask_, true)) let_engine_ask_members(file);
-        if (!file.role_allows_write()) return kReadOnlyHere;
-        file.obey_engine();  // the engine has published the rule by now
-    }
+    if (const int rc = start_checks_.await(file); rc != SQLITE_OK) return rc;
     return file.settings.commit.rule.waits() ? may_wait(file) : SQLITE_OK;
 }
 

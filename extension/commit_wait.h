@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "extension/start_checks.h"
 #include "replicator/base/ack_rule.h"
 #include "replicator/base/bytes.h"
 #include "replicator/base/ids.h"
@@ -122,16 +123,16 @@ class CommitWait {
     void degrade(DatabaseFile& file);
 
     LastCommit last_ = LastCommit::none;
-    bool has_let_ask_ = false;  // see let_engine_ask_members()
-    bool marked_ = false;       // the file Layout::waited() exists
-    bool writing_ = false;      // between began() and ending()
-    CommitPolicy policy_;       // of this transaction
-    bool withholds_ = false;    // this transaction's commit will be held back
-    bool degraded_ = false;     // by its policy, this transaction does not wait
-    bool urgent_ = false;       // this transaction's commit waits for replicas
-    bool synced_ = false;       // SQLite's last operation on the WAL was a sync
-    bool ended_ = false;        // this transaction's last frame is written
-    int sync_later_ = 0;  // flags of a sync that SQLite asked for and that is still to be done
+    StartChecks start_checks_;
+    bool marked_ = false;     // the file Layout::waited() exists
+    bool writing_ = false;    // between began() and ending()
+    CommitPolicy policy_;     // of this transaction
+    bool withholds_ = false;  // this transaction's commit will be held back
+    bool degraded_ = false;   // by its policy, this transaction does not wait
+    bool urgent_ = false;     // this transaction's commit waits for replicas
+    bool synced_ = false;     // SQLite's last operation on the WAL was a sync
+    bool ended_ = false;      // this transaction's last frame is written
+    int sync_later_ = 0;      // flags of a sync that SQLite asked for and that is still to be done
     // Ticket of that sync, once the transaction is committed; 0: none
     GroupSync::Ticket sync_owed_ = 0;
     bool wal_name_synced_ = false;  // its directory was synced since the WAL was opened

@@ -543,6 +543,7 @@ Status activate_files(DatabaseFile& file) {
     auto control = Control::open(file.layout.control(), true, file.node_role == Role::primary);
     if (control.ok()) {
         file.control = std::move(*control);
+        forget_absent_engine(*file.control, file.layout.ship_lock());
     } else if (control.error().code == Errc::io) {
         return explain(file.layout, std::move(control).error());
     } else {

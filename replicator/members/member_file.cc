@@ -270,6 +270,13 @@ Result<std::vector<Member>> read_other_members(const Layout& layout) {
     return list.others(self ? self->key() : list.author);
 }
 
+std::optional<Member> read_own_address(const Layout& layout) {
+    const Result<MemberList> list = read_member_list(layout);
+    const Result<Identity> self = Identity::load(layout.identity());
+    const Member* own = list && self ? list->node_of(self->key()) : nullptr;
+    return own == nullptr || own->endpoint.empty() ? std::nullopt : std::optional(*own);
+}
+
 // If the list is lost, the promise file decides: only a voter with leases has one.
 bool has_voters(const Layout& layout) {
     const Result<MemberList> list = read_member_list(layout);

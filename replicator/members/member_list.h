@@ -116,6 +116,8 @@ Status convert_member_list(const Layout& layout);
 Result<Member> find_member(const std::vector<Member>& members, const std::string& name);
 // The nodes that this one can connect to.
 Result<std::vector<Member>> read_other_members(const Layout& layout);
+// This node's entry, if the list has an address for it.
+std::optional<Member> read_own_address(const Layout& layout);
 // Whether this node's group has automatic failover.
 bool has_voters(const Layout& layout);
 

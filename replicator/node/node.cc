@@ -61,8 +61,7 @@ Status Node::open() {
     std::thread([&] {
         give_way(role_.file().role == Role::replica ? replica_gives_way(layout_, options_.settings)
                                                     : kShippingGivesWay);
-        listening = refuse_second_instance(layout_, options_.settings, key);
-        if (!listening) change_.fence_copy();
+        listening = refuse_second_instance(layout_, options_.settings, key, control_);
         if (listening) listening = bind();
     }).join();
     TANIST_TRY(std::move(listening));

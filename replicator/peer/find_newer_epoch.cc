@@ -52,15 +52,23 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     return highest;
 }
 
-Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self) {
-    const Result<MemberList> list = read_member_list(layout);
-    const Member* own = list ? list->node_of(self) : nullptr;
-    if (own == nullptr || own->endpoint.empty()) return ok_status();
-    if (poll_status(layout, settings, {*own}, patience_of(settings))[0].key != to_string(self))
+Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self,
+                              Control& control) {
+    const std::optional<Member> own = read_own_address(layout);
+    if (!own ||
+        poll_status(layout, settings, {*own}, patience_of(settings))[0].key != to_string(self))
         return ok_status();
-    return Error{Errc::refused, layout.db + " is a copy of the member " + own->name +
-                                    ", which runs at " + own->endpoint +
-                                    "; to use the copy, remove " + layout.directory};
+    std::string why = layout.db + " is a copy of the member " + own->name + ", which runs at " +
+                      own->endpoint + "; to use the copy, remove " + layout.directory;
+    Result<NodeFile> node = read_node_file(layout.node());
+    if (node && std::exchange(node->role, Role::fenced) == Role::primary && !has_voters(layout)) {
+        auto shown = static_cast<uint32_t>(Role::primary);
+        control->role.compare_exchange_strong(shown, static_cast<uint32_t>(Role::fenced));
+        if (const Status written = write_node_file(layout.node(), *node); !written)
+            why += "; it may take writes, because its fence failed: " + written.error().message;
+    }
+    control.set_problem(why);
+    return refused(why);
 }
 
 }  // namespace tanist

@@ -13,6 +13,7 @@
 #include "replicator/members/member_list.h"
 #include "replicator/os/layout.h"
 #include "replicator/peer/role_host.h"
+#include "replicator/shm/control_block.h"
 
 namespace tanist {
 
@@ -38,8 +39,9 @@ using CanCatchUp = std::function<Result<bool>(std::span<const RecordHeader> head
 Status take_lost_records(const Layout& layout, const Furthest& from, Log& log,
                          const CanCatchUp& can_catch_up);
 
-// Call this before the node listens. refused: a node with the key `self` answers at this node's
-// address in the member list, so this one is a copy.
-Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self);
+// Call this before the node listens, with ship.lock. refused: a node with the key `self` answers at
+// this node's address, so this one is a copy. A copy of a primary without a lease is fenced.
+Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self,
+                              Control& control);
 
 }  // namespace tanist

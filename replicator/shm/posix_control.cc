@@ -172,6 +172,14 @@ bool engine_lives(const std::string& ship_lock_path) {
     return free.ok() && !*free;
 }
 
+// No engine can start while this process has the shared lock.
+void forget_absent_engine(ControlBlock& block, const std::string& ship_lock_path) {
+    auto file = File::open(ship_lock_path, File::Mode::read);
+    if (!file.ok()) return;
+    if (auto free = file->try_lock(false); free.ok() && *free)
+        block.engine_state.store(static_cast<uint32_t>(EngineState::none));
+}
+
 bool engine_is_in_line(const std::string& ship_lock_path) {
     auto file = File::open(ship_lock_path, File::Mode::read);
     if (!file.ok()) return false;

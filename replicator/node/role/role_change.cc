@@ -132,13 +132,6 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     return done;
 }
 
-void RoleChange::fence_copy() {
-    NodeFile next = role_.file();
-    if (std::exchange(next.role, Role::fenced) != Role::primary || has_voters(site_.layout)) return;
-    if (static_cast<Role>(site_.control->role.load()) == Role::primary) role_.show(Role::fenced);
-    static_cast<void>(role_.write(next));  // each start tries again
-}
-
 void RoleChange::forget_unwritten_fence() {
     unwritten_fence_.reset();
     if (site_.control.problem() == kFenceIsUnwritten) site_.control.set_problem("");

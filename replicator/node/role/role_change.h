@@ -28,8 +28,6 @@ class RoleChange {
     };
     // `who`: the operator who orders it, for the audit log.
     Result<Fenced> fence(const std::string& who);
-    // This node is a copy of one that runs. Without a lease nothing else would stop its writers.
-    void fence_copy();
     Status unfence(const std::string& who);
     bool is_fenced() const;  // false: unfence() has nothing to do
 

@@ -8,6 +8,7 @@
 
 #include "replicator/config/node_file.h"
 #include "replicator/os/file.h"
+#include "tests/support/application.h"
 #include "tests/support/daemons.h"
 #include "tests/support/trio.h"
 
@@ -255,6 +256,26 @@ TEST_CASE_FIXTURE(Trio, "trust: the clone of a primary is fenced, and its status
     REQUIRE(Daemon(dir, {"--db", dir.path("clone/a.db")}).says("is a copy of the member"));
     CHECK(run("status clone/a.db").says("is a copy of the member"));
     CHECK(json("status clone/a.db")["role"] == "fenced");
+}
+
+TEST_CASE_FIXTURE(Trio, "trust: the clone of a primary takes no write of an application") {
+    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r a.db* clone'").code == 0);
+    must("init --keep clone/a.db");
+    OpenOptions options{.parameters = "vfs=tanist", .extension = kExtension};
+    const auto boot = [&] { fs::remove(Layout(dir.path("clone/a.db")).control()); };
+    SUBCASE("in the same boot") {}
+    SUBCASE("after a boot") { boot(); }
+    SUBCASE("with an engine on a thread") { options.parameters += "&ship=thread"; }
+    SUBCASE("with both") { boot(), options.parameters += "&ship=thread"; }
+    CHECK(Application(dir.path("clone/a.db"), options).run("INSERT INTO t VALUES(1)") != "ok");
+    CHECK(StockSqlite(dir.path("clone/a.db")).ask("SELECT count(*) FROM t") == "0");
+    CHECK(run("status clone/a.db").says("is a copy of the member"));
+}
+
+TEST_CASE_FIXTURE(Trio, "trust: a primary whose service is down takes an application's write") {
+    a.daemon.kill();
+    const OpenOptions options{.parameters = "vfs=tanist", .extension = kExtension};
+    CHECK(Application(a.db, options).run("INSERT INTO t VALUES(1)") == "ok");
 }
 
 // A loopback port is free for every local user while its daemon is down.

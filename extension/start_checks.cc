@@ -1,0 +1,97 @@
+#include "extension/start_checks.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "extension/database_file.h"
+#include "extension/host.h"
+#include "replicator/config/node_file.h"
+#include "replicator/members/member_list.h"
+#include "replicator/os/event.h"
+#include "replicator/os/file.h"
+#include "replicator/os/owner.h"
+
+namespace tanist {
+namespace {
+
+constexpr Nanos kComparePoll = 100ms;
+constexpr Nanos kCompareWithin = 1s;  // for a connection without a busy timeout
+constexpr Nanos kAskMembersWithin = 1500ms;
+
+// Unknown: no engine has run in this boot.
+Role shown_role(const DatabaseFile& file) {
+    return static_cast<Role>(file.control->role.load(std::memory_order_acquire));
+}
+
+bool has_no_engine(const DatabaseFile& file) {
+    return file.control->engine_state.load() == static_cast<uint32_t>(EngineState::none);
+}
+
+// After a power cut the database may lack commits that were confirmed. The first engine of a boot
+// restores them, and until then writes must wait. Databases whose commits never waited need no such
+// wait.
+bool engine_has_compared(DatabaseFile& file) {
+    // The first commit that waits must not create the file `waited` before the engine has looked.
+    if (!file.settings.commit.rule.waits() && !path_exists(file.layout.waited())) return true;
+    const std::string before = std::exchange(file.last_error, "");
+    const Instant deadline = boot_now() + kCompareWithin;
+    bool has_timeout = false;
+    while (shown_role(file) == Role::unknown) {
+        file.ensure_engine();
+        // Wait only in the busy handler. SQLite calls it after each refusal, so other waits would
+        // multiply.
+        if (file.application_waits()) {
+            has_timeout = true;
+            continue;
+        }
+        const Nanos left = deadline - boot_now();
+        if (has_timeout || left.count() <= 0) {
+            file.last_error = "no engine has compared " + file.layout.db +
+                              " with its log since the machine was started" +
+                              (file.last_error.empty() ? "; see " + file.layout.engine_log()
+                                                       : ": " + file.last_error);
+            return false;
+        }
+        const uint32_t tick = file.control->captured_tick.load(std::memory_order_seq_cst);
+        file.control.wait_captured(tick, std::min(left, kComparePoll));
+    }
+    file.last_error = before;
+    return true;
+}
+
+// A node with an address normally has a service. If none runs here, it may run at that address.
+bool may_be_copy(const DatabaseFile& file) {
+    if (!has_no_engine(file)) return false;
+    const ActingAsOwner owner(file.layout.db);
+    return read_own_address(file.layout).has_value();
+}
+
+// The engine asks whether another node was promoted, and whether this node is a copy. A commit that
+// waits for no replica must not depend on an engine, so this wait is short and never fails.
+void let_engine_ask_members(DatabaseFile& file) {
+    if (!path_exists(file.layout.members())) return;
+    for (const Instant give_up = boot_now() + kAskMembersWithin; boot_now() < give_up;) {
+        const Role role = shown_role(file);
+        if (role != Role::unknown && (role != Role::primary || !has_no_engine(file))) return;
+        if (!file.ensure_engine() || !file.control.problem().empty()) break;
+        pause_for(1ms);
+    }
+    // An engine that does not start leaves its verdict only in the node file.
+    const ActingAsOwner owner(file.layout.db);
+    if (const Result<NodeFile> node = read_node_file(file.layout.node()))
+        file.node_role = node->role;
+}
+
+}  // namespace
+
+int StartChecks::await(DatabaseFile& file) {
+    if (!file.control) return SQLITE_OK;
+    const bool is_first = std::exchange(is_first_, false);
+    if (shown_role(file) != Role::unknown && !(is_first && may_be_copy(file))) return SQLITE_OK;
+    if (!engine_has_compared(file)) return SQLITE_BUSY;
+    if (!std::exchange(has_let_ask_, true)) let_engine_ask_members(file);
+    file.obey_engine();  // the engine has published the rule by now
+    return file.role_allows_write() ? SQLITE_OK : kReadOnlyHere;
+}
+
+}  // namespace tanist
