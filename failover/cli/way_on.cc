@@ -101,8 +101,9 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     const auto replicas = std::ranges::count_if(answering, [&](const Asked& node) {
         return &node != &best && node.said.role != "witness";
     });
-    const uint32_t needed =
-        replicas_needed(best.said.ack, static_cast<uint32_t>(replicas + missing.size()));
+    const auto others = static_cast<uint32_t>(replicas + missing.size());
+    const auto needed =
+        std::max(replicas_needed(best.said.ack, others), static_cast<uint32_t>(best.said.needed));
     if (safe && best.said.leads) return {};
     if (safe && replicas >= needed) return way(why, best, "promote", "");
     const std::string force = " --force --accept-loss --assert-fenced " +

@@ -4,6 +4,7 @@
 
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -254,6 +255,7 @@ void ShipLoop::receive_all() {
             }
             peer.is_held = (welcome->capabilities & kIsHeld) != 0;
             peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
+            peer.takes_needed = (welcome->capabilities & kTakesNeeded) != 0;
             if (!reached_by(peer, welcome->node)) continue;
             member_list_sender_->say_list(member);
             member_list_sender_->end_rotation(member.server);
@@ -441,6 +443,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Send& action) {
     peer.session = action.message.envelope.session;
     if (auto* heartbeat = std::get_if<Heartbeat>(&action.message.body)) {
         heartbeat->sent_unix_ns = unix_now_ns();
+        if (peer.takes_needed) heartbeat->needed = needed_by_connections(control_, boot_now());
         action.message.envelope.offset = control_->durable_lsn.load();
     }
     if (!send_message(*link_, action.on_sync_socket ? peer.sync : peer.main, action.message))

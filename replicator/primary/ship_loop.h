@@ -78,6 +78,7 @@ class ShipLoop {
         std::unique_ptr<LogReader> reader;
         RecordDeltas deltas;  // of the session on `main`
         bool takes_deltas = false;
+        bool takes_needed = false;
         bool is_held = false;
         LinkId main = 0;
         LinkId sync = 0;

@@ -384,8 +384,9 @@ struct ControlBlock {
         std::atomic<int64_t> second;   // of the boot clock; 0: none
     } connection_rules[8];
     std::atomic<DegradeOrder> order;
-    std::atomic<ReplicaCounts> following;  // engine: those that confirm in time
-    std::atomic<uint32_t> ack_as_primary;  // the packed AckRule at which commits would fail here
+    std::atomic<ReplicaCounts> following;     // engine: those that confirm in time
+    std::atomic<uint32_t> ack_as_primary;     // the packed AckRule at which commits would fail here
+    std::atomic<uint32_t> needed_at_primary;  // replica: needed_by_connections(), as last heard
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -76,6 +76,13 @@ std::vector<AckRule> connection_rules(const Control& control, Instant now) {
     return rules;
 }
 
+uint8_t needed_by_connections(const Control& control, Instant now) {
+    uint32_t needed = 0;
+    for (const AckRule& rule : connection_rules(control, now))
+        needed = std::max(needed, replicas_needed(rule, control->peers));
+    return static_cast<uint8_t>(std::min<uint32_t>(needed, UINT8_MAX));
+}
+
 Nanos shortest_timeout(const Control& control, Instant now) {
     const CommitPolicy node = policy_of_node(control);
     Nanos shortest = failing_rule(control, node).waits() ? node.timeout : Nanos::max();

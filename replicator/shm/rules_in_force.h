@@ -21,7 +21,9 @@ bool follows_voters(const Control& control, const CommitPolicy& policy);
 // tells when an application has dropped it.
 void report_policy(const Control& control, const CommitPolicy& policy, Instant now);
 std::vector<AckRule> connection_rules(const Control& control, Instant now);
-std::vector<AckRule> rules_in_force(const Control& control, Instant now);  // the node's, too
+// The replicas that the strictest of them needs.
+uint8_t needed_by_connections(const Control& control, Instant now);
+std::vector<AckRule> rules_in_force(const Control& control, Instant now);  // with the node's own
 // Of these rules. A replica follows if it confirms within this time.
 Nanos shortest_timeout(const Control& control, Instant now);
 // A rule at which commits fail now, or "max_lag"; "" if there is none.

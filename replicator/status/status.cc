@@ -96,6 +96,7 @@ Json commit_rule(const Control& control) {
             {"on_timeout", to_string(policy.on_timeout)},
             {"max_lag", to_string(unpack_lag_bound(control->max_lag.load()))},
             {"of_connections", asked},
+            {"needed_by_connections", needed_by_connections(control, boot_now())},
             {"unmet", unmet_rule(control, boot_now())}};
 }
 
@@ -248,6 +249,7 @@ void add_replica(Json& json, const Control& control, uint64_t applied, Instant n
     json["durable"] = durable;
     json["applied"] = applied;
     json["ack_as_primary"] = to_string(unpack_ack_rule(control->ack_as_primary));
+    json["needed_by_connections"] = control->needed_at_primary.load();
     json["state"] = describe(condition);
     json["link"] = to_string(condition.link);
     json["data"] = to_string(condition.data);

@@ -68,8 +68,20 @@ void transfer(auto& io, Is<Data> auto& m) {
     transfer_rest(io, m.bytes);
 }
 
+// A zero is left out.
+void transfer_rest(ByteWriter& out, uint8_t last) {
+    if (last != 0) out.fields(last);
+}
+
+void transfer_rest(ByteReader& in, uint8_t& last) {
+    if (in.left() != 1) return;
+    in.fields(last);
+    if (last == 0) in.fail();
+}
+
 void transfer(auto& io, Is<Heartbeat> auto& m) {
     io.fields(m.sent_unix_ns, m.end, m.committed, m.log_bytes);
+    transfer_rest(io, m.needed);
 }
 
 void transfer_rest(ByteWriter& out, const LateFiles& late) {

@@ -122,6 +122,7 @@ struct Hello {
 constexpr uint32_t kAppliesLate = 1;
 constexpr uint32_t kTakesDeltas = 2;  // the replica knows kDataDeltas
 constexpr uint32_t kIsHeld = 4;       // an operator holds it, so it is not elected
+constexpr uint32_t kTakesNeeded = 8;  // it reads Heartbeat::needed
 
 enum class ReplicaState : uint16_t { empty = 1, following = 2, needs_sync = 3 };
 
@@ -164,6 +165,7 @@ struct Heartbeat {
     Position end;  // of the primary's log
     Lsn committed;
     uint64_t log_bytes = 0;  // running total of record bytes; gives the lag in bytes
+    uint8_t needed = 0;  // replicas, by the strictest rule of a connection; only after kTakesNeeded
 };
 
 struct Ack {

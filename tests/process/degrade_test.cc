@@ -192,6 +192,23 @@ TEST_CASE("degrade: one command brings writes back if a successor has too few re
         group.story());
 }
 
+TEST_CASE_FIXTURE(Waiting, "degrade: one command serves a rule that only a connection had") {
+    const OpenOptions own_rule = with_extension("&ack=durable:2");
+    REQUIRE(Application(a.db, own_rule).run("INSERT INTO t VALUES(1)") == "ok");
+    REQUIRE(eventually([&] { return json("status b.db")["needed_by_connections"] == 2; }));
+    a.daemon.kill();
+    b.daemon.kill();
+    b.start(dir);
+    must(advice(*this, b.db, "--degrade") + " --yes");
+    CHECK(Application(b.db, own_rule).run("INSERT INTO t VALUES(2)") == "ok");
+}
+
+TEST_CASE_FIXTURE(Waiting, "degrade: a replica names the way on for its fenced primary") {
+    must("fence a.db");
+    must(advice(*this, b.db, "unfence"));
+    CHECK(commits());
+}
+
 TEST_CASE_FIXTURE(Waiting, "degrade: it is for the primary, and ends with its role") {
     CHECK(run("degrade b.db").says("is not the primary"));
     restart_with("ack = \"durable:2\"\n");

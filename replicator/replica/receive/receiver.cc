@@ -180,7 +180,7 @@ void Receiver::State::welcome() {
     welcome.name = self.name;
     welcome.state = state;
     welcome.capabilities =
-        kTakesDeltas | (self.late ? kAppliesLate : 0) | (self.held ? kIsHeld : 0);
+        kTakesDeltas | kTakesNeeded | (self.late ? kAppliesLate : 0) | (self.held ? kIsHeld : 0);
     welcome.end = received.position;
     welcome.end_chain = received.chain;
     welcome.durable = durable;
@@ -329,7 +329,7 @@ void Receiver::State::heartbeat(const Heartbeat& beat) {
     primary_end = beat.end;
     const bool settles = beat.committed > committed;
     committed = std::max(committed, beat.committed);
-    emit(act::PrimaryHeard{beat.end, beat.log_bytes});
+    emit(act::PrimaryHeard{beat.end, beat.log_bytes, beat.needed});
     if (settles) return ack_after(last_ack);
     ack();
 }

@@ -191,6 +191,7 @@ struct Compare {
 struct PrimaryHeard {
     Position end;
     uint64_t log_bytes;
+    uint8_t needed;  // see Heartbeat
 };
 struct Report {
     std::string what;

@@ -296,6 +296,12 @@ TEST_CASE("message: docs/wire-protocol.md has the envelope's table as the code w
     CHECK(bytes[48] == 3);
 }
 
+TEST_CASE("message: a heartbeat has one byte more if a connection needs replicas") {
+    const Encoded with_need = encoded({{}, Heartbeat{.end = {}, .committed = {}, .needed = 2}});
+    CHECK(with_need.body.size() == encoded({{}, Heartbeat{}}).body.size() + 1);
+    CHECK(std::get<Heartbeat>(*decoded(with_need)).needed == 2);
+}
+
 TEST_CASE("message: an ack names at most 8,000 late databases") {
     Ack ack;
     ack.late = {Lsn(9), std::vector<uint64_t>(LateFiles::kNamesMax, 7)};
