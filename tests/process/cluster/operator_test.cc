@@ -207,6 +207,17 @@ TEST_CASE_FIXTURE(Operated, "operator: a command that comes twice is carried out
     CHECK(role("app.db") == "primary");
 }
 
+TEST_CASE_FIXTURE(Operated, "operator: a flood of commands is refused after the first hundred") {
+    AtDesk desk(anna(), primary);
+    int taken = 0;
+    for (; taken < 200; ++taken) {
+        desk.command(Kind::unfence, desk.ticket());
+        if (desk.answer().dump().find("too many commands") != std::string::npos) break;
+    }
+    CHECK(taken >= 100);
+    CHECK(taken < 200);
+}
+
 TEST_CASE_FIXTURE(Operated, "operator: a ticket is good for the key that it was given to") {
     must("keys make ops2");
     const Identity bob = std::move(Identity::load(dir.path("ops2/identity"))).value();
