@@ -480,9 +480,10 @@ ReplicaProgressView ReplicaProgress::view() const {
     view.received = s.received;
     view.durable = s.durable;
     view.applied = s.applied;
-    // A replica that is killed loses what it has only received, and asks for it again.
+    // A replica that is killed loses what it has only received. It asks for that again, unless it
+    // was in a sync, which begins anew.
     if (s.following) view.needs = s.durable.next();
-    if (s.sync >= State::SyncStep::begun) view.needs = std::max(s.durable, s.sync_base).next();
+    if (s.sync >= State::SyncStep::begun) view.needs = std::max(s.received, s.sync_base).next();
     view.heard = s.heard;
     view.late = s.late;
     return view;
