@@ -27,6 +27,13 @@ bool has_no_engine(const DatabaseFile& file) {
     return file.control->engine_state.load() == static_cast<uint32_t>(EngineState::none);
 }
 
+// An engine that does not start leaves its verdict only in the node file.
+void read_role_again(DatabaseFile& file) {
+    const ActingAsOwner owner(file.layout.db);
+    if (const Result<NodeFile> node = read_node_file(file.layout.node()))
+        file.node_role = node->role;
+}
+
 // After a power cut the database may lack commits that were confirmed. The first engine of a boot
 // restores them, and until then writes must wait. Databases whose commits never waited need no such
 // wait.
@@ -37,6 +44,8 @@ bool engine_has_compared(DatabaseFile& file) {
     const Instant deadline = boot_now() + kCompareWithin;
     bool has_timeout = false;
     while (shown_role(file) == Role::unknown) {
+        read_role_again(file);
+        if (!file.role_allows_write()) break;
         file.ensure_engine();
         // Wait only in the busy handler. SQLite calls it after each refusal, so other waits would
         // multiply.
@@ -73,13 +82,12 @@ void let_engine_ask_members(DatabaseFile& file) {
     for (const Instant give_up = boot_now() + kAskMembersWithin; boot_now() < give_up;) {
         const Role role = shown_role(file);
         if (role != Role::unknown && (role != Role::primary || !has_no_engine(file))) return;
-        if (!file.ensure_engine() || !file.control.problem().empty()) break;
+        // Only a new block has no problem of an earlier engine, or of the original.
+        const bool has_failed = role == Role::unknown && !file.control.problem().empty();
+        if (has_failed || !file.ensure_engine()) break;
         pause_for(1ms);
     }
-    // An engine that does not start leaves its verdict only in the node file.
-    const ActingAsOwner owner(file.layout.db);
-    if (const Result<NodeFile> node = read_node_file(file.layout.node()))
-        file.node_role = node->role;
+    read_role_again(file);
 }
 
 }  // namespace
@@ -89,7 +97,8 @@ int StartChecks::await(DatabaseFile& file) {
     const bool is_first = std::exchange(is_first_, false);
     if (shown_role(file) != Role::unknown && !(is_first && may_be_copy(file))) return SQLITE_OK;
     if (!engine_has_compared(file)) return SQLITE_BUSY;
-    if (!std::exchange(has_let_ask_, true)) let_engine_ask_members(file);
+    if (file.role_allows_write() && !std::exchange(has_let_ask_, true))
+        let_engine_ask_members(file);
     file.obey_engine();  // the engine has published the rule by now
     return file.role_allows_write() ? SQLITE_OK : kReadOnlyHere;
 }

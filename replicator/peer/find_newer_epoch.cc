@@ -64,8 +64,10 @@ Status refuse_second_instance(const Layout& layout, const Settings& settings, co
     if (node && std::exchange(node->role, Role::fenced) == Role::primary && !has_voters(layout)) {
         auto shown = static_cast<uint32_t>(Role::primary);
         control->role.compare_exchange_strong(shown, static_cast<uint32_t>(Role::fenced));
-        if (const Status written = write_node_file(layout.node(), *node); !written)
-            why += "; it may take writes, because its fence failed: " + written.error().message;
+        const Status written = write_node_file(layout.node(), *node);
+        why += written
+                   ? "; if this is the original, stop the other and run `tanist unfence`"
+                   : "; it may take writes, because its fence failed: " + written.error().message;
     }
     control.set_problem(why);
     return refused(why);

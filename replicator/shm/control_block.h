@@ -574,8 +574,8 @@ EngineSign engine_sign(const ControlBlock& block);
 // takes a shared flock for an instant. A process that wants the exclusive flock must therefore
 // retry for a moment before it concludes that another engine has it.
 bool engine_lives(const std::string& ship_lock_path);
-// Sets `engine_state` to none if no process holds that flock. A copied block says that an engine
-// runs, and no death notice ever corrects it.
+// If no process holds that flock, sets `engine_state` to none and ends the lease. A copied block
+// says that an engine runs, and no death notice ever corrects it.
 void forget_absent_engine(ControlBlock& block, const std::string& ship_lock_path);
 // True while a process waits in line for that flock (peer/local/ship_lock.h).
 bool engine_is_in_line(const std::string& ship_lock_path);

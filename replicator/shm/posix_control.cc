@@ -176,8 +176,10 @@ bool engine_lives(const std::string& ship_lock_path) {
 void forget_absent_engine(ControlBlock& block, const std::string& ship_lock_path) {
     auto file = File::open(ship_lock_path, File::Mode::read);
     if (!file.ok()) return;
-    if (auto free = file->try_lock(false); free.ok() && *free)
-        block.engine_state.store(static_cast<uint32_t>(EngineState::none));
+    if (auto free = file->try_lock(false); !free.ok() || !*free) return;
+    block.engine_state.store(static_cast<uint32_t>(EngineState::none));
+    if (block.lease_deadline_ns.load() > boot_now().ns)
+        block.lease_deadline_ns.store(boot_now().ns);
 }
 
 bool engine_is_in_line(const std::string& ship_lock_path) {

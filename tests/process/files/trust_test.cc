@@ -8,6 +8,7 @@
 
 #include "replicator/config/node_file.h"
 #include "replicator/os/file.h"
+#include "replicator/shm/control_block.h"
 #include "tests/support/application.h"
 #include "tests/support/daemons.h"
 #include "tests/support/trio.h"
@@ -262,14 +263,29 @@ TEST_CASE_FIXTURE(Trio, "trust: the clone of a primary takes no write of an appl
     REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r a.db* clone'").code == 0);
     must("init --keep clone/a.db");
     OpenOptions options{.parameters = "vfs=tanist", .extension = kExtension};
-    const auto boot = [&] { fs::remove(Layout(dir.path("clone/a.db")).control()); };
+    const Layout layout(dir.path("clone/a.db"));
+    const auto boot = [&] { fs::remove(layout.control()); };
     SUBCASE("in the same boot") {}
     SUBCASE("after a boot") { boot(); }
+    SUBCASE("with a problem of the original") {
+        Control::open(layout.control(), false, false)->set_problem("it had one");
+    }
+    SUBCASE("after a boot, if commits have waited") { boot(), write_text(layout.waited(), ""); }
     SUBCASE("with an engine on a thread") { options.parameters += "&ship=thread"; }
     SUBCASE("with both") { boot(), options.parameters += "&ship=thread"; }
-    CHECK(Application(dir.path("clone/a.db"), options).run("INSERT INTO t VALUES(1)") != "ok");
-    CHECK(StockSqlite(dir.path("clone/a.db")).ask("SELECT count(*) FROM t") == "0");
+    const std::string answer = Application(layout.db, options).run("INSERT INTO t VALUES(1)");
+    CHECK_MESSAGE(answer.find("readonly") != std::string::npos, answer);
     CHECK(run("status clone/a.db").says("is a copy of the member"));
+}
+
+TEST_CASE_FIXTURE(Trio, "trust: the clone of a primary does not use the lease of its original") {
+    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r a.db* clone'").code == 0);
+    must("init --keep clone/a.db");
+    const Layout layout(dir.path("clone/a.db"));
+    Control::open(layout.control(), false, false).value()->lease_deadline_ns = INT64_MAX / 2;
+    Application application(layout.db, {.parameters = "vfs=tanist", .extension = kExtension});
+    CHECK(Control::open(layout.control(), false, false).value()->lease_deadline_ns <=
+          boot_now().ns);
 }
 
 TEST_CASE_FIXTURE(Trio, "trust: a primary whose service is down takes an application's write") {
