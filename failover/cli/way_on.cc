@@ -102,8 +102,8 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
         return &node != &best && node.said.role != "witness";
     });
     const auto others = static_cast<uint32_t>(replicas + missing.size());
-    const auto needed =
-        std::max(replicas_needed(best.said.ack, others), static_cast<uint32_t>(best.said.needed));
+    uint32_t needed = replicas_needed(best.said.ack, others);
+    for (const Asked& node : answering) needed = std::max(needed, node.said.needed);
     if (safe && best.said.leads) return {};
     if (safe && replicas >= needed) return way(why, best, "promote", "");
     const std::string force = " --force --accept-loss --assert-fenced " +

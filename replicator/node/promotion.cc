@@ -107,6 +107,8 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
         if (!answer.reached) continue;
+        auto& needed = site_.control->needed_at_primary;  // a boot may have cleared it here
+        needed = std::max(needed.load(), answer.needed);
         // Such a voter grants no vote, and nobody could be promoted instead.
         if (!config.manual() && answer.log_end > end && !answer.leads &&
             !(answer.whole && elections_.list().may_lead(members[i].key))) {

@@ -144,7 +144,8 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const auto ack =
         parse_ack_rule(text(json, "ack_as_primary") + (fails ? text(rule, "ack") : ""));
     if (ack) into.ack = *ack;
-    into.needed = number(into.role == "replica" ? json : rule, "needed_by_connections");
+    into.needed =
+        static_cast<uint8_t>(number(into.role == "replica" ? json : rule, "needed_by_connections"));
     const Json& failover = at(json, "failover");
     into.votes = failover.is_object();
     if (!into.votes) return;

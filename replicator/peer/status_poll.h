@@ -37,7 +37,7 @@ struct PolledStatus {
     std::string members;              // digest of the names, keys and rights in that list
     std::string unmet;                // the rule at which its commits fail; "": none
     AckRule ack;                      // at which they would fail after a promotion
-    uint64_t needed = 0;              // replicas, by the connections of the last primary
+    uint32_t needed = 0;              // replicas, by the connections of the last primary
     // Set only if the node votes.
     bool votes = false;
     Epoch elected;           // epoch of the newest token that the node knows

@@ -24,6 +24,7 @@
 #include "replicator/primary/ship_loop.h"
 #include "replicator/primary/verifier.h"
 #include "replicator/process/daemonize.h"
+#include "replicator/shm/rules_in_force.h"
 #include "replicator/shm/waited.h"
 #include "replicator/sqlite/foreign_writers.h"
 
@@ -280,6 +281,7 @@ void Engine::State::publish_rule() {
     control->rule_of_file.store(commit_settings_hash(options.settings));
     control->rule_follows_files.store(options.leave_when_idle);
     control.set_commit_rule(options.settings.commit, options.settings.max_lag);
+    inherit_connection_rules(control, boot_now());
     Status kept = keep_archive_rule(layout, options.settings);
     if (kept && !options.leave_when_idle) kept = keep_rule(layout, options.settings);
     if (kept) return;

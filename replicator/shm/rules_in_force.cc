@@ -83,6 +83,15 @@ uint8_t needed_by_connections(const Control& control, Instant now) {
     return static_cast<uint8_t>(std::min<uint32_t>(needed, UINT8_MAX));
 }
 
+void inherit_connection_rules(const Control& control, Instant now) {
+    const auto needed = static_cast<uint16_t>(control->needed_at_primary.exchange(0));
+    if (needed == 0) return;
+    report_policy(
+        control,
+        {.rule = {AckLevel::durable, needed, false}, .timeout = policy_of_node(control).timeout},
+        now);
+}
+
 Nanos shortest_timeout(const Control& control, Instant now) {
     const CommitPolicy node = policy_of_node(control);
     Nanos shortest = failing_rule(control, node).waits() ? node.timeout : Nanos::max();

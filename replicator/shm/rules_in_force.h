@@ -23,6 +23,9 @@ void report_policy(const Control& control, const CommitPolicy& policy, Instant n
 std::vector<AckRule> connection_rules(const Control& control, Instant now);
 // The replicas that the strictest of them needs.
 uint8_t needed_by_connections(const Control& control, Instant now);
+// Call when a replica has become the primary, and has published its own rule. What the connections
+// of its predecessor needed is then in force here, because their applications follow.
+void inherit_connection_rules(const Control& control, Instant now);
 std::vector<AckRule> rules_in_force(const Control& control, Instant now);  // with the node's own
 // Of these rules. A replica follows if it confirms within this time.
 Nanos shortest_timeout(const Control& control, Instant now);

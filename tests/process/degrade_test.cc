@@ -195,11 +195,15 @@ TEST_CASE("degrade: one command brings writes back if a successor has too few re
 TEST_CASE_FIXTURE(Waiting, "degrade: one command serves a rule that only a connection had") {
     const OpenOptions own_rule = with_extension("&ack=durable:2");
     REQUIRE(Application(a.db, own_rule).run("INSERT INTO t VALUES(1)") == "ok");
-    REQUIRE(eventually([&] { return json("status b.db")["needed_by_connections"] == 2; }));
-    a.daemon.kill();
-    b.daemon.kill();
+    for (const TrioNode* node : {&b, &c})
+        REQUIRE(
+            eventually([&] { return json("status " + node->db)["needed_by_connections"] == 2; }));
+    for (TrioNode* node : {&a, &b}) node->daemon.kill();
+    SUBCASE("the successor has restarted") {}
+    SUBCASE("it has booted") { std::filesystem::remove(Layout(b.db).control()); }
     b.start(dir);
     must(advice(*this, b.db, "--degrade") + " --yes");
+    CHECK(json("status b.db")["commit_rule"]["of_connections"][0] == "durable:2");
     CHECK(Application(b.db, own_rule).run("INSERT INTO t VALUES(2)") == "ok");
 }
 
