@@ -8,8 +8,8 @@ if [ "$exported" != sqlite3_tanist_init ]; then
     echo "$library exports, instead of sqlite3_tanist_init alone: $exported" >&2
     exit 1
 fi
-undefined=$(nm -D --undefined-only "$library" | awk '{print $NF}' | grep '^sqlite3_' || true)
+undefined=$(nm -D --undefined-only "$library" | awk '{print $NF}' | grep -E '^(sqlite3_|XXH3_.*_dispatch)' || true)
 if [ -n "$undefined" ]; then
-    echo "$library wants of SQLite by name: $undefined" >&2
+    echo "$library wants of its host by name: $undefined" >&2
     exit 1
 fi
