@@ -4,16 +4,6 @@
 
 namespace tanist {
 
-ByteView ByteReader::raw(size_t count) {
-    if (!ok_ || count > bytes_.size() - at_) {
-        ok_ = false;
-        return {};
-    }
-    ByteView got = bytes_.subspan(at_, count);
-    at_ += count;
-    return got;
-}
-
 std::string ByteReader::text(size_t bytes_max) {
     size_t count = u16();
     if (count > bytes_max) ok_ = false;

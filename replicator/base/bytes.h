@@ -69,18 +69,24 @@ void transfer_field(Io& io, Field& field) {
 class ByteReader {
   public:
     explicit ByteReader(ByteView bytes) : bytes_(bytes) {}
-    uint8_t u8() { return static_cast<uint8_t>(integer(1)); }
-    uint16_t u16() { return static_cast<uint16_t>(integer(2)); }
-    uint32_t u32() { return static_cast<uint32_t>(integer(4)); }
-    uint64_t u64() { return integer(8); }
-    int64_t i64() { return static_cast<int64_t>(integer(8)); }
+    uint8_t u8() { return static_cast<uint8_t>(integer<1>()); }
+    uint16_t u16() { return static_cast<uint16_t>(integer<2>()); }
+    uint32_t u32() { return static_cast<uint32_t>(integer<4>()); }
+    uint64_t u64() { return integer<8>(); }
+    int64_t i64() { return static_cast<int64_t>(integer<8>()); }
     template <WholeNumber Number>
     void number(Number& out) {
-        out = static_cast<Number>(integer(sizeof out));
+        out = static_cast<Number>(integer<sizeof out>());
     }
     void fields(auto&... out) { (transfer_field(*this, out), ...); }
     // The view points into the bytes given to the constructor.
-    ByteView raw(size_t count);
+    // GCC stops inlining in a large unity build, and each field of a record's header comes here.
+    [[gnu::always_inline]] ByteView raw(size_t count) {
+        ok_ = ok_ && count <= left();
+        if (!ok_) return {};
+        at_ += count;
+        return bytes_.subspan(at_ - count, count);
+    }
     template <size_t N>
     void into(std::array<uint8_t, N>& out) {
         ByteView got = raw(N);
@@ -97,9 +103,10 @@ class ByteReader {
     size_t at() const { return at_; }
 
   private:
-    uint64_t integer(size_t count) {
+    template <size_t Count>
+    [[gnu::always_inline]] uint64_t integer() {
         uint64_t value = 0;
-        if (const ByteView got = raw(count); !got.empty()) std::memcpy(&value, got.data(), count);
+        if (const ByteView got = raw(Count); !got.empty()) std::memcpy(&value, got.data(), Count);
         return std::endian::native == std::endian::little ? value : __builtin_bswap64(value);
     }
     ByteView bytes_;
@@ -134,8 +141,9 @@ class SpanWriter {
   public:
     explicit SpanWriter(MutableBytes out) : out_(out) {}
     void number(WholeNumber auto v) {
-        for (size_t i = 0; i < sizeof v; ++i)
-            out_[at_++] = static_cast<uint8_t>(static_cast<uint64_t>(v) >> (8 * i));
+        auto value = static_cast<uint64_t>(v);
+        if (std::endian::native != std::endian::little) value = __builtin_bswap64(value);
+        raw({reinterpret_cast<const uint8_t*>(&value), sizeof v});
     }
     void fields(const auto&... values) { (transfer_field(*this, values), ...); }
     void raw(ByteView bytes) {
