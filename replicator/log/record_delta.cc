@@ -17,23 +17,35 @@ struct Match {
     int shift;
 };
 
+bool is_same_word(const uint8_t* a, const uint8_t* b) {
+    return std::memcmp(a, b, kMatchBytesMin) == 0;
+}
+
+// The number of leading bytes that are equal, at most `most`. Most of a page is one long match.
+size_t common_prefix(const uint8_t* a, const uint8_t* b, size_t most) {
+    constexpr size_t kBlockBytes = 512;
+    size_t at = 0;
+    while (most - at >= kBlockBytes && std::memcmp(a + at, b + at, kBlockBytes) == 0)
+        at += kBlockBytes;
+    while (most - at >= kMatchBytesMin && is_same_word(a + at, b + at)) at += kMatchBytesMin;
+    while (at < most && a[at] == b[at]) ++at;
+    return at;
+}
+
 // The first match from `from` on, or an empty one at the image's end.
 Match next_match(ByteView image, ByteView base, size_t from) {
     const size_t size = image.size();
-    const auto same = [&](size_t at, int shift, size_t count) {
-        const size_t there = at + shift;  // wraps below zero
-        return std::max(at, there) <= size - count &&
-               std::memcmp(&image[at], &base[there], count) == 0;
-    };
-    for (size_t at = from; at < size; at += kMatchBytesMin) {
+    for (size_t at = from; at + kMatchBytesMin <= size; at += kMatchBytesMin) {
         for (const int shift : kShifts) {
-            if (!same(at, shift, kMatchBytesMin)) continue;
-            Match match{at, at, shift};
-            while (match.begin > from && same(match.begin - 1, shift, 1)) --match.begin;
-            while (same(match.end, shift, 128)) match.end += 128;
-            while (same(match.end, shift, 8)) match.end += 8;
-            while (same(match.end, shift, 1)) ++match.end;
-            return match;
+            const size_t there = at + shift;  // wraps below zero
+            if (there > size - kMatchBytesMin || !is_same_word(&image[at], &base[there])) continue;
+            size_t before = 0;
+            while (before < std::min(at - from, there) &&
+                   image[at - before - 1] == base[there - before - 1])
+                ++before;
+            const size_t after =
+                common_prefix(&image[at], &base[there], size - std::max(at, there));
+            return {at - before, at + after, shift};
         }
     }
     return {size, size, 0};
