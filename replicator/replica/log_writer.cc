@@ -11,6 +11,7 @@ constexpr uint64_t kPublishWritten = 1u << 20;  // of a large record, between tw
 // A batch larger than this means heavy load. The next batch then starts only after kPauseUnderLoad.
 constexpr uint64_t kLargeBatchBytes = 256u << 10;
 constexpr Nanos kPauseUnderLoad = 8ms;
+constexpr uint64_t kRecordsBehind = 2048;  // about as many as the credit allows
 // The net thread answers heartbeats, so neither a slow disk nor heavy load may delay it.
 constexpr uint64_t kHereBytesMax = 64u << 10;
 constexpr Nanos kHereSyncMax = 3ms;
@@ -80,8 +81,11 @@ void LogWriter::sync_here() {
 }
 
 // Small batches are synced at once, because a commit may be waiting for them. Under heavy load, the
-// records of several milliseconds share the fixed cost of one sync.
+// records of several milliseconds share the fixed cost of one sync. A replica that catches up does
+// not pause, because the primary would run out of credit meanwhile.
 void LogWriter::pause_under_load() {
+    const uint64_t primary_end = shared_.control->primary_lsn.load(std::memory_order_relaxed);
+    if (primary_end > shared_.durable_lsn.load() + kRecordsBehind) return;
     Nanos left{0};
     {
         const std::lock_guard lock(working_);
