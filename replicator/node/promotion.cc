@@ -86,6 +86,8 @@ std::vector<PolledStatus> Handover::survey(const std::vector<Member>& members, P
         plan["members"].push_back(member_json(members[i], answers[i]));
         answers[i].reached &= answers[i].cluster == to_string(role_.file().cluster) &&
                               answers[i].group == to_string(role_.file().group);
+        auto& needed = site_.control->needed_at_primary;  // a boot may have cleared it here
+        if (answers[i].reached) needed = std::max(needed.load(), answers[i].needed);
     }
     return answers;
 }
@@ -107,8 +109,6 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
         if (!answer.reached) continue;
-        auto& needed = site_.control->needed_at_primary;  // a boot may have cleared it here
-        needed = std::max(needed.load(), answer.needed);
         // Such a voter grants no vote, and nobody could be promoted instead.
         if (!config.manual() && answer.log_end > end && !answer.leads &&
             !(answer.whole && elections_.list().may_lead(members[i].key))) {
