@@ -32,8 +32,8 @@ foreach(name claim_test token_test voter_keys_test replay_test)
 endforeach()
 target_link_libraries(process_voter_keys_test PRIVATE tanist_election)
 # One for each promise of docs/architecture.md; `./tests/run` without arguments runs these alone.
-foreach(name cli diverged_export engine extension failover http replaced_file replica replica_file
-             restore set_up_replicates sync_commit trust)
+foreach(name cli clone diverged_export engine extension failover http replaced_file replica
+             replica_file restore set_up_replicates sync_commit trust)
   set_tests_properties(process_${name}_test PROPERTIES LABELS "process;promise")
   set_property(GLOBAL APPEND PROPERTY TANIST_QUICK process_${name}_test)
 endforeach()

@@ -8,8 +8,6 @@
 
 #include "replicator/config/node_file.h"
 #include "replicator/os/file.h"
-#include "replicator/shm/control_block.h"
-#include "tests/support/application.h"
 #include "tests/support/daemons.h"
 #include "tests/support/trio.h"
 
@@ -209,89 +207,6 @@ TEST_CASE("trust: a copy of a primary takes nothing over, and can begin a cluste
     CHECK(apart.ready());
     CHECK(pair.ask("INSERT INTO t VALUES(2) RETURNING x") == "2");
     CHECK(pair.equal_soon());
-}
-
-// After `init --keep`, a copied directory is like the clone of a disk.
-TEST_CASE("trust: the clone of a primary does not get its replica while both live") {
-    Pair pair("CREATE TABLE t(x); INSERT INTO t VALUES(1)");
-    REQUIRE(pair.equal_soon());
-    fs::create_directory(pair.dir.path("clone"));
-    REQUIRE(shell(pair.dir, "cp -r app.db app.db-wal app.db-tanist clone").code == 0);
-    REQUIRE(shell(pair.dir, kTanist + " init --keep clone/app.db").code == 0);
-    SUBCASE("in the same boot") {}
-    SUBCASE("after a boot, which begins an epoch") {
-        const std::string path = Layout(pair.dir.path("clone/app.db")).node();
-        NodeFile node = read_node_file(path).value();
-        node.boot = "another";
-        REQUIRE(write_node_file(path, node).ok());
-    }
-    const Daemon clone(pair.dir, {"--db", pair.dir.path("clone/app.db"), "--replicas",
-                                  pair.replica_daemon.endpoint()});
-    REQUIRE(clone.ready());
-    CHECK(
-        eventually([&] { return shell(pair.dir, kTanist + " status replica.db").says("a copy"); }));
-    CHECK(eventually(
-        [&] { return shell(pair.dir, kTanist + " status clone/app.db").says("so it is a copy"); }));
-    pair.engine.kill();
-    pair.replica_daemon.kill();
-    pair.start_replica(pair.replica_daemon.endpoint());
-    CHECK(eventually([&] { return pair.replica_daemon.says("so it is a copy"); }));
-    pair.start_engine();
-    CHECK(pair.ask("INSERT INTO t VALUES(2) RETURNING x") == "2");
-    CHECK(pair.equal_soon());
-}
-
-TEST_CASE_FIXTURE(Trio, "trust: the clone of a member does not start while the member lives") {
-    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r b.db* clone'").code == 0);
-    must("init --keep clone/b.db");
-    const std::vector<std::string> arguments = {"--db", dir.path("clone/b.db"), "--listen",
-                                                b.endpoint + "2"};
-    CHECK(Daemon(dir, arguments).says("is a copy of the member b"));
-    b.daemon.kill();
-    CHECK(Daemon(dir, arguments).ready());
-}
-
-TEST_CASE_FIXTURE(Trio, "trust: the clone of a primary is fenced, and its status says why") {
-    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r a.db* clone'").code == 0);
-    must("init --keep clone/a.db");
-    REQUIRE(Daemon(dir, {"--db", dir.path("clone/a.db")}).says("is a copy of the member"));
-    CHECK(run("status clone/a.db").says("is a copy of the member"));
-    CHECK(json("status clone/a.db")["role"] == "fenced");
-}
-
-TEST_CASE_FIXTURE(Trio, "trust: the clone of a primary takes no write of an application") {
-    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r a.db* clone'").code == 0);
-    must("init --keep clone/a.db");
-    OpenOptions options{.parameters = "vfs=tanist", .extension = kExtension};
-    const Layout layout(dir.path("clone/a.db"));
-    const auto boot = [&] { fs::remove(layout.control()); };
-    SUBCASE("in the same boot") {}
-    SUBCASE("after a boot") { boot(); }
-    SUBCASE("with a problem of the original") {
-        Control::open(layout.control(), false, false)->set_problem("it had one");
-    }
-    SUBCASE("after a boot, if commits have waited") { boot(), write_text(layout.waited(), ""); }
-    SUBCASE("with an engine on a thread") { options.parameters += "&ship=thread"; }
-    SUBCASE("with both") { boot(), options.parameters += "&ship=thread"; }
-    const std::string answer = Application(layout.db, options).run("INSERT INTO t VALUES(1)");
-    CHECK_MESSAGE(answer.find("readonly") != std::string::npos, answer);
-    CHECK(run("status clone/a.db").says("is a copy of the member"));
-}
-
-TEST_CASE_FIXTURE(Trio, "trust: the clone of a primary does not use the lease of its original") {
-    REQUIRE(shell(dir, "sh -c 'mkdir clone; cp -r a.db* clone'").code == 0);
-    must("init --keep clone/a.db");
-    const Layout layout(dir.path("clone/a.db"));
-    Control::open(layout.control(), false, false).value()->lease_deadline_ns = INT64_MAX / 2;
-    Application application(layout.db, {.parameters = "vfs=tanist", .extension = kExtension});
-    CHECK(Control::open(layout.control(), false, false).value()->lease_deadline_ns <=
-          boot_now().ns);
-}
-
-TEST_CASE_FIXTURE(Trio, "trust: a primary whose service is down takes an application's write") {
-    a.daemon.kill();
-    const OpenOptions options{.parameters = "vfs=tanist", .extension = kExtension};
-    CHECK(Application(a.db, options).run("INSERT INTO t VALUES(1)") == "ok");
 }
 
 // A loopback port is free for every local user while its daemon is down.
