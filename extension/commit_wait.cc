@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "extension/database_file.h"
-#include "extension/host.h"
+#include "extension/host/host.h"
 #include "replicator/base/bytes.h"
 #include "replicator/base/choice.h"
 #include "replicator/config/commit_settings.h"

@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "extension/host.h"
+#include "extension/host/host.h"
 #include "extension/wal_mode.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/patterns.h"

@@ -14,7 +14,7 @@
 #include <string>
 
 #include "extension/commit_wait.h"
-#include "extension/engine_starter.h"
+#include "extension/host/engine_starter.h"
 #include "extension/wal_gate.h"
 #include "extension/write_version.h"
 #include "replicator/config/settings.h"

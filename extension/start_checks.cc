@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "extension/database_file.h"
-#include "extension/host.h"
+#include "extension/host/host.h"
 #include "replicator/config/node_file.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/event.h"

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "extension/database_file.h"
-#include "extension/host.h"
+#include "extension/host/host.h"
 #include "extension/pragmas.h"
 #include "extension/wal_file.h"
 #include "extension/wal_mode.h"

@@ -7,7 +7,7 @@
 
 #include "extension/brake.h"
 #include "extension/database_file.h"
-#include "extension/host.h"
+#include "extension/host/host.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/shm/waited.h"

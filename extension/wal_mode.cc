@@ -1,7 +1,7 @@
 #include "extension/wal_mode.h"
 
 #include "extension/database_file.h"
-#include "extension/host.h"
+#include "extension/host/host.h"
 #include "extension/vfs.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"

@@ -1,7 +1,7 @@
 // SQLite allocates for each of our files this struct, then the real file of the VFS beneath.
 #pragma once
 
-#include "extension/host.h"
+#include "extension/host/host.h"
 
 namespace tanist {
 

@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "extension/host.h"
+#include "extension/host/host.h"
 
 namespace tanist {
 

@@ -9,7 +9,7 @@
 #include <mutex>
 
 #include "extension/database_file.h"
-#include "extension/host.h"
+#include "extension/host/host.h"
 #include "extension/load/entry.h"
 #include "extension/load/functions.h"
 #include "extension/vfs.h"

@@ -15,7 +15,7 @@
 #include <string>
 #include <utility>
 
-#include "extension/host.h"
+#include "extension/host/host.h"
 #include "extension/load/entry.h"
 
 namespace tanist {

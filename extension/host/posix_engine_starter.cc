@@ -17,8 +17,8 @@
 
 #include <sys/fsuid.h>
 #include <utility>
-#include "extension/engine_starter.h"
-#include "extension/host.h"
+#include "extension/host/engine_starter.h"
+#include "extension/host/host.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
