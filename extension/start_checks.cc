@@ -82,7 +82,7 @@ void let_engine_ask_members(DatabaseFile& file) {
     for (const Instant give_up = boot_now() + kAskMembersWithin; boot_now() < give_up;) {
         const Role role = shown_role(file);
         if (role != Role::unknown && (role != Role::primary || !has_no_engine(file))) return;
-        // Only a new block has no problem of an earlier engine, or of the original.
+        // An older block may still show the problem of an earlier engine, or of the original.
         const bool has_failed = role == Role::unknown && !file.control.problem().empty();
         if (has_failed || !file.ensure_engine()) break;
         pause_for(1ms);

@@ -66,7 +66,7 @@ Status refuse_second_instance(const Layout& layout, const Settings& settings, co
         control->role.compare_exchange_strong(shown, static_cast<uint32_t>(Role::fenced));
         const Status written = write_node_file(layout.node(), *node);
         why += written
-                   ? "; if this is the original, stop the other and run `tanist unfence`"
+                   ? "; if this is the original, stop that node and run `tanist unfence`"
                    : "; it may take writes, because its fence failed: " + written.error().message;
     }
     control.set_problem(why);

@@ -290,7 +290,7 @@ bool ShipLoop::was_set_back(Peer& peer, const Welcome& welcome, Lsn synced) cons
 }
 
 // A replica with two addresses, or a replica and its clone, is one node and must confirm only once.
-// The member that has a session keeps its place. Returns "" if that is not another one.
+// The member that has a session keeps its place. Returns "" if no other member has that place.
 std::string ShipLoop::why_double(const Peer& peer) const {
     for (const auto& other : peers_) {
         if (other.get() == &peer || peer.answered_as.is_zero() ||

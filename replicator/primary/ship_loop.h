@@ -172,7 +172,7 @@ class ShipLoop {
     RateLimit key_polls_{10ms};
     Instant news_waits_until_{0};    // see LogView
     Instant settled_at_{0};          // when a commit that waits was last settled
-    bool commits_are_close_ = true;  // the last one followed that within a moment
+    bool commits_are_close_ = true;  // the last commit came soon after `settled_at_`
     Instant members_changing_{0};    // when a command was last changing members
     SyncJob jobs_ = 0;
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions

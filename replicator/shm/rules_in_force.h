@@ -21,13 +21,13 @@ bool follows_voters(const Control& control, const CommitPolicy& policy);
 // tells when an application has dropped it.
 void report_policy(const Control& control, const CommitPolicy& policy, Instant now);
 std::vector<AckRule> connection_rules(const Control& control, Instant now);
-// The replicas that the strictest of them needs.
+// The number of replicas that the strictest rule of a connection needs.
 uint8_t needed_by_connections(const Control& control, Instant now);
-// Call when a replica has become the primary, and has published its own rule. What the connections
-// of its predecessor needed is then in force here, because their applications follow.
+// Call when a replica has become the primary, and has published its own rule. The former primary's
+// number comes into force here, because the applications move to this node.
 void inherit_connection_rules(const Control& control, Instant now);
 std::vector<AckRule> rules_in_force(const Control& control, Instant now);  // with the node's own
-// Of these rules. A replica follows if it confirms within this time.
+// The shortest timeout of the rules in force. A replica follows if it confirms within this time.
 Nanos shortest_timeout(const Control& control, Instant now);
 // A rule at which commits fail now, or "max_lag"; "" if there is none.
 std::string unmet_rule(const Control& control, Instant now);
