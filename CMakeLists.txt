@@ -160,9 +160,11 @@ target_link_libraries(tanist_ship_so PRIVATE layer_node)
 target_link_options(tanist_ship_so PRIVATE -Wl,-z,nodelete -Wl,--exclude-libs,ALL)
 
 # A commit spends next to no time in this code, and -Og saves a third of its compile time.
-foreach(target tanist tanistd layer_node layer_services layer_settings)
+foreach(target tanist tanistd layer_node layer_services)
   target_compile_options(${target} PRIVATE -Og)
 endforeach()
+# This code takes memory in every application.
+target_compile_options(layer_settings PRIVATE -Os)
 
 include(examples/packaging/install.cmake)
 

@@ -26,7 +26,7 @@ bool is_beside_database(const std::string& name) {
 std::string as_directory(std::string path) {
     std::string absent = "/";
     for (; path.size() > 1 && !path_exists(path); path = directory_of(path)) {
-        if (!path.ends_with('/')) absent = "/" + path.substr(path.rfind('/') + 1) + absent;
+        if (!path.ends_with('/')) absent = "/" + base_name(path) + absent;
     }
     path = real_path(path);
     return (path == "/" ? "" : path) + absent;
@@ -181,8 +181,8 @@ Result<std::optional<Patterns>> take_group(const std::string& path,
         } else if (key == "directory.pattern") {
             sources[{entry.table, entry.table_index}].pattern = *text;
         } else if (key == "database.path") {
-            sources[{entry.table, entry.table_index}] = {
-                as_directory(directory_of(*text)), literal(text->substr(text->rfind('/') + 1))};
+            sources[{entry.table, entry.table_index}] = {as_directory(directory_of(*text)),
+                                                         literal(base_name(*text))};
         } else if (entry.table == "group") {
             entry.table = "database";
             entries.push_back(std::move(entry));

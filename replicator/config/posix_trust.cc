@@ -1,7 +1,7 @@
+#include <ftw.h>
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <filesystem>
 
 #include "replicator/config/trust.h"
 #include "replicator/os/file.h"
@@ -10,10 +10,9 @@
 namespace tanist {
 namespace {
 
-namespace fs = std::filesystem;
-
 constexpr uint32_t kOthersWrite = S_IWGRP | S_IWOTH;
 constexpr uint32_t kOthersAny = S_IRWXG | S_IRWXO;
+constexpr int kOpenDirectories = 4;
 
 std::string belongs_to(const std::string& path, uint32_t owner) {
     return path + " belongs to user " + std::to_string(owner);
@@ -51,14 +50,12 @@ void keep_private(const File& opened) {
     const bool is_volume = is_pods_volume(*found);
     const bool is_safe = (found->mode & kOthersWrite) == 0 || is_new_directory(directory);
     if (!is_safe && !is_volume) return;
-    std::error_code failed;
-    fs::permissions(directory, fs::perms(kOthersAny | S_ISGID), fs::perm_options::remove, failed);
-    if (!is_volume) return;
-    for (fs::recursive_directory_iterator at(directory, failed), end; !failed && at != end;
-         at.increment(failed)) {
-        if (at->is_symlink(failed)) continue;
-        fs::permissions(at->path(), fs::perms(kOthersAny), fs::perm_options::remove, failed);
-    }
+    ::chmod(directory.c_str(), found->mode & ALLPERMS & ~(kOthersAny | S_ISGID));
+    const auto shut_others_out = [](const char* path, const struct stat* one, int kind, FTW*) {
+        if (kind != FTW_SL && kind != FTW_NS) ::chmod(path, one->st_mode & ALLPERMS & ~kOthersAny);
+        return 0;
+    };
+    if (is_volume) ::nftw((directory + "/.").c_str(), shut_others_out, kOpenDirectories, FTW_PHYS);
 }
 
 }  // namespace

@@ -119,6 +119,8 @@ Status sync_directory(const std::string& path);
 // be absent.
 Status sync_file_and_name(const std::string& path);
 std::string directory_of(const std::string& path);  // "." if the path names none
+std::string base_name(const std::string& path);     // what follows the last slash
+std::string link_target(const std::string& path);   // "": it is no symbolic link
 Result<std::vector<std::string>> list_directory(const std::string& path);
 std::vector<std::string> process_directories();  // "/proc/123" for each process that is visible
 Status rename_path(const std::string& from, const std::string& to);
@@ -129,6 +131,7 @@ Status make_private(const std::string& path);  // mode 0600
 Result<uint64_t> free_bytes(const std::string& path);
 Result<Bytes> read_file(const std::string& path, uint64_t bytes_max);  // by open_trusted()
 Result<Bytes> read_unchecked_file(const std::string& path, uint64_t bytes_max);
+Result<std::vector<std::string>> read_lines(const std::string& path);  // of a file in /proc
 Result<Bytes> read_all(const File& file, uint64_t bytes_max);
 // Readers see either the old content or the new one, also after a power failure.
 Status replace_file(const std::string& path, ByteView content);

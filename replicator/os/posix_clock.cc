@@ -1,7 +1,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include <array>
 #include <cstdlib>
 #include <string>
 
@@ -19,16 +18,11 @@ int64_t read_clock(clockid_t clock) {
     return int64_t{t.tv_sec} * kSecondNs + t.tv_nsec;
 }
 
-std::string link_text(const char* path) {
-    std::array<char, 128> text;
-    const ssize_t length = ::readlink(path, text.data(), text.size());
-    return length > 0 ? std::string(text.data(), static_cast<size_t>(length)) : "";
-}
-
 // The kernel shows the offsets of the time namespace for children of this process. They are the
 // process's own offsets unless the process has just called unshare().
 int64_t boot_clock_offset_ns() {
-    if (link_text("/proc/self/ns/time") != link_text("/proc/self/ns/time_for_children")) return 0;
+    if (link_target("/proc/self/ns/time") != link_target("/proc/self/ns/time_for_children"))
+        return 0;
     const Result<Bytes> text = read_unchecked_file("/proc/self/timens_offsets", 4096);
     if (!text.ok()) return 0;  // a kernel without time namespaces
     const std::string lines(text->begin(), text->end());

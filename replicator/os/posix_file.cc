@@ -68,6 +68,14 @@ std::string directory_of(const std::string& path) {
     return slash == 0 ? "/" : path.substr(0, slash);
 }
 
+std::string base_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
+
+std::string link_target(const std::string& path) {
+    std::array<char, PATH_MAX> target;
+    const ssize_t length = ::readlink(path.c_str(), target.data(), target.size());
+    return length > 0 ? std::string(target.data(), static_cast<size_t>(length)) : "";
+}
+
 Result<File> File::open_at(int directory, const std::string& name, int flags,
                            const std::string& path) {
     // O_NONBLOCK: if the path is a FIFO that another user placed there, open() must not wait.
@@ -117,8 +125,7 @@ Result<File> File::open_trusted(const std::string& path, Mode mode) {
         return os_error("open", path, ENOENT);
     if (!directory) return directory.error();
     TANIST_TRY(directory->check_trusted());
-    Result<File> file =
-        open_at(directory->fd(), path.substr(path.rfind('/') + 1), open_flags(mode), path);
+    Result<File> file = open_at(directory->fd(), base_name(path), open_flags(mode), path);
     if (file && mode != Mode::append) TANIST_TRY(file->check_trusted());
     // A user's own programs keep working after `cp -al`. Root never writes a hard-linked file.
     struct stat found {};
@@ -419,6 +426,17 @@ Result<Bytes> read_all(const File& file, uint64_t bytes_max) {
     }
 }
 
+Result<std::vector<std::string>> read_lines(const std::string& path) {
+    const Bytes text = TANIST_TRY(read_unchecked_file(path, UINT64_MAX));
+    std::vector<std::string> lines;
+    for (auto begin = text.begin(); begin != text.end();) {
+        const auto end = std::find(begin, text.end(), '\n');
+        lines.emplace_back(begin, end);
+        begin = end == text.end() ? end : end + 1;
+    }
+    return lines;
+}
+
 int64_t file_clock_ns() {
     timespec now{};
     ::clock_gettime(CLOCK_REALTIME_COARSE, &now);
@@ -449,7 +467,7 @@ std::string real_path(const std::string& path) {
     if (::realpath(path.c_str(), resolved.data()) != nullptr) return resolved.data();
     if (::realpath(directory_of(path).c_str(), resolved.data()) == nullptr) return path;
     const std::string directory = resolved.data();
-    return (directory == "/" ? "" : directory) + "/" + path.substr(path.rfind('/') + 1);
+    return (directory == "/" ? "" : directory) + "/" + base_name(path);
 }
 
 BootId boot_id() {

@@ -9,7 +9,6 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <climits>
 #include <cstdlib>
 #include <cstring>
 
@@ -72,10 +71,8 @@ std::string untrusted_link(const std::string& path, uid_t owner, int links_left)
         struct stat found {};
         if (::lstat(part.c_str(), &found) == 0 && S_ISLNK(found.st_mode)) {
             if (found.st_uid != 0 && found.st_uid != owner) return part;
-            std::array<char, PATH_MAX> room;
-            const ssize_t length = ::readlink(part.c_str(), room.data(), room.size());
-            if (length <= 0 || links_left == 0) return part;
-            std::string target(room.data(), static_cast<size_t>(length));
+            std::string target = link_target(part);
+            if (target.empty() || links_left == 0) return part;
             if (target[0] != '/') target = directory_of(part) + "/" + target;
             if (std::string strange = untrusted_link(target, owner, links_left - 1);
                 !strange.empty())

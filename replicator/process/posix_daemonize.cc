@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <cstring>
 #include <string_view>
@@ -68,9 +67,8 @@ Result<bool> detach(const std::string& log_path, int kept) {
 
 bool in_container() {
     constexpr std::string_view kFirst = "pid:[4026531836]";  // PROC_PID_INIT_INO
-    std::array<char, 64> own{};
-    const ssize_t length = ::readlink("/proc/self/ns/pid", own.data(), own.size());
-    return length > 0 && std::string_view(own.data(), static_cast<size_t>(length)) != kFirst;
+    const std::string own = link_target("/proc/self/ns/pid");
+    return !own.empty() && own != kFirst;
 }
 
 Result<int> open_stop_signals() {

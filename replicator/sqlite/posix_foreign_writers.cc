@@ -3,8 +3,6 @@
 #include <unistd.h>
 
 #include <cstdlib>
-#include <filesystem>
-#include <fstream>
 #include <optional>
 #include <set>
 
@@ -14,8 +12,6 @@
 
 namespace tanist {
 namespace {
-
-namespace fs = std::filesystem;
 
 // A stock connection opens the WAL shortly before it maps the wal-index.
 constexpr Nanos kOpeningTakes = 100ms;
@@ -32,12 +28,15 @@ std::optional<FileId> id_of(const std::string& path) {
     return FileId{got.st_dev, got.st_ino};
 }
 
-bool is_open_for_writing(const fs::path& process, const std::string& descriptor) {
-    std::ifstream info(process / "fdinfo" / descriptor);
-    for (std::string word; info >> word;) {
-        if (word != "flags:") continue;
-        info >> word;
-        return (std::strtoul(word.c_str(), nullptr, 8) & O_ACCMODE) != O_RDONLY;
+std::vector<std::string> or_none(Result<std::vector<std::string>> found) {
+    return found ? std::move(*found) : std::vector<std::string>();
+}
+
+bool is_open_for_writing(const std::string& process, const std::string& descriptor) {
+    constexpr std::string_view kFlags = "flags:";
+    for (const std::string& line : or_none(read_lines(process + "/fdinfo/" + descriptor))) {
+        if (line.starts_with(kFlags))
+            return (std::strtoul(&line[kFlags.size()], nullptr, 8) & O_ACCMODE) != O_RDONLY;
     }
     return false;
 }
@@ -46,57 +45,55 @@ bool is_open_for_writing(const fs::path& process, const std::string& descriptor)
 struct Databases {
     std::map<FileId, std::string> by_wal;
     std::map<FileId, std::string> by_file;  // empty: other names are not looked for
-    std::set<fs::path> wal_names;
+    std::set<std::string> wal_names;
 };
 
 // The database whose own WAL the descriptor is, or "". Compares the name first: that is cheaper
 // than stat(), which can also hang if a file server is dead.
-std::string owner_of_wal(const Databases& dbs, const fs::path& descriptor, const fs::path& target) {
-    if (!dbs.wal_names.contains(target.filename())) return "";
+std::string owner_of_wal(const Databases& dbs, const std::string& descriptor,
+                         const std::string& target) {
+    if (!dbs.wal_names.contains(base_name(target))) return "";
     const auto found = dbs.by_wal.find(id_of(descriptor).value_or(FileId{}));
     return found == dbs.by_wal.end() ? "" : found->second;
 }
 
 // The database that the process reaches as `its_db`, by another name or directory, or "".
-std::string reached_by_other_name(const Databases& dbs, const fs::path& process,
-                                  const fs::path& its_db) {
+std::string reached_by_other_name(const Databases& dbs, const std::string& process,
+                                  const std::string& its_db) {
     if (dbs.by_file.empty()) return "";
-    const fs::path there = process / "root" / its_db.relative_path();
+    const std::string there = process + "/root" + its_db;
     const auto found = dbs.by_file.find(id_of(there).value_or(FileId{}));
     if (found == dbs.by_file.end()) return "";
-    const fs::path db = found->second;
+    const std::string& db = found->second;
     const bool is_same_name =
-        its_db.filename() == db.filename() && id_of(there.parent_path()) == id_of(directory_of(db));
+        base_name(its_db) == base_name(db) && id_of(directory_of(there)) == id_of(directory_of(db));
     return is_same_name ? "" : db;
 }
 
 // Removes the databases whose wal-index the process maps. A forked child inherits the mapping.
-void drop_mapped(const fs::path& process, std::set<std::string>& dbs) {
-    std::ifstream maps(process / "maps");
+void drop_mapped(const std::string& process, std::set<std::string>& dbs) {
+    const auto maps = read_lines(process + "/maps");
     if (!maps) return dbs.clear();  // the process has ended or cannot be inspected
     std::set<std::string> mapped;
-    for (std::string line; std::getline(maps, line);) {
-        if (line.ends_with("-shm")) mapped.insert(line.substr(line.rfind('/') + 1));
+    for (const std::string& line : *maps) {
+        if (line.ends_with("-shm")) mapped.insert(base_name(line));
     }
-    std::erase_if(dbs, [&](const std::string& db) {
-        return mapped.contains(fs::path(db + "-shm").filename());
-    });
+    std::erase_if(dbs,
+                  [&](const std::string& db) { return mapped.contains(base_name(db) + "-shm"); });
 }
 
 // The databases that the process writes without their wal-index.
-std::set<std::string> written_by(const fs::path& process, const Databases& dbs) {
+std::set<std::string> written_by(const std::string& process, const Databases& dbs) {
     std::set<std::string> same_wal;
     std::set<std::string> other_wal;
-    std::error_code error;
-    for (fs::directory_iterator at(process / "fd", error), end; !error && at != end;
-         at.increment(error)) {
-        std::error_code gone;
-        const std::string target = fs::read_symlink(at->path(), gone).string();
-        if (gone || !target.ends_with("-wal")) continue;
-        std::string db = owner_of_wal(dbs, at->path(), target);
+    for (const std::string& descriptor : or_none(list_directory(process + "/fd"))) {
+        const std::string link = process + "/fd/" + descriptor;
+        const std::string target = link_target(link);
+        if (!target.ends_with("-wal")) continue;
+        std::string db = owner_of_wal(dbs, link, target);
         const bool is_same = !db.empty();
         if (!is_same) db = reached_by_other_name(dbs, process, target.substr(0, target.rfind('-')));
-        if (!db.empty() && is_open_for_writing(process, at->path().filename().string()))
+        if (!db.empty() && is_open_for_writing(process, descriptor))
             (is_same ? same_wal : other_wal).insert(db);
     }
     if (!same_wal.empty()) drop_mapped(process, same_wal);
@@ -104,11 +101,9 @@ std::set<std::string> written_by(const fs::path& process, const Databases& dbs) 
     return same_wal;
 }
 
-std::string name_of_process(const fs::path& process) {
-    std::ifstream comm(process / "comm");
-    std::string name;
-    std::getline(comm, name);
-    return "process " + process.filename().string() + " (" + name + ")";
+std::string name_of_process(const std::string& process) {
+    const std::vector<std::string> name = or_none(read_lines(process + "/comm"));
+    return "process " + base_name(process) + " (" + (name.empty() ? "" : name.front()) + ")";
 }
 
 ForeignWriters scan_processes(const std::vector<std::string>& paths, bool other_names) {
@@ -116,7 +111,7 @@ ForeignWriters scan_processes(const std::vector<std::string>& paths, bool other_
     for (const std::string& db : paths) {
         if (const auto file = other_names ? id_of(db) : std::nullopt) dbs.by_file[*file] = db;
         if (const auto wal = id_of(db + "-wal")) dbs.by_wal[*wal] = db;
-        dbs.wal_names.insert(fs::path(db + "-wal").filename());
+        dbs.wal_names.insert(base_name(db) + "-wal");
     }
     ForeignWriters found;
     if (dbs.by_wal.empty() && dbs.by_file.empty()) return found;

@@ -3,12 +3,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <fstream>
 #include <mutex>
-#include <sstream>
 #include <utility>
 #include <vector>
 
@@ -61,15 +60,12 @@ Names names_of(const std::string& path) {
 // Whether the process has a mount of a file with the name of `path`, or cannot be seen. The fourth
 // field of a line is the mount's source within its file system, with spaces escaped.
 bool may_have_mounted(int process, const std::string& path) {
-    std::ifstream mounts("/proc/" + std::to_string(process) + "/mountinfo");
+    const auto mounts = read_lines("/proc/" + std::to_string(process) + "/mountinfo");
     const std::string name = path.substr(path.find_last_of("/ ") + 1);
-    for (std::string line; std::getline(mounts, line);) {
-        std::istringstream fields(line);
-        std::string source;
-        fields >> source >> source >> source >> source;
-        if (source.ends_with(name)) return true;
-    }
-    return !mounts.is_open();
+    return !mounts || std::ranges::any_of(*mounts, [&](std::string_view line) {
+        for (int field = 1; field < 4; ++field) line.remove_prefix(line.find(' ') + 1);
+        return line.substr(0, line.find(' ')).ends_with(name);
+    });
 }
 
 class KeptDescriptors {
@@ -176,11 +172,10 @@ bool is_served_by_another_name(const std::string& path) {
                       found.stx_dev_minor);
     const std::string file = device + (":" + std::to_string(found.stx_ino) + " ");
     const std::string last = " " + std::to_string(kEngineByte);
-    std::ifstream locks("/proc/locks");
-    for (std::string line; std::getline(locks, line);) {
-        if (line.ends_with(last) && line.find(file) != std::string::npos) return true;
-    }
-    return false;
+    const auto locks = read_lines("/proc/locks");
+    return locks && std::ranges::any_of(*locks, [&](const std::string& line) {
+               return line.ends_with(last) && line.find(file) != std::string::npos;
+           });
 }
 
 // The kernel grants a read lease only if no process has the file open for writing. A process that

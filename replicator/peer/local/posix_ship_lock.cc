@@ -3,9 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <array>
 #include <cerrno>
-#include <climits>
 #include <cstring>
 
 #include "replicator/peer/local/ship_lock.h"
@@ -39,11 +37,8 @@ Result<ShipLock> ShipLock::take(const std::string& path) {
 
 std::string ShipLock::present_path() const {
     struct stat found {};
-    std::array<char, PATH_MAX> path{};
-    const std::string link = "/proc/self/fd/" + std::to_string(file_.fd());
-    const ssize_t bytes = ::readlink(link.c_str(), path.data(), path.size());
-    const bool exists = ::fstat(file_.fd(), &found) == 0 && found.st_nlink > 0 && bytes > 0;
-    return exists ? std::string(path.data(), static_cast<size_t>(bytes)) : std::string();
+    const bool exists = ::fstat(file_.fd(), &found) == 0 && found.st_nlink > 0;
+    return exists ? link_target("/proc/self/fd/" + std::to_string(file_.fd())) : "";
 }
 
 void ShipLock::release() {
