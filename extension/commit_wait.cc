@@ -150,7 +150,7 @@ void CommitWait::began(DatabaseFile& file) {
 void CommitWait::resolve_leftover(DatabaseFile& file) {
     ControlPrepare& slot = file.control->prepare;
     const uint32_t word = slot.word.load(std::memory_order_acquire);
-    // The commit is visible. Its writer has called the engine, or the next committer calls it.
+    // The commit is visible. The engine looks soon, or the next committer calls it.
     if (phase_of(word) == PreparePhase::published) return;
     std::optional<WalMoment> now;
     if (const auto header = read_wal_index_header(file.gate.region()); header) {
@@ -366,7 +366,7 @@ bool CommitWait::settle_slot(DatabaseFile& file, Instant deadline) {
     ControlPrepare& slot = file.control->prepare;
     while (true) {
         const uint32_t word = slot.word.load(std::memory_order_seq_cst);
-        if (phase_of(word) == PreparePhase::settled) return true;
+        if (may_post(*file.control)) return true;
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) return false;
         file.call_engine();

@@ -61,7 +61,7 @@ class CommitWait {
     void ending(DatabaseFile& file, bool committed);
     // A thread waits for this commit, so the engine must be woken at once.
     bool urgent() const { return urgent_; }
-    // The next commit waits until the engine has said that this one is settled.
+    // The engine must settle this commit.
     bool was_held_back() const { return urgent_ && policy_.mode == CommitMode::before_visible; }
 
     // -- called by the -wal file; a writer holds WRITE, or a checkpointer syncs.

@@ -10,6 +10,7 @@
 #include "extension/host/host.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
+#include "replicator/shm/prepare_slot.h"
 #include "replicator/shm/waited.h"
 #include "replicator/sqlite/wal_index.h"
 
@@ -277,7 +278,7 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
     if (file.control) turn_.has_written(file.control->turn);
     if (committed && file.control && file.role() != Role::replica) {
         if (file.commits.was_held_back()) {
-            file.call_engine();
+            if (!is_next_expected(*file.control)) file.call_engine();
             file.engine_after_commit(true);
         } else if (file.commits.urgent()) {
             if (file.control.count_waiting()) file.call_engine();

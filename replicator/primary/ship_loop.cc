@@ -71,6 +71,8 @@ void ShipLoop::stop(Nanos patience, bool rests) {
     stopping_.store(true);
     wake_.signal();
     thread_.join();
+    stop_expecting();
+    capture_.wake();
     keep_diverged();
     for (auto& peer : peers_) {
         const Message goodbye{{.session = peer->session,
@@ -87,6 +89,8 @@ void ShipLoop::stop(Nanos patience, bool rests) {
 }
 
 void ShipLoop::open_wake_pipe() {
+    stop_expecting();  // as a killed engine may have
+    capture_.wake();
     auto wake_pipe = WakePipe::make(options_.layout.wake_pipe());
     if (!wake_pipe) {
         note(NoteLevel::warning,
@@ -111,6 +115,7 @@ void ShipLoop::run() {
         if ((readable & 2) != 0 && capture_.watch().drain()) capture_.wake();
         receive_all();
         reload_members();
+        ship_what_was_expected();
         ship_what_was_gathered();
         maintain_keys();
         send_sync_pages();
@@ -134,7 +139,7 @@ void ShipLoop::tick(Peer& peer) {
 
 Nanos ShipLoop::until_next_deadline() const {
     Instant now = boot_now();
-    Nanos wait = kShipWait;
+    Nanos wait = expects_until_ ? std::max(*expects_until_ - now, Nanos(0)) : kShipWait;
     for (const auto& peer : peers_) {
         Nanos left = peer->progress->deadline() - now;
         wait = std::clamp(left, Nanos(0), wait);
@@ -511,6 +516,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Acknowledged& action) {
     const auto count = [&] {
         const Lsn was_durable = control_.acks().point[peer.slot].durable;
         control_.set_ack(peer.slot, point, action.late);
+        expect_next_commit(point.received);
         control_.bump_acks(action.durable != was_durable);
         gathering_.confirmed(receipts_are_wanted() ? point.received : point.durable);
     };

@@ -98,6 +98,9 @@ class ShipLoop {
     void run();
     void open_wake_pipe();
     void ship_what_is_waited_for();
+    void expect_next_commit(Lsn received);
+    void stop_expecting();
+    void ship_what_was_expected();
     void ship_what_was_gathered();
     bool receipts_are_wanted() const;
     bool commits_wait() const;
@@ -170,10 +173,11 @@ class ShipLoop {
     RateLimit member_polls_{500ms};
     Instant list_polled_{0};
     RateLimit key_polls_{10ms};
-    Instant news_waits_until_{0};    // see LogView
-    Instant settled_at_{0};          // when a commit that waits was last settled
-    bool commits_are_close_ = true;  // the last commit came soon after `settled_at_`
-    Instant members_changing_{0};    // when a command was last changing members
+    Instant news_waits_until_{0};           // see LogView
+    Instant settled_at_{0};                 // when a commit that waits was last settled
+    bool commits_are_close_ = true;         // the last commit came soon after `settled_at_`
+    std::optional<Instant> expects_until_;  // see ControlBlock::expects_after_lsn
+    Instant members_changing_{0};           // when a command was last changing members
     SyncJob jobs_ = 0;
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions
     Rearm rearm_;

@@ -7,6 +7,8 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kNewsWait = 1ms;
+// Capture looks after the WAL only while no commit is held back. One of this many leaves it a gap.
+constexpr uint64_t kExpectedInARow = 16;
 // If a program waits for `applied` or `received` acknowledgements, it does so again within this
 // time, or its commits are rare.
 constexpr Nanos kWantedFor = 1s;
@@ -22,6 +24,7 @@ bool is_wanted(const std::atomic<int64_t>& since) {
 // usually only the replicas' readers need to know. If commits follow each other closely, the next
 // one carries that news.
 void ShipLoop::ship_what_is_waited_for() {
+    stop_expecting();
     const uint32_t commits = control_->gather.commits.load();
     const Lsn end_before = log_.end().position.lsn;
     const uint64_t committed_before = control_->committed_lsn.load();
@@ -37,6 +40,30 @@ void ShipLoop::ship_what_is_waited_for() {
     news_waits_until_ = news_waits ? now + kNewsWait : Instant{0};
     for (auto& peer : peers_) step(*peer, replica_progress_event::Tick{});
     capture_.sync_from_here();
+}
+
+// Call before the writer hears that a replica has `received`. If commits follow each other closely,
+// one look then settles this commit and ships the next one.
+void ShipLoop::expect_next_commit(Lsn received) {
+    const ControlPrepare& slot = control_->prepare;
+    if (!commits_are_close_ || !wake_pipe_.is_open() || slot.lsn.load() != received.value ||
+        phase_of(slot.word.load()) != PreparePhase::posted ||
+        received.value % kExpectedInARow == 0 || is_wanted(control_->applied_wanted_ns))
+        return;
+    control_->expects_after_lsn.store(received.value);
+    expects_until_ = boot_now() + kNewsWait;
+}
+
+// A look must follow. Either that look sees the published commit, or its writer sees this word.
+void ShipLoop::stop_expecting() {
+    control_->expects_after_lsn.store(0);
+    expects_until_.reset();
+}
+
+void ShipLoop::ship_what_was_expected() {
+    if (!expects_until_ || boot_now() < *expects_until_) return;
+    commits_are_close_ = false;
+    ship_what_is_waited_for();
 }
 
 // Without a wake pipe no commits are gathered: each one wakes the engine through wake_word.

@@ -86,15 +86,17 @@ struct ControlCommitLsn {
 constexpr size_t kCommitLsns = 512;
 
 // State of a commit that its writer holds back until replicas have it. Only the holder of SQLite's
-// WRITE lock posts a commit, and only if the previous one is settled. The low bits of the word are
-// the phase. The other bits number the attempt, so a decision only affects the attempt that it was
-// made for. Exactly one compare-and-swap leads away from `posted`, and its caller has decided.
+// WRITE lock posts a commit, and only if may_post() of prepare_slot.h says so. The low bits of the
+// word are the phase. The other bits number the attempt, so a decision only affects the attempt
+// that it was made for. Exactly one compare-and-swap leads away from `posted`, and its caller has
+// decided.
 //
 //   settled --writer--> posted --writer--> granted --writer--> published
 //                          \--writer, or the next holder of WRITE if the writer is gone,
 //                             or the engine at a gap--> refused
 //   granted --the same three, if the commit did not become visible--> refused
 //   granted, published, refused --engine, when the log says how the commit ended--> settled
+//   published --the next writer, if the engine expects it--> posted, of the next attempt
 enum class PreparePhase : uint32_t {
     settled = 0,
     posted = 1,
@@ -108,6 +110,9 @@ constexpr PreparePhase phase_of(uint32_t word) {
 }
 constexpr uint32_t with_phase(uint32_t word, PreparePhase phase) {
     return (word & ~(kPrepareAttempt - 1)) | static_cast<uint32_t>(phase);
+}
+constexpr bool is_same_attempt(uint32_t one, uint32_t other) {
+    return one / kPrepareAttempt == other / kPrepareAttempt;
 }
 
 struct ControlPrepare {
@@ -387,6 +392,7 @@ struct ControlBlock {
     std::atomic<ReplicaCounts> following;     // engine: those that confirm in time
     std::atomic<uint32_t> ack_as_primary;     // the packed AckRule at which commits would fail here
     std::atomic<uint32_t> needed_at_primary;  // replica: needed_by_connections(), as last heard
+    std::atomic<uint64_t> expects_after_lsn;  // engine; see is_next_expected() in prepare_slot.h
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -10,6 +10,25 @@ bool turn(ControlPrepare& slot, uint32_t word, PreparePhase from, PreparePhase t
 
 }  // namespace
 
+bool is_next_expected(const ControlBlock& block) {
+    const ControlPrepare& slot = block.prepare;
+    const uint32_t word = slot.word.load();
+    return phase_of(word) == PreparePhase::published &&
+           slot.logged_word.load() == with_phase(word, PreparePhase::posted) &&
+           slot.lsn.load() == block.expects_after_lsn.load();
+}
+
+bool may_post(const ControlBlock& block) {
+    return phase_of(block.prepare.word.load()) == PreparePhase::settled || is_next_expected(block);
+}
+
+// Only a logged commit is followed, and the engine logs none before the last one has ended. So the
+// slot is at most one attempt ahead of the log.
+PreparePhase phase_of_attempt(uint32_t earlier, uint32_t word) {
+    return is_same_attempt(earlier + kPrepareAttempt, word) ? PreparePhase::published
+                                                            : phase_of(word);
+}
+
 uint32_t post_commit(ControlPrepare& slot, const HeldFrames& frames) {
     const auto put = [](std::atomic<uint32_t>& field, uint32_t value) {
         field.store(value, std::memory_order_relaxed);

@@ -21,7 +21,15 @@ struct HeldFrames {
     uint32_t checksum_a = 0, checksum_b = 0;  // zeros if SQLite computes it later
 };
 
-// Requires: the slot is settled. Returns the word of this attempt.
+// True: the slot's commit is published, and the engine expects the next one within a moment. The
+// writer then wakes nobody. When the engine stops expecting, it looks at the slot by itself.
+bool is_next_expected(const ControlBlock& block);
+// True: the slot is settled, or the next commit is expected.
+bool may_post(const ControlBlock& block);
+// The phase of the attempt `earlier` if the slot has `word` now.
+PreparePhase phase_of_attempt(uint32_t earlier, uint32_t word);
+
+// Requires: may_post(). Returns the word of this attempt.
 uint32_t post_commit(ControlPrepare& slot, const HeldFrames& frames);
 
 // `phase`: granted or refused. False: another process has refused the commit meanwhile.

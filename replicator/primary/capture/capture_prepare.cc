@@ -19,13 +19,23 @@ uint32_t get(const std::atomic<uint32_t>& field) { return field.load(std::memory
 
 }  // namespace
 
-// Whether the slot, left by an earlier engine, describes this record, the log's last one.
-bool Capturer::State::slot_is_of(const RecordHeader& record) const {
+// The slot that an earlier engine has left may describe the log's last record. A writer changes the
+// description only after that commit was published or settled, so the word is read first.
+void Capturer::State::resume_prepared(const RecordHeader& last) {
     const ControlPrepare& slot = control->prepare;
-    if (phase_of(slot.word.load(std::memory_order_acquire)) == PreparePhase::settled) return false;
-    return record.kind == RecordKind::commit && record.wal.salt1 == get(slot.salt1) &&
-           record.wal.salt2 == get(slot.salt2) && record.wal.frame == get(slot.last_frame) &&
-           record.wal.change == get(slot.change) && record.db_pages == get(slot.db_pages);
+    const uint32_t word = slot.word.load();
+    if (phase_of(word) == PreparePhase::settled || phase_of(word) == PreparePhase::published)
+        return;
+    prepared_word = word;
+    prepared_first = slot.first_frame.load();
+    if (last.kind == RecordKind::commit && last.wal.salt1 == get(slot.salt1) &&
+        last.wal.salt2 == get(slot.salt2) && last.wal.frame == get(slot.last_frame) &&
+        last.wal.change == get(slot.change) && last.db_pages == get(slot.db_pages))
+        prepared = last;
+}
+
+PreparePhase Capturer::State::prepared_phase() const {
+    return phase_of_attempt(prepared_word, control->prepare.word.load(std::memory_order_acquire));
 }
 
 // Follows the slot's phase after each look that met no error.
@@ -33,6 +43,10 @@ Status Capturer::State::maintain_prepare() {
     ControlPrepare& slot = control->prepare;
     const uint32_t word = slot.word.load(std::memory_order_acquire);
     prepare_seen = word;
+    if (prepared && phase_of_attempt(prepared_word, word) == PreparePhase::published) {
+        prepare_seen = word + kPrepareAttempt;  // the next look finds the commit in the wal-index
+        return ok_status();
+    }
     switch (phase_of(word)) {
         case PreparePhase::settled:
             // The control block was created anew. The old one's state of this commit is lost.
@@ -55,11 +69,11 @@ Status Capturer::State::maintain_prepare() {
         case PreparePhase::granted:
             return ok_status();
         case PreparePhase::published:
-            settle_due = !prepared;
+            settle_due = word;
             return ok_status();
         case PreparePhase::refused:
             TANIST_TRY(abort_prepared());
-            settle_due = true;
+            settle_due = word;
             return ok_status();
     }
     return ok_status();
@@ -98,6 +112,8 @@ Status Capturer::State::append_prepared(uint32_t word) {
     if (!*appended) return ok_status();
     settled = last_before ? last_before->position() : log.end().position;
     prepared = log.last();
+    prepared_word = word;
+    prepared_first = first;
     slot.lsn.store(prepared->lsn.value, std::memory_order_relaxed);
     slot.logged_word.store(word, std::memory_order_release);
     return ok_status();
@@ -115,7 +131,7 @@ Result<bool> Capturer::State::adopt_prepared(uint32_t first, const CommitMark& m
                           change,         mark.checksum.a, mark.checksum.b};
     captured_commit(wal, prepared->lsn);
     prepared.reset();
-    settle_due = true;
+    settle_due = prepared_word;
     return true;
 }
 
@@ -123,13 +139,9 @@ Result<bool> Capturer::State::adopt_prepared(uint32_t first, const CommitMark& m
 // slot may have written other frames in the same place.
 Result<bool> Capturer::State::is_prepared(uint32_t first, const CommitMark& mark,
                                           const WalIndexHeader& now) {
-    const ControlPrepare& slot = control->prepare;
-    const bool said =
-        phase_of(slot.word.load(std::memory_order_acquire)) == PreparePhase::published &&
-        slot_is_of(*prepared);
-    if (said && mark.last_frame == prepared->wal.frame && first == get(slot.first_frame)) {
+    if (prepared_phase() == PreparePhase::published && first == prepared_first &&
+        mark.last_frame == prepared->wal.frame)
         return true;
-    }
     if (mark.db_pages != prepared->db_pages || now.page_bytes != prepared->page_bytes) return false;
     return has_content(*prepared, first, mark.last_frame);
 }
@@ -172,10 +184,10 @@ Result<bool> Capturer::State::end_prepared() {
     ControlPrepare& slot = control->prepare;
     while (prepared) {
         const uint32_t word = slot.word.load(std::memory_order_acquire);
-        const PreparePhase phase = phase_of(word);
-        if (phase == PreparePhase::published && slot_is_of(*prepared)) {
+        const PreparePhase phase = phase_of_attempt(prepared_word, word);
+        if (phase == PreparePhase::published) {
             prepared.reset();
-            settle_due = true;
+            settle_due = prepared_word;
         } else if (phase == PreparePhase::posted) {
             if (decide_commit(slot, word, PreparePhase::refused)) TANIST_TRY(abort_prepared());
         } else if (phase == PreparePhase::granted) {
@@ -197,6 +209,7 @@ Result<bool> Capturer::State::refuse_granted() {
     const uint32_t word = control->prepare.word.load(std::memory_order_acquire);
     const std::optional<WalIndexHeader> header = read_wal_index_header(index);
     if (!header) return false;
+    if (!is_same_attempt(word, prepared_word)) return true;  // its writer has gone on
     TANIST_TRY(take_header_back(*header));
     if (phase_of(word) == PreparePhase::granted) refuse_leftover(control->prepare, word);
     return true;
@@ -234,20 +247,18 @@ Status Capturer::State::abort_prepared() {
     return ok_status();
 }
 
-// Requires: the log says how the commit ended, also for a reader after a crash. Only then may a
-// writer post the next commit.
+// Requires: the log says how the commit ended, also for a reader after a crash.
 void Capturer::State::settle_slot() {
-    settle_due = false;
+    const uint32_t due = *std::exchange(settle_due, std::nullopt);
     ControlPrepare& slot = control->prepare;
     uint32_t word = slot.word.load(std::memory_order_acquire);
-    while (phase_of(word) != PreparePhase::settled && phase_of(word) != PreparePhase::posted) {
+    while (is_same_attempt(word, due) && phase_of(word) != PreparePhase::posted) {
         const uint32_t settled_word = with_phase(word, PreparePhase::settled);
-        if (slot.word.compare_exchange_weak(word, settled_word)) {
-            prepare_seen = settled_word;
-            break;
-        }
+        if (!slot.word.compare_exchange_weak(word, settled_word)) continue;
+        prepare_seen = settled_word;
+        futex_wake_all(&slot.word);
+        return;
     }
-    futex_wake_all(&slot.word);
 }
 
 // A killed writer leaves the slot as it was. WRITE is then free.

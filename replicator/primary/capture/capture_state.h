@@ -136,7 +136,8 @@ struct Capturer::State {
     void settle_slot();
     Status resolve_abandoned(Instant now);
     Status resolve_under_write_lock();
-    bool slot_is_of(const RecordHeader& record) const;
+    void resume_prepared(const RecordHeader& last);
+    PreparePhase prepared_phase() const;
 
     // -- capture_maintain.cc
     Status maintain_wal();
@@ -209,8 +210,11 @@ struct Capturer::State {
     // The log's last record, if it is a held-back commit whose end is not logged yet. Invariant:
     // only its ABORT may follow it in the log, or a record that proves that the commit is visible.
     std::optional<RecordHeader> prepared;
-    uint32_t prepare_seen = 0;  // the slot's word at the last look
-    bool settle_due = false;    // settle the slot after the next publish
+    // The slot's word and first frame for `prepared`. The slot itself may describe the next commit.
+    uint32_t prepared_word = 0;
+    uint32_t prepared_first = 0;
+    uint32_t prepare_seen = 0;           // the slot's word at the last look
+    std::optional<uint32_t> settle_due;  // the word of an attempt to settle after the next publish
     // The record at `known` and its first frame in the WAL, as long as its checksum is unknown.
     std::optional<RecordHeader> unsummed;
     uint32_t unsummed_first = 0;

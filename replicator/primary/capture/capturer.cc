@@ -142,16 +142,8 @@ Status Capturer::State::resume_from_records(const WalIndexHeader& now) {
     }
     const std::unique_ptr<LogReader> reader = log.reader();
     settled = last->position();
-    Lsn not_visible = last->subject;
-    if (slot_is_of(*last)) {
-        const uint32_t word = control->prepare.word.load(std::memory_order_acquire);
-        if (phase_of(word) == PreparePhase::published) {
-            settle_due = true;
-        } else {
-            prepared = *last;
-            not_visible = last->lsn;
-        }
-    }
+    resume_prepared(*last);
+    const Lsn not_visible = prepared ? last->lsn : last->subject;
     std::optional<RecordHeader> found = TANIST_TRY(visible_record(*reader, *last, not_visible));
     if (!found) {
         gap_due = "no record says where the log stood in the WAL";
@@ -187,7 +179,7 @@ Status Capturer::State::resume_from_control(LogReader& reader, Lsn known_lsn,
     if (record.position() != said.position) return ok_status();
     ControlNotes notes = read_begun();
     notes.captured = {said.salt1, said.salt2, said.frame, said.change, 0, 0};
-    if (prepared && control->prepare.first_frame.load() == 1) notes.held_first = prepared->wal;
+    if (prepared && prepared_first == 1) notes.held_first = prepared->wal;
     known = resume_point(known, notes, now);
     return ok_status();
 }

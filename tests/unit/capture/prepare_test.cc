@@ -21,6 +21,14 @@ struct Prepared : Primary {
     void look(int times = 3) {
         for (int i = 0; i < times; ++i) (void)poll();
     }
+    // The engine has logged this commit, and has not looked since.
+    void publish_before_expected() {
+        HeldBack writer(*this, 7);
+        look();
+        control->expects_after_lsn.store(control->prepare.lsn.load());
+        writer.succeed();
+        REQUIRE(is_next_expected(*control));
+    }
     RecordKind last_kind() { return records().back().kind; }
     Lsn end;
 };
@@ -206,6 +214,38 @@ TEST_CASE("prepare: what its writer has published is never taken back, not at a 
     CHECK(p.count(RecordKind::gap) == 2);
     CHECK(p.count(RecordKind::abort) == 0);
     CHECK(writer.phase() == PreparePhase::settled);
+}
+
+TEST_CASE("prepare: one look settles a published commit and logs the one that was expected") {
+    Prepared p;
+    p.publish_before_expected();
+    HeldBack next(p, 8);
+    p.look(1);
+    CHECK(p.capturer->committed() == p.end.next());
+    CHECK(next.is_logged());
+    CHECK(p.control->prepare.lsn.load() == p.end.value + 2);
+}
+
+TEST_CASE("prepare: the refusal of an expected commit takes back nothing before it") {
+    for (const bool crashes : {false, true}) {
+        Prepared p;
+        p.publish_before_expected();
+        HeldBack(p, 8).decide(PreparePhase::refused);
+        if (crashes) p.crash(), p.start();
+        p.look();
+        CHECK(p.count(RecordKind::abort) == 0);
+        CHECK(p.capturer->committed() == p.end.next());
+    }
+}
+
+TEST_CASE("prepare: an expected commit that the log lacks is followed by none") {
+    Prepared p;
+    p.publish_before_expected();
+    HeldBack(p, 8).succeed();  // as after a timeout that degrades
+    CHECK_FALSE(may_post(*p.control));
+    p.look();
+    CHECK(may_post(*p.control));
+    CHECK(p.capturer->committed() == p.end.next().next());
 }
 
 TEST_CASE("prepare: a new epoch keeps the commit that was published before it") {

@@ -68,7 +68,7 @@ class Schedule : Primary {
     void post() {
         if (writer_ || !write_is_free()) return;
         clear_leftover();
-        if (phase_of(control->prepare.word.load()) != PreparePhase::settled) return;
+        if (!may_post(*control)) return;
         writer_.emplace(static_cast<Primary&>(*this),
                         static_cast<uint8_t>(attempt_ = attempt_ % 250 + 1), kHeldPage);
         stage_ = Stage::posted;
@@ -79,6 +79,7 @@ class Schedule : Primary {
         if (stage_ == Stage::posted) {
             if (!writer_->is_logged()) return;
             lsn_ = Lsn(control->prepare.lsn.load());
+            if (roll(4) != 0) control->expects_after_lsn.store(lsn_->value);
             if (!writer_->decide(PreparePhase::granted)) return end_refused();
             stage_ = Stage::granted;
         } else if (stage_ == Stage::granted) {
@@ -91,6 +92,7 @@ class Schedule : Primary {
             writer_->publish();
             confirmed_.insert(*lsn_);
             writer_.reset();
+            if (roll(2) == 0) post();
         }
     }
     void refuse() {
