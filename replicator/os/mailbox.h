@@ -4,10 +4,10 @@
 
 #include <algorithm>
 #include <condition_variable>
-#include <deque>
 #include <iterator>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 #include "replicator/os/event.h"
 
@@ -31,26 +31,27 @@ class Mailbox {
         event_.signal();
     }
     // Puts all items at once and leaves `items` empty.
-    void put_all(std::deque<T>& items) {
+    void put_all(std::vector<T>& items) {
         if (items.empty()) return;
-        {
-            std::lock_guard lock(mutex_);
-            if (items_.empty())
-                items_.swap(items);
-            else
-                std::move(items.begin(), items.end(), std::back_inserter(items_));
-        }
-        items.clear();
+        put_all_quietly(items);
         wake();
     }
+    void put_all_quietly(std::vector<T>& items) {
+        std::lock_guard lock(mutex_);
+        if (items_.empty())
+            items_.swap(items);
+        else
+            std::move(items.begin(), items.end(), std::back_inserter(items_));
+        items.clear();
+    }
     // Takes all items. Does not wait.
-    std::deque<T> take() {
+    std::vector<T> take() {
         event_.drain();
         std::lock_guard lock(mutex_);
         return std::exchange(items_, {});
     }
     // Waits for an item, close() or the timeout. Returns all items.
-    std::deque<T> wait(Nanos timeout) {
+    std::vector<T> wait(Nanos timeout) {
         std::unique_lock lock(mutex_);
         came_.wait_for(lock, timeout, [this] { return !items_.empty() || closed_; });
         return std::exchange(items_, {});
@@ -72,7 +73,7 @@ class Mailbox {
   private:
     mutable std::mutex mutex_;  // guards items_ and closed_
     std::condition_variable came_;
-    std::deque<T> items_;
+    std::vector<T> items_;
     bool closed_ = false;
     Event event_;
 };

@@ -255,7 +255,7 @@ void ApplyLoop::run() {
             std::clamp(std::min(delay_.next() - boot_now(), for_files), Nanos(1ms), kIdle);
         const uint64_t published = publications_;
         const Instant ready = boot_now();
-        std::deque<ApplyCommand> commands = shared_.to_apply.wait(retry_ ? kRetry : next);
+        std::vector<ApplyCommand> commands = shared_.to_apply.wait(retry_ ? kRetry : next);
         quick_turns =
             boot_now() - ready < pace.quick_turn ? std::min(quick_turns + 1, kQuickTurns) : 0;
         if (commands.empty() && shared_.to_apply.closed()) break;

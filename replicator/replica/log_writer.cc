@@ -30,7 +30,7 @@ void LogWriter::run() {
     give_way(shared_.gives_way);
     while (true) {
         pause_under_load();
-        std::deque<StoreCommand> commands = shared_.to_store.wait(1s);
+        std::vector<StoreCommand> commands = shared_.to_store.wait(1s);
         const std::lock_guard lock(working_);
         for (StoreCommand& command : commands) std::visit([&](auto& c) { handle(c); }, command);
         if (keep_is_due_) keep_sync_log();
@@ -42,12 +42,12 @@ void LogWriter::run() {
     }
 }
 
-void LogWriter::hand_over(std::deque<StoreCommand>& commands) {
+void LogWriter::hand_over(std::vector<StoreCommand>& commands) {
     handed_over_ += commands.size();
     shared_.to_store.put_all(commands);
 }
 
-bool LogWriter::may_append_here(const std::deque<StoreCommand>& commands) const {
+bool LogWriter::may_append_here(const std::vector<StoreCommand>& commands) const {
     if (shared_.to_store.closed() || failed_ || open_ || appended_ || sync_took_ > kHereSyncMax) {
         return false;
     }
@@ -64,20 +64,20 @@ bool LogWriter::may_append_here(const std::deque<StoreCommand>& commands) const 
            std::holds_alternative<receiver_action::AppendFinish>(commands.back());
 }
 
-bool LogWriter::append_here(std::deque<StoreCommand>& commands) {
+bool LogWriter::append_here(std::vector<StoreCommand>& commands) {
     if (handed_over_ != handled_.load(std::memory_order_acquire)) return false;
     const std::unique_lock lock(working_, std::try_to_lock);
     if (!lock.owns_lock() || !may_append_here(commands)) return false;
     for (StoreCommand& command : commands) std::visit([&](auto& c) { handle(c); }, command);
     commands.clear();
-    shared_.to_net.put_all(to_net_);
+    shared_.to_net.put_all_quietly(to_net_);
     return true;
 }
 
 void LogWriter::sync_here() {
     const std::lock_guard lock(working_);
     make_durable();
-    shared_.to_net.put_all(to_net_);
+    shared_.to_net.put_all_quietly(to_net_);
 }
 
 // Small batches are synced at once, because a commit may be waiting for them. Under heavy load, the

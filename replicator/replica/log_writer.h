@@ -6,7 +6,6 @@
 #pragma once
 
 #include <atomic>
-#include <deque>
 #include <mutex>
 #include <thread>
 
@@ -25,18 +24,18 @@ class LogWriter {
     void stop();  // on return everything handed over is durable; nothing is stored later
 
     // -- net thread.
-    void hand_over(std::deque<StoreCommand>& commands);
+    void hand_over(std::vector<StoreCommand>& commands);
     // Appends the records on the calling thread. False: the caller must hand them over. The events
     // for the receiver, also those of a later sync_here(), go to `to_net` after the store thread's
     // events. The receiver counts records one by one, so all events must arrive in one order.
-    bool append_here(std::deque<StoreCommand>& commands);
+    bool append_here(std::vector<StoreCommand>& commands);
     void sync_here();
     // Wakes the apply thread, once the receiver has handled the events.
     void applies_now();
 
   private:
     void run();
-    bool may_append_here(const std::deque<StoreCommand>& commands) const;
+    bool may_append_here(const std::vector<StoreCommand>& commands) const;
     void handle(receiver_action::AppendBegin& command);
     void handle(receiver_action::AppendPart& command);
     void handle(receiver_action::AppendFinish& command);
@@ -70,7 +69,7 @@ class LogWriter {
     uint64_t batch_bytes_ = 0;        // of the records that the last sync covered
     Instant synced_{0};
     RateLimit retention_{500ms};
-    std::deque<ReceiverEvent> to_net_;      // reported together, before and after each sync
+    std::vector<ReceiverEvent> to_net_;     // reported together, before and after each sync
     std::atomic<Lsn> durable_published_{};  // to the apply thread
     std::thread thread_;
 };

@@ -8,7 +8,7 @@ LogSyncer::~LogSyncer() {
 }
 
 std::optional<LogSyncer::Done> LogSyncer::take() {
-    std::deque<Done> done = done_.take();
+    std::vector<Done> done = done_.take();
     if (done.empty()) return std::nullopt;
     // Only one sync is under way at a time.
     return std::move(done.front());
@@ -16,7 +16,7 @@ std::optional<LogSyncer::Done> LogSyncer::take() {
 
 void LogSyncer::run() {
     while (true) {
-        std::deque<LogSync> tasks = tasks_.wait(1h);
+        std::vector<LogSync> tasks = tasks_.wait(1h);
         for (LogSync& task : tasks) {
             const Instant begun = boot_now();
             Status outcome = task.run();

@@ -47,8 +47,8 @@ bool SyncWorker::wanted(SyncJob job) const {
     return !stopping_.load() && !cancelled_.contains(job);
 }
 
-std::deque<SyncWorkerAnswer> SyncWorker::take() {
-    std::deque<SyncWorkerAnswer> taken = answers_.take();
+std::vector<SyncWorkerAnswer> SyncWorker::take() {
+    std::vector<SyncWorkerAnswer> taken = answers_.take();
     std::lock_guard lock(mutex_);
     for (const SyncWorkerAnswer& answer : taken) waiting_bytes_ -= answer.body.size();
     room_.notify_all();
@@ -73,7 +73,7 @@ void SyncWorker::run() {
     give_way(kShippingGivesWay);
     Instant used;
     while (!stopping_.load()) {
-        std::deque<SyncWorkerAsk> asks = asks_.wait(pages_.is_open() ? kSourcePoll : Nanos(1h));
+        std::vector<SyncWorkerAsk> asks = asks_.wait(pages_.is_open() ? kSourcePoll : Nanos(1h));
         for (const SyncWorkerAsk& ask : asks) {
             if (!wanted(ask.job)) continue;
             serve(ask);

@@ -46,7 +46,7 @@ class SyncWorker {
     bool ask(SyncWorkerAsk ask);
     // The caller no longer wants answers of this job.
     void cancel(SyncJob job);
-    std::deque<SyncWorkerAnswer> take();
+    std::vector<SyncWorkerAnswer> take();
     int fd() const { return answers_.fd(); }
 
   private:

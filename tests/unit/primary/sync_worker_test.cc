@@ -12,7 +12,7 @@ namespace {
 
 SyncWorkerAnswer next_answer(SyncWorker& worker) {
     for (;;) {
-        std::deque<SyncWorkerAnswer> answers = worker.take();
+        std::vector<SyncWorkerAnswer> answers = worker.take();
         if (!answers.empty()) return std::move(answers.front());
         wait_readable(worker.fd(), std::chrono::seconds(1));
     }

@@ -22,18 +22,18 @@ struct StoreFixture : LogFixture {
         REQUIRE(shared.open_log(group_of(7)).ok());
         append(kRecords);
     }
-    std::deque<StoreCommand> commands(uint64_t lsn) {
+    std::vector<StoreCommand> commands(uint64_t lsn) {
         auto reader = log->reader();
         const RecordHeader header = reader->header_of(Lsn(lsn)).value();
         const auto payload = std::make_shared<Bytes>(reader->payload(header).value());
-        std::deque<StoreCommand> made;
+        std::vector<StoreCommand> made;
         made.push_back(receiver_action::AppendBegin{header});
         made.push_back(receiver_action::AppendPart{*payload, Frame(payload, *payload)});
         made.push_back(receiver_action::AppendFinish{header});
         return made;
     }
     bool append_here(uint64_t lsn) {
-        std::deque<StoreCommand> made = commands(lsn);
+        std::vector<StoreCommand> made = commands(lsn);
         return store.append_here(made);
     }
     std::vector<std::string> told() {
@@ -77,7 +77,7 @@ TEST_CASE_FIXTURE(StoreFixture,
                   "store_loop: records are reported in the log's order, from both threads") {
     store.start();
     for (uint64_t lsn = 1; lsn <= kRecords; ++lsn) {
-        std::deque<StoreCommand> made = commands(lsn);
+        std::vector<StoreCommand> made = commands(lsn);
         if (store.append_here(made)) store.sync_here();
         store.hand_over(made);
     }
@@ -90,7 +90,7 @@ TEST_CASE_FIXTURE(StoreFixture,
 }
 
 TEST_CASE_FIXTURE(StoreFixture, "store_loop: nothing is stored here while the thread has work") {
-    std::deque<StoreCommand> first = commands(1);
+    std::vector<StoreCommand> first = commands(1);
     store.hand_over(first);  // the thread is not started
     CHECK_FALSE(append_here(2));
     CHECK(told().empty());
