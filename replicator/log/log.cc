@@ -4,6 +4,7 @@
 #include <array>
 
 #include "replicator/log/log_state.h"
+#include "replicator/os/clock.h"
 #include "replicator/os/random.h"
 
 namespace tanist {
@@ -367,7 +368,7 @@ Status Log::State::sync_tail() {
 // sync between them could both be torn by one power failure.
 Result<LogPoint> Log::State::synced_through(const LogPoint& point) {
     if (point.position.lsn <= durable) return point;
-    TANIST_TRY(write_mark(boot, point.position.lsn));
+    if (marks.allows(boot_now())) TANIST_TRY(write_mark(boot, point.position.lsn));
     durable = point.position.lsn;
     return point;
 }
@@ -493,6 +494,9 @@ bool Log::was_removed() const {
 Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes) {
     State& s = *state_;
     s.recent.release_if_idle();
+    // The next sync reports a failure. A full disk must not stop what frees it.
+    if (s.marked < s.durable && !s.sync_lost && !s.sync_begun)
+        static_cast<void>(s.write_mark(s.boot, s.durable));
     uint64_t held = 0;
     for (const LiveSegment& segment : s.segments) held += segment.counted_bytes();
     while (s.segments.size() > 1) {

@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "replicator/base/instant.h"
 #include "replicator/base/limits.h"
 #include "replicator/log/record.h"
 #include "replicator/os/file.h"
@@ -44,6 +45,9 @@ struct LogOptions {
     // retention count whole pages even then, because they bound the work of a start and of a
     // catch-up.
     bool deltas = false;
+    // The durable mark is one more block for the next sync to write. So after a few quick syncs,
+    // only one in this time is marked. retain() marks the last one.
+    Nanos mark_every{0};
 };
 
 // A sync that another thread performs: Log::begin_sync(), LogSync::run(), Log::end_sync().

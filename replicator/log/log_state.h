@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "replicator/base/hash.h"
+#include "replicator/base/rate_limit.h"
 #include "replicator/log/directory.h"
 #include "replicator/log/log.h"
 #include "replicator/log/recent_writes.h"
@@ -81,7 +82,8 @@ struct Log::State {
     Bytes unsealed;
     uint64_t chunks_done = 0;
 
-    Lsn marked;                      // by the newest mark in `tail`
+    Lsn marked;  // by the newest mark in `tail`
+    RateLimit marks{options.mark_every, 16};
     size_t mark_place = 0;           // place of the next mark; the newest is in the other place
     bool dirty = false;              // the tail was written since the last fdatasync
     std::optional<Error> sync_lost;  // the failed fdatasync after which nothing may be appended

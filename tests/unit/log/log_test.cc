@@ -379,6 +379,21 @@ TEST_CASE_FIXTURE(LogFixture, "log: another thread can wait for the disk while a
 }
 
 // A power cut may tear every mark that was written since the last sync.
+TEST_CASE_FIXTURE(LogFixture, "log: retention marks the last of many quick syncs") {
+    options.mark_every = std::chrono::hours(1);
+    reopen();
+    for (int i = 0; i < 40; ++i) {
+        append(1);
+        REQUIRE(log->sync().ok());
+    }
+    const auto marked = [&] {
+        return newest_mark(*read_file(segment_path(1), 4u << 20), boot_id())->mark.durable;
+    };
+    CHECK(marked() < Lsn(40));
+    REQUIRE(log->retain(Lsn(0), 0).ok());
+    CHECK(marked() == Lsn(40));
+}
+
 TEST_CASE_FIXTURE(LogFixture, "log: of two syncs at once one writes a mark") {
     append(1);
     REQUIRE(log->sync().ok());
