@@ -325,7 +325,7 @@ void CaptureLoop::durable_through(Lsn lsn) {
     while (known < lsn.value &&
            !durable.compare_exchange_weak(known, lsn.value, std::memory_order_release)) {
     }
-    control_.bump_acks(true);
+    control_.bump_local_sync();
 }
 
 void CaptureLoop::adapt_poll_interval(uint64_t commits) {

@@ -208,6 +208,17 @@ void Control::bump_acks(bool durable) const {
     if (waiters.load(std::memory_order_seq_cst) != 0) futex_wake_all(&block_->ack_tick);
 }
 
+// A held-back commit that no replica has yet would only sleep again, and the replica's answer wakes
+// it. The tick orders the two: the later one sees the other's LSN.
+void Control::bump_local_sync() const {
+    block_->ack_tick.fetch_add(1, std::memory_order_seq_cst);
+    const ControlPrepare& slot = block_->prepare;
+    const uint32_t word = slot.word.load();
+    if (phase_of(word) != PreparePhase::posted || slot.logged_word.load() != word ||
+        acks().durable_somewhere() >= Lsn(slot.lsn.load()) || block_->confirmations.load() == 1)
+        bump_acks(true);
+}
+
 void Control::wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable) const {
     // A waiter killed here leaves the counts too high, as in wait_captured().
     const uint32_t eager = for_durable ? 0 : 1;

@@ -518,6 +518,7 @@ class Control {
     // Engine. Wakes committers that wait for a confirmation. `durable`: something became durable.
     // Otherwise only those waiters matter that wait for more than durability.
     void bump_acks(bool durable) const;
+    void bump_local_sync() const;  // the same, after durable_lsn has grown
     // Waits until something that confirms a commit may have changed, or until the timeout.
     void wait_acks(uint32_t seen_tick, Nanos timeout, bool for_durable) const;
     // Requires: index < limits::kMembersMax. Does not bump.

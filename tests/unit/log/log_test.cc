@@ -381,7 +381,7 @@ TEST_CASE_FIXTURE(LogFixture, "log: another thread can wait for the disk while a
 // A power cut may tear every mark that was written since the last sync.
 TEST_CASE_FIXTURE(LogFixture, "log: retention marks the last of many quick syncs") {
     options.mark_every = std::chrono::hours(1);
-    reopen();
+    REQUIRE(reopen());
     for (int i = 0; i < 40; ++i) {
         append(1);
         REQUIRE(log->sync().ok());
