@@ -222,8 +222,7 @@ class ZmqLink final : public Link {
         news_.clear();
         received_ = 0;
         Nanos longest = watch_binders(std::max(timeout, Nanos(0)));
-        News zap_news{.may_hold = false};  // watch() queries the socket each time
-        if (zap_) watch(zap_->socket(), zap_news, longest);
+        if (zap_) watch(zap_->socket(), zap_news_, longest);
         const size_t first_announcement = polled_.size();
         for (const KeyAnnouncement& key : loopback_.announcements()) {
             polled_.push_back({key.fd()});
@@ -243,7 +242,7 @@ class ZmqLink final : public Link {
         for (size_t i = 0; i < loopback_.announcements().size(); ++i) {
             if (polled_[first_announcement + i].is) loopback_.announcements()[i].clear_queue();
         }
-        if (zap_news.may_hold) zap_->serve(allowed_keys_);
+        if (zap_ && zap_news_.may_hold) zap_->serve(allowed_keys_);
         for (auto& [id, connector] : connectors_) flush(connector);
         uint64_t readable = 0;
         for (size_t i = 0; i < wake.size(); ++i) {
@@ -548,6 +547,7 @@ class ZmqLink final : public Link {
 
     zmq::context_t context_;  // first: outlives the sockets
     std::unique_ptr<ZapHandler> zap_;
+    News zap_news_;
     CurvePair own_;
     Loopback loopback_{fresh_curve_pair};
     AllowedKeys allowed_keys_;
