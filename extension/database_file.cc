@@ -286,6 +286,7 @@ void DatabaseFile::follow_control() {
     node_role = node->role;
     elects = elects || control->lease_deadline_ns.load() != 0;
     control = std::move(*present);
+    wake_pipe = {};
 }
 
 void DatabaseFile::obey_engine() {
@@ -390,8 +391,8 @@ void DatabaseFile::wait_for_file_check(bool is_in_wal_mode) {
         await_last_close(layout, shared, shared->last_closes.fetch_add(1) + 1, kAttachPatience);
 }
 
-PackQuestion DatabaseFile::ask_packer(bool release) const {
-    return {layout, control, {name_in_group, inode, release}};
+PackQuestion DatabaseFile::ask_packer(bool release) {
+    return {layout, control, wake_pipe, {name_in_group, inode, release}};
 }
 
 void DatabaseFile::wait_for_packer(bool release) {

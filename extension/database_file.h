@@ -38,8 +38,8 @@ struct DatabaseFile {
     std::string name_in_group;  // "": it is replicated by itself
     // The engine of a group needs no help with the WAL, so SQLite restarts and deletes it freely.
     bool in_group() const { return !name_in_group.empty(); }
-    PackQuestion ask_packer(bool release) const;  // requires: in_group(), control
-    const std::string opened_as;                  // SQLite derives the WAL's name from it
+    PackQuestion ask_packer(bool release);  // requires: in_group(), control
+    const std::string opened_as;            // SQLite derives the WAL's name from it
     // Expires with this object.
     const std::shared_ptr<DatabaseFile*> self = std::make_shared<DatabaseFile*>(this);
     Settings settings;
@@ -68,7 +68,7 @@ struct DatabaseFile {
     WriteVersion write_version;
     sqlite3_file* wal = nullptr;  // the real -wal file while SQLite has it open through our VFS
     StartingDaemon daemon_of_open;
-    WakePipe wake_pipe;
+    WakePipe wake_pipe;  // of the engine, or of a group's packer; open once a commit has waited
     // The connection's busy handler, in the form of SQLITE_FCNTL_BUSYHANDLER: a function and its
     // argument. Null: not known.
     void** busy_handler = nullptr;

@@ -79,7 +79,8 @@ struct MoveSide {
     // Waits as a commit to the file would.
     Status await(Nanos patience) const {
         const FileStamp stamp = TANIST_TRY(stamp_of(path));
-        PackQuestion question(file.group, control, {file.name, stamp.inode});
+        WakePipe pipe;
+        PackQuestion question(file.group, control, pipe, {file.name, stamp.inode});
         std::optional<Lsn> lsn;
         for (const Instant give_up = boot_now() + patience; boot_now() < give_up;
              pause_for(500us)) {

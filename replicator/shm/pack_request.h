@@ -23,7 +23,8 @@ struct PackRequest {
 // The asking side of one request. It covers every commit that was visible when it was made.
 class PackQuestion {
   public:
-    PackQuestion(const Layout& group, const Control& control, PackRequest request);
+    // `pipe` may be closed. It must outlive this object, and stays open for the next question.
+    PackQuestion(const Layout& group, const Control& control, WakePipe& pipe, PackRequest request);
     // Repeats the request if it is old. Control::wait_acks() wakes when an answer comes.
     std::optional<Lsn> answer(const Control& control);
     std::optional<Lsn> await(const Control& control, Nanos patience);
@@ -31,7 +32,8 @@ class PackQuestion {
   private:
     void send();
 
-    std::string pipe_;
+    std::string path_;
+    WakePipe* pipe_;
     PackRequest request_;
     Instant sent_;
 };

@@ -18,8 +18,9 @@ uint64_t answer_prefix(uint32_t ticket) {
 
 }  // namespace
 
-PackQuestion::PackQuestion(const Layout& group, const Control& control, PackRequest request)
-    : pipe_(group.requests()), request_(std::move(request)) {
+PackQuestion::PackQuestion(const Layout& group, const Control& control, WakePipe& pipe,
+                           PackRequest request)
+    : path_(group.requests()), pipe_(&pipe), request_(std::move(request)) {
     request_.ticket = control->group.tickets.fetch_add(1);
     send();
 }
@@ -30,9 +31,17 @@ void PackQuestion::send() {
     out.fields(request_.ticket, request_.inode, request_.release);
     out.text(request_.name);
     bytes.resize(kRequestBytes);
-    const ActingAsOwner owner(directory_of(pipe_));
-    const Result<WakePipe> pipe = WakePipe::find(pipe_);
-    if (pipe && ::write(pipe->fd(), bytes.data(), bytes.size()) > 0) sent_ = boot_now();
+    // If a request had no answer, the engine may read another FIFO of that name.
+    if (!pipe_->is_open() || sent_.ns != 0) {
+        const ActingAsOwner owner(directory_of(path_));
+        Result<WakePipe> found = WakePipe::find(path_);
+        *pipe_ = found ? std::move(*found) : WakePipe();
+    }
+    if (::write(pipe_->fd(), bytes.data(), bytes.size()) > 0) {
+        sent_ = boot_now();
+    } else {
+        *pipe_ = WakePipe();
+    }
 }
 
 std::optional<Lsn> PackQuestion::answer(const Control& control) {
@@ -55,13 +64,16 @@ std::optional<Lsn> PackQuestion::await(const Control& control, Nanos patience) {
 
 std::vector<PackRequest> take_requests(const WakePipe& pipe) {
     std::vector<PackRequest> requests;
-    std::array<uint8_t, kRequestBytes> bytes;
-    while (::read(pipe.fd(), bytes.data(), bytes.size()) == ssize_t{kRequestBytes}) {
-        ByteReader in(bytes);
-        PackRequest request;
-        in.fields(request.ticket, request.inode, request.release);
-        request.name = in.text(limits::kNameBytesMax);
-        if (in.ok()) requests.push_back(std::move(request));
+    std::array<uint8_t, 16 * kRequestBytes> bytes;
+    for (ssize_t got = bytes.size(); got == std::ssize(bytes);) {
+        got = ::read(pipe.fd(), bytes.data(), bytes.size());
+        for (ssize_t at = 0; at + ssize_t{kRequestBytes} <= got; at += kRequestBytes) {
+            ByteReader in(ByteView(bytes).subspan(at, kRequestBytes));
+            PackRequest request;
+            in.fields(request.ticket, request.inode, request.release);
+            request.name = in.text(limits::kNameBytesMax);
+            if (in.ok()) requests.push_back(std::move(request));
+        }
     }
     return requests;
 }
