@@ -333,17 +333,21 @@ Status Pack::stage(const PackedFile& file, uint32_t pgno, ByteView image) {
 
 Result<int64_t> Pack::add_change(const Change& change, const PackedFile& before, ByteView pages) {
     if (transaction_ == 0) {
-        const auto last = integer("SELECT txn FROM changes ORDER BY number DESC LIMIT 1");
-        if (!last) return last;
-        transaction_ = *last % INT64_MAX + 1;
+        transaction_ = 1;
+        change_ = 0;
+        TANIST_TRY(sql_.run("SELECT number, txn FROM changes ORDER BY number DESC LIMIT 1", {},
+                            [&](const SqlRow& row) {
+                                change_ = row.integer(0);
+                                transaction_ = row.integer(1) % INT64_MAX + 1;
+                            }));
     }
-    TANIST_TRY(sql_.run("INSERT INTO changes VALUES(NULL, ?, ?, ?, ?, ?, ?)",
-                        {transaction_, view_of(change.name), view_of(change.old_name),
+    if (change_ == INT64_MAX) return damaged();
+    TANIST_TRY(sql_.run("INSERT INTO changes VALUES(?, ?, ?, ?, ?, ?, ?)",
+                        {++change_, transaction_, view_of(change.name), view_of(change.old_name),
                          before.change, before.tag, pages}));
-    const Result<int64_t> number = integer("SELECT last_insert_rowid()");
-    if (number && *number % kChangesDroppedTogether == 0)
-        TANIST_TRY(sql_.run("DELETE FROM changes WHERE number < ?", {*number - kChangesKept}));
-    return number;
+    if (change_ % kChangesDroppedTogether == 0)
+        TANIST_TRY(sql_.run("DELETE FROM changes WHERE number < ?", {change_ - kChangesKept}));
+    return change_;
 }
 
 Status Pack::publish(const std::string& name, PackedFile& file, const PageList& changed) {

@@ -123,6 +123,7 @@ class Pack {
     std::future<void> write_back_;
     uint32_t write_back_began_at_ = 0;  // the length of the WAL then, in frames
     int64_t transaction_ = 0;           // the number of this one; 0: it has made no change yet
+    int64_t change_ = 0;                // the number of its last change
 };
 
 }  // namespace tanist
