@@ -151,6 +151,7 @@ class SpanWriter {
         at_ += bytes.size();
     }
     void checksum();
+    ByteView written() const { return out_.first(at_); }
 
   private:
     MutableBytes out_;

@@ -31,8 +31,9 @@ struct LogReader::State {
     std::vector<Mark> index;  // of the open segment, ascending; never empty while file is open
     std::optional<StoredHead> cached;
     uint64_t cached_at = 0;
-    RecordForm form;  // of the open segment
-    Bytes stored;     // read from the open segment; it only grows
+    std::optional<StoredHead> peeked;  // by is_aborted(); the next seek() usually wants it
+    RecordForm form;                   // of the open segment
+    Bytes stored;                      // read from the open segment; it only grows
     StoredDeltas deltas;
     Bytes decoded;            // the payload of a delta record...
     uint64_t decoded_at = 0;  // ...and its offset; 0: none
@@ -71,6 +72,7 @@ struct LogReader::State {
         deltas = {};
         decoded_at = 0;
         cached.reset();
+        peeked.reset();
     }
 
     Status open_place(const Place& place) {
@@ -94,6 +96,7 @@ struct LogReader::State {
     }
 
     Result<StoredHead> decode_at(uint64_t offset, Lsn lsn) {
+        if (peeked && peeked->header.lsn == lsn) return *peeked;
         std::array<uint8_t, kSealedHeadBytes> bytes;
         const MutableBytes head = MutableBytes(bytes).first(form.head_bytes());
         if (log.recent.read({generation, first, offset}, head) < head.size())
@@ -123,11 +126,10 @@ struct LogReader::State {
         if (!cached->is_delta() || from + out.size() <= uint64_t{header.page_count} * 4) {
             return form.read_payload(from_segment, cached_at, *cached, from, out);
         }
+        if (out.size() == header.payload_bytes) return decode_payload(out);
         if (std::exchange(decoded_at, 0) != cached_at) {
-            const MutableBytes bytes = room_for(cached->delta_bytes);
             decoded.resize(header.payload_bytes);
-            TANIST_TRY(form.read_payload(from_segment, cached_at, *cached, 0, bytes));
-            TANIST_TRY(deltas.decode(from_segment, cached_at, *cached, bytes, decoded));
+            TANIST_TRY(decode_payload(decoded));
             // A base from the disk may be damaged, and a caller that reads a part cannot check
             // that.
             if (from != 0 && hash128(decoded) != header.payload_hash)
@@ -136,6 +138,12 @@ struct LogReader::State {
         decoded_at = cached_at;
         std::copy_n(&decoded[from], out.size(), out.begin());
         return ok_status();
+    }
+
+    Status decode_payload(MutableBytes payload) {
+        const MutableBytes bytes = room_for(cached->delta_bytes);
+        TANIST_TRY(form.read_payload(from_segment, cached_at, *cached, 0, bytes));
+        return deltas.decode(from_segment, cached_at, *cached, bytes, payload);
     }
 
     // Reads bytes of the record in `cached` as on the wire, however it is stored.
@@ -304,6 +312,7 @@ Result<bool> LogReader::is_aborted(const RecordHeader& record) {
     if (s.present(next_lsn)) {
         next = s.decode_at(s.behind_cached(), next_lsn);
         if (!s.present(next_lsn)) return gone(next_lsn);
+        if (next) s.peeked = *next;
     } else {
         State other(s.log);
         Status located = other.locate(next_lsn);

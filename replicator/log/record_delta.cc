@@ -81,15 +81,19 @@ Error malformed_run() { return corrupt("the deltas of a message are not whole re
 
 }  // namespace
 
+// A step takes five bytes and all but the last save more, so the steps fit on the stack.
 void append_delta(ByteView image, ByteView base, ByteWriter& out) {
+    std::array<uint8_t, UINT16_MAX + kMatchBytesMin> room;
+    SpanWriter steps(room);
     for (size_t at = 0; at < image.size();) {
         const Match match = next_match(image, base, at);
-        out.u16(static_cast<uint16_t>(match.begin - at));
-        out.raw(image.subspan(at, match.begin - at));
-        out.u16(static_cast<uint16_t>(match.end - match.begin));
-        out.u8(static_cast<uint8_t>(match.shift));
+        steps.fields(static_cast<uint16_t>(match.begin - at));
+        steps.raw(image.subspan(at, match.begin - at));
+        steps.fields(static_cast<uint16_t>(match.end - match.begin),
+                     static_cast<int8_t>(match.shift));
         at = match.end;
     }
+    out.raw(steps.written());
 }
 
 bool apply_delta(ByteReader& steps, ByteView base, Bytes& out) {

@@ -12,7 +12,6 @@ Result<bool> take_run(LogReader& log, const replica_progress_action::SendRecords
                       replica_progress_event::Sent& sent, Bytes& body) {
     const uint64_t left = action.budget_bytes - sent.body_bytes;
     if (sent.next_offset != 0 || left < kDataPrefixBytes + kRunBytesMax) return false;
-    body.reserve(kDataPrefixBytes + kRunBytesMax);
     body.resize(kDataPrefixBytes);
     auto run = TANIST_TRY(log.read_run(sent.next, action.last, kRunBytesMax, body));
     if (run.bytes == 0) return false;
@@ -61,6 +60,7 @@ Result<replica_progress_event::Sent> send_records(
         const uint64_t body_bytes = body.size();
         if (is_run && deltas != nullptr) {
             const Bytes run = std::exchange(body, Bytes(kDataPrefixBytes));
+            body.reserve(run.size() / 8);
             TANIST_TRY(deltas->encode(ByteView(run).subspan(kDataPrefixBytes), body));
             envelope.flags |= kDataDeltas;
         }
