@@ -1,33 +1,37 @@
 // What a synchronous commit costs at least on this machine, without SQLite or Tanist:
 //
-//   bench_floor DIR --bytes N --commits N [--local-sync] [--zeromq]
+//   bench_floor DIR --bytes N --commits N [--local-sync] [--zeromq] [--clients N] [--rate N]
 //
 // A writer thread hands N bytes to a sender thread; that sends them over a raw TCP connection on
 // loopback to another process, which writes them into a file of zeros (as a recycled segment is),
-// calls fdatasync and answers; the sender wakes the writer. With --local-sync the writer writes and
+// calls fdatasync and answers; the sender wakes the writer. With --local-sync the sender writes and
 // syncs the same bytes into a file of its own meanwhile. With --zeromq the connection is one of
 // libzmq, DEALER to ROUTER, as on Tanist's wire: that costs the wakes of its own threads, and
-// CURVE. Prints "p50_us p99_us", then for one commit the processor time of all threads, that of all
-// but the writer, and their context switches.
+// CURVE. Several writers share each message and sync. Prints "p50_us p99_us", then for one commit
+// the processor time of all threads, that of all but the writers, and their context switches, then
+// the commits a second.
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <linux/futex.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <signal.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
-#include <condition_variable>
+#include <climits>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -39,6 +43,7 @@
 namespace {
 
 using std::chrono::steady_clock;
+using Micros = std::chrono::duration<double, std::micro>;
 
 constexpr size_t kFileBytes = 16u << 20;
 
@@ -235,55 +240,52 @@ class Peer {
     std::unique_ptr<Wire> wire_;
 };
 
-// Hands over and waits, as a commit does.
+// Hands over and waits, as a commit does. One message has a commit of each writer.
 class Sender {
   public:
-    Sender(Wire& wire, const std::vector<char>& bytes)
-        : thread_([this, &wire, &bytes] { run(wire, bytes); }) {}
+    Sender(Wire& wire, Journal* local, size_t bytes, int writers)
+        : writers_(writers), thread_([=, this, &wire] { run(wire, local, bytes); }) {}
     ~Sender() {
-        {
-            const std::lock_guard lock(mutex_);
-            stop_ = true;
-        }
-        changed_.notify_all();
+        stop_ = true;
+        ++wanted_;
+        futex(wanted_, FUTEX_WAKE, 1);
         thread_.join();
     }
-    void hand_over() {
-        const std::lock_guard lock(mutex_);
-        wanted_ += 1;
-        changed_.notify_all();
-    }
-    void wait() {
-        std::unique_lock lock(mutex_);
-        changed_.wait(lock, [this] { return answered_ == wanted_; });
+    void commit() {
+        const int ticket = ++wanted_;
+        if (ticket % writers_ == 0) futex(wanted_, FUTEX_WAKE, 1);
+        for (int seen; (seen = answered_) < ticket;) futex(answered_, FUTEX_WAIT, seen);
     }
 
   private:
-    void run(Wire& wire, const std::vector<char>& bytes) {
+    void run(Wire& wire, Journal* local, size_t bytes) {
+        const std::vector<char> message(bytes, 'x');
         std::vector<char> answer(kAnswerBytes);
-        std::unique_lock lock(mutex_);
         while (true) {
-            changed_.wait(lock, [this] { return stop_ || answered_ != wanted_; });
+            for (int seen; (seen = wanted_) < answered_ + writers_ && !stop_;)
+                futex(wanted_, FUTEX_WAIT, seen);
             if (stop_) return;
-            lock.unlock();
-            wire.say(bytes);
+            wire.say(message);
+            if (local != nullptr) local->append(message);
             wire.hear(answer);
-            lock.lock();
-            answered_ += 1;
-            changed_.notify_all();
+            answered_ += writers_;
+            futex(answered_, FUTEX_WAKE, INT_MAX);
         }
     }
-    std::mutex mutex_;  // guards the three below
-    std::condition_variable changed_;
-    int64_t wanted_ = 0;
-    int64_t answered_ = 0;
-    bool stop_ = false;
+    // std::atomic::wait() spins first, which would count as processor time.
+    static void futex(std::atomic<int>& word, int operation, int value) {
+        ::syscall(SYS_futex, &word, operation | FUTEX_PRIVATE_FLAG, value, nullptr, nullptr, 0);
+    }
+    const int writers_;
+    std::atomic<int> wanted_{0};
+    std::atomic<int> answered_{0};
+    std::atomic<bool> stop_{false};
     std::thread thread_;
 };
 
 struct Used {
     double all_us = 0;
-    double others_us = 0;  // without the main thread
+    double others_us = 0;  // without the main thread, and without threads that have ended
     double others_switches = 0;
 };
 
@@ -294,12 +296,13 @@ Used used_with(pid_t peer) {
         for (const auto& task : std::filesystem::directory_iterator(tasks)) {
             double ran_ns = 0, waited_ns = 0, switches = 0;
             std::ifstream(task.path() / "schedstat") >> ran_ns >> waited_ns >> switches;
-            used.all_us += ran_ns / 1000;
+            if (process == peer) used.all_us += ran_ns / 1000;
             if (task.path().filename() == std::to_string(::getpid())) continue;
             used.others_us += ran_ns / 1000;
             used.others_switches += switches;
         }
     }
+    used.all_us += static_cast<double>(std::clock()) * 1e6 / CLOCKS_PER_SEC;
     return used;
 }
 
@@ -308,32 +311,46 @@ Used used_with(pid_t peer) {
 int main(int argc, char** argv) {
     tanist::testing::Arguments arguments(argc, argv);
     const auto bytes = static_cast<size_t>(arguments.number("bytes", 4304));
-    const int64_t commits = arguments.number("commits", 2000);
+    const auto clients = static_cast<int>(arguments.number("clients", 1));
+    const int64_t commits = arguments.number("commits", 2000) / clients * clients;
     const bool local_sync = arguments.has("local-sync");
     const bool zeromq = arguments.has("zeromq");
-    arguments.finish(1, "bench_floor DIR --bytes N --commits N [--local-sync] [--zeromq]");
+    const int64_t rate = arguments.number("rate", 0);
+    arguments.finish(
+        1,
+        "bench_floor DIR --bytes N --commits N [--local-sync] [--zeromq] [--clients N] "
+        "[--rate N]");
     const std::string directory = arguments.words()[0];
-    Peer peer(zeromq, directory + "/floor-remote", bytes);
+    Peer peer(zeromq, directory + "/floor-remote", bytes * clients);
     Journal journal(directory + "/floor-local");
-    const std::vector<char> record(bytes, 'x');
-    tanist::bench::Series took;
-    Sender sender(peer.wire(), record);
-    sender.hand_over();  // connects, and lets the peer fill its file
-    sender.wait();
+    std::vector<char> hello(bytes * clients);  // connects, and lets the peer fill its file
+    peer.wire().say(hello);
+    hello.resize(kAnswerBytes);
+    peer.wire().hear(hello);
+    Sender sender(peer.wire(), local_sync ? &journal : nullptr, bytes * clients, clients);
+    std::vector<double> took_us(commits);
     const Used began = used_with(peer.process());
-    for (int64_t i = 0; i < commits; ++i) {
-        const auto before = steady_clock::now();
-        sender.hand_over();
-        if (local_sync) journal.append(record);
-        sender.wait();
-        const std::chrono::duration<double, std::micro> us = steady_clock::now() - before;
-        took.add(us.count());
-    }
+    const auto start = steady_clock::now();
+    const auto write = [&](int first) {
+        for (int64_t i = first; i < commits; i += clients) {
+            if (rate != 0) std::this_thread::sleep_until(start + Micros(1'000'000 * i / rate));
+            const auto before = steady_clock::now();
+            sender.commit();
+            took_us[i] = Micros(steady_clock::now() - before).count();
+        }
+    };
+    std::vector<std::jthread> writers;
+    for (int i = 0; i < clients; ++i) writers.emplace_back(write, i);
+    writers.clear();
+    const double seconds = Micros(steady_clock::now() - start).count() / 1e6;
     const Used ended = used_with(peer.process());
     const auto each = [&](double Used::*what) {
         return (ended.*what - began.*what) / static_cast<double>(commits);
     };
-    std::printf("%.1f %.1f %.1f %.1f %.2f\n", took.quantile(0.5), took.quantile(0.99),
-                each(&Used::all_us), each(&Used::others_us), each(&Used::others_switches));
+    tanist::bench::Series took;
+    for (const double us : took_us) took.add(us);
+    std::printf("%.1f %.1f %.1f %.1f %.2f %.1f\n", took.quantile(0.5), took.quantile(0.99),
+                each(&Used::all_us), each(&Used::others_us), each(&Used::others_switches),
+                static_cast<double>(commits) / seconds);
     return 0;
 }
