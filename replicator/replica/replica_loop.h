@@ -62,7 +62,7 @@ class ReplicaLoop {
     Bytes copies_;  // as in Layout::copies()
     TailCheck tail_check_;
     receiver_action::BeginSyncLog begins_;  // sent once the tail is checked
-    std::vector<StoreCommand> to_store_;     // from the event being handled
+    std::vector<StoreCommand> to_store_;    // from the event being handled
     Frame frame_;                           // keeps the bytes of the message being handled
     LagHistory history_;                    // of the primary's log
     std::string published_refusal_;
