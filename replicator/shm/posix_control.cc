@@ -8,6 +8,7 @@
 #include <cstring>
 #include <utility>
 
+#include "replicator/os/random.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {
@@ -89,6 +90,8 @@ void make_block(ControlBlock& block, const Id128<struct BootTag>& boot) {
     for (size_t i = 0; i < boot.bytes.size(); ++i) {
         block.boot[i].store(boot.bytes[i], std::memory_order_relaxed);
     }
+    // The packer's FIFO may still hold requests with the tickets of an earlier block.
+    block.group.tickets.store(static_cast<uint32_t>(random_u64()), std::memory_order_relaxed);
     block.safe_lsn.store(safe_lsn, std::memory_order_relaxed);
     block.unsafe_bytes.store(unsafe_bytes, std::memory_order_relaxed);
     block.version.store(kControlVersion, std::memory_order_relaxed);

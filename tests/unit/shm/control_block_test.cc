@@ -31,6 +31,12 @@ TEST_CASE("control: two mappings see one block") {
     CHECK(client->role.load() == static_cast<uint32_t>(Role::primary));
 }
 
+TEST_CASE("control: a new block does not repeat the tickets of an earlier one") {
+    TempDir dir;
+    CHECK(made(dir.path("one"), false)->group.tickets.load() !=
+          made(dir.path("other"), false)->group.tickets.load());
+}
+
 TEST_CASE("control: an unmade block is not found unless it may be made") {
     TempDir dir;
     auto control = Control::open(dir.path("control"), false, false);
