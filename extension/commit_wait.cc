@@ -366,7 +366,7 @@ bool CommitWait::settle_slot(DatabaseFile& file, Instant deadline) {
     ControlPrepare& slot = file.control->prepare;
     while (true) {
         const uint32_t word = slot.word.load(std::memory_order_seq_cst);
-        if (may_post(*file.control)) return true;
+        if (may_post(*file.control, boot_now())) return true;
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) return false;
         file.call_engine();

@@ -278,7 +278,7 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
     if (file.control) turn_.has_written(file.control->turn);
     if (committed && file.control && file.role() != Role::replica) {
         if (file.commits.was_held_back()) {
-            if (!is_next_expected(*file.control)) file.call_engine();
+            if (!is_next_expected(*file.control, boot_now())) file.call_engine();
             file.engine_after_commit(true);
         } else if (file.commits.urgent()) {
             if (file.control.count_waiting()) file.call_engine();

@@ -89,8 +89,6 @@ void ShipLoop::stop(Nanos patience, bool rests) {
 }
 
 void ShipLoop::open_wake_pipe() {
-    stop_expecting();  // as a killed engine may have
-    capture_.wake();
     auto wake_pipe = WakePipe::make(options_.layout.wake_pipe());
     if (!wake_pipe) {
         note(NoteLevel::warning,

@@ -176,7 +176,8 @@ class ShipLoop {
     Instant news_waits_until_{0};           // see LogView
     Instant settled_at_{0};                 // when a commit that waits was last settled
     bool commits_are_close_ = true;         // the last commit came soon after `settled_at_`
-    std::optional<Instant> expects_until_;  // see ControlBlock::expects_after_lsn
+    std::optional<Instant> expects_until_;  // as in the control block
+    Lsn unexpected_after_;                  // the last commit after which none was expected
     Instant members_changing_{0};           // when a command was last changing members
     SyncJob jobs_ = 0;
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions

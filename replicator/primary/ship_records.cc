@@ -48,15 +48,17 @@ void ShipLoop::expect_next_commit(Lsn received) {
     const ControlPrepare& slot = control_->prepare;
     if (!commits_are_close_ || !wake_pipe_.is_open() || slot.lsn.load() != received.value ||
         phase_of(slot.word.load()) != PreparePhase::posted ||
-        received.value % kExpectedInARow == 0 || is_wanted(control_->applied_wanted_ns))
+        is_wanted(control_->applied_wanted_ns))
         return;
-    control_->expects_after_lsn.store(received.value);
+    if (received.value - unexpected_after_.value >= kExpectedInARow) unexpected_after_ = received;
+    if (received == unexpected_after_) return;
     expects_until_ = boot_now() + kNewsWait;
+    control_->expects_until_ns.store(expects_until_->ns);
 }
 
 // A look must follow. Either that look sees the published commit, or its writer sees this word.
 void ShipLoop::stop_expecting() {
-    control_->expects_after_lsn.store(0);
+    control_->expects_until_ns.store(0);
     expects_until_.reset();
 }
 

@@ -392,7 +392,7 @@ struct ControlBlock {
     std::atomic<ReplicaCounts> following;     // engine: those that confirm in time
     std::atomic<uint32_t> ack_as_primary;     // the packed AckRule at which commits would fail here
     std::atomic<uint32_t> needed_at_primary;  // replica: needed_by_connections(), as last heard
-    std::atomic<uint64_t> expects_after_lsn;  // engine; see is_next_expected() in prepare_slot.h
+    std::atomic<int64_t> expects_until_ns;    // engine, boot clock; see prepare_slot.h
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -10,16 +10,17 @@ bool turn(ControlPrepare& slot, uint32_t word, PreparePhase from, PreparePhase t
 
 }  // namespace
 
-bool is_next_expected(const ControlBlock& block) {
+bool is_next_expected(const ControlBlock& block, Instant now) {
     const ControlPrepare& slot = block.prepare;
     const uint32_t word = slot.word.load();
     return phase_of(word) == PreparePhase::published &&
            slot.logged_word.load() == with_phase(word, PreparePhase::posted) &&
-           slot.lsn.load() == block.expects_after_lsn.load();
+           now.ns < block.expects_until_ns.load();
 }
 
-bool may_post(const ControlBlock& block) {
-    return phase_of(block.prepare.word.load()) == PreparePhase::settled || is_next_expected(block);
+bool may_post(const ControlBlock& block, Instant now) {
+    return phase_of(block.prepare.word.load()) == PreparePhase::settled ||
+           is_next_expected(block, now);
 }
 
 // Only a logged commit is followed, and the engine logs none before the last one has ended. So the

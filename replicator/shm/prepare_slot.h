@@ -22,10 +22,10 @@ struct HeldFrames {
 };
 
 // True: the slot's commit is published, and the engine expects the next one within a moment. The
-// writer then wakes nobody. When the engine stops expecting, it looks at the slot by itself.
-bool is_next_expected(const ControlBlock& block);
+// writer then wakes nobody. When that moment ends, the engine looks at the slot by itself.
+bool is_next_expected(const ControlBlock& block, Instant now);
 // True: the slot is settled, or the next commit is expected.
-bool may_post(const ControlBlock& block);
+bool may_post(const ControlBlock& block, Instant now);
 // The phase of the attempt `earlier` if the slot has `word` now.
 PreparePhase phase_of_attempt(uint32_t earlier, uint32_t word);
 

@@ -7,6 +7,8 @@ using namespace tanist;
 
 namespace {
 
+constexpr Instant kNow{1};
+
 struct Prepared : Primary {
     Prepared() {
         start();
@@ -25,9 +27,9 @@ struct Prepared : Primary {
     void publish_before_expected() {
         HeldBack writer(*this, 7);
         look();
-        control->expects_after_lsn.store(control->prepare.lsn.load());
+        control->expects_until_ns.store(kNow.ns + 1);
         writer.succeed();
-        REQUIRE(is_next_expected(*control));
+        REQUIRE(is_next_expected(*control, kNow));
     }
     RecordKind last_kind() { return records().back().kind; }
     Lsn end;
@@ -242,10 +244,17 @@ TEST_CASE("prepare: an expected commit that the log lacks is followed by none") 
     Prepared p;
     p.publish_before_expected();
     HeldBack(p, 8).succeed();  // as after a timeout that degrades
-    CHECK_FALSE(may_post(*p.control));
+    CHECK_FALSE(may_post(*p.control, kNow));
     p.look();
-    CHECK(may_post(*p.control));
+    CHECK(may_post(*p.control, kNow));
     CHECK(p.capturer->committed() == p.end.next().next());
+}
+
+TEST_CASE("prepare: what a killed engine has expected ends by itself") {
+    Prepared p;
+    p.publish_before_expected();
+    p.crash();
+    CHECK_FALSE(may_post(*p.control, kNow + 1ms));
 }
 
 TEST_CASE("prepare: a new epoch keeps the commit that was published before it") {

@@ -68,7 +68,7 @@ class Schedule : Primary {
     void post() {
         if (writer_ || !write_is_free()) return;
         clear_leftover();
-        if (!may_post(*control)) return;
+        if (!may_post(*control, Instant{0})) return;
         writer_.emplace(static_cast<Primary&>(*this),
                         static_cast<uint8_t>(attempt_ = attempt_ % 250 + 1), kHeldPage);
         stage_ = Stage::posted;
@@ -79,7 +79,7 @@ class Schedule : Primary {
         if (stage_ == Stage::posted) {
             if (!writer_->is_logged()) return;
             lsn_ = Lsn(control->prepare.lsn.load());
-            if (roll(4) != 0) control->expects_after_lsn.store(lsn_->value);
+            control->expects_until_ns.store(roll(4));
             if (!writer_->decide(PreparePhase::granted)) return end_refused();
             stage_ = Stage::granted;
         } else if (stage_ == Stage::granted) {
