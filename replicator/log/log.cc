@@ -28,7 +28,7 @@ Error with_remedy(Error error, const std::string& directory) {
 }  // namespace
 
 Log::Log(std::unique_ptr<State> state) : state_(std::move(state)) {}
-Log::~Log() = default;
+Log::~Log() { mark_last_sync(); }
 
 Result<std::unique_ptr<Log>> Log::open(const std::string& directory, GroupId group,
                                        const LogOptions& options) {
@@ -373,6 +373,17 @@ Result<LogPoint> Log::State::synced_through(const LogPoint& point) {
     return point;
 }
 
+// If the file has another mark than ours, an older file was copied over it, or a newer object has
+// opened it. After a failure the next call tries again.
+void Log::mark_last_sync() {
+    State& s = *state_;
+    if (s.marked >= s.durable || s.sync_lost || s.sync_begun) return;
+    std::array<uint8_t, kRecordsAt> head{};
+    const auto found = s.tail.read_at(0, head) ? newest_mark(head, s.boot) : std::nullopt;
+    if (found && found->mark.durable == s.marked)
+        static_cast<void>(s.write_mark(s.boot, s.durable));
+}
+
 Result<LogPoint> Log::sync() {
     State& s = *state_;
     if (s.sync_lost) return *s.sync_lost;
@@ -494,9 +505,7 @@ bool Log::was_removed() const {
 Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes) {
     State& s = *state_;
     s.recent.release_if_idle();
-    // The next sync reports a failure. A full disk must not stop what frees it.
-    if (s.marked < s.durable && !s.sync_lost && !s.sync_begun)
-        static_cast<void>(s.write_mark(s.boot, s.durable));
+    mark_last_sync();
     uint64_t held = 0;
     for (const LiveSegment& segment : s.segments) held += segment.counted_bytes();
     while (s.segments.size() > 1) {

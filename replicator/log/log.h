@@ -46,7 +46,7 @@ struct LogOptions {
     // catch-up.
     bool deltas = false;
     // The durable mark is one more block for the next sync to write. So after a few quick syncs,
-    // only one in this time is marked. retain() marks the last one.
+    // only one in this time is marked. mark_last_sync() marks the rest.
     Nanos mark_every{0};
 };
 
@@ -152,6 +152,8 @@ class Log {
     // synced, for retain().
     Result<std::optional<LogSync>> begin_sync(bool records);
     Result<Lsn> end_sync(const LogSync& task, const Status& outcome);
+    // Writes the mark that mark_every has put off. retain() and the destructor do so, too.
+    void mark_last_sync();
     // Drops all records. The history continues after `base`. Durable on return.
     Status reset(const LogPoint& base);
     // Drops the oldest whole segments while the log holds more than bytes_max. If `needed` is set,

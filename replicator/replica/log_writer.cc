@@ -250,6 +250,7 @@ void LogWriter::retain() {
     if (!shared_.log || !retention_.allows(now)) return;
     if (!shared_.installing.load() && (shared_.log->was_removed() || shared_.control.was_removed()))
         shared_.lost_sync.store(true);
+    shared_.log->mark_last_sync();
     Lsn needed{shared_.keep_from_lsn.load()};
     // Keeps the whole log: if the primary is lost, this node archives what the primary had not
     // archived.

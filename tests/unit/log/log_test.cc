@@ -379,7 +379,7 @@ TEST_CASE_FIXTURE(LogFixture, "log: another thread can wait for the disk while a
 }
 
 // A power cut may tear every mark that was written since the last sync.
-TEST_CASE_FIXTURE(LogFixture, "log: retention marks the last of many quick syncs") {
+TEST_CASE_FIXTURE(LogFixture, "log: retention and the close mark the last of many quick syncs") {
     options.mark_every = std::chrono::hours(1);
     REQUIRE(reopen());
     for (int i = 0; i < 40; ++i) {
@@ -392,6 +392,10 @@ TEST_CASE_FIXTURE(LogFixture, "log: retention marks the last of many quick syncs
     CHECK(marked() < Lsn(40));
     REQUIRE(log->retain(Lsn(0), 0).ok());
     CHECK(marked() == Lsn(40));
+    append(1);
+    REQUIRE(log->sync().ok());
+    log.reset();
+    CHECK(marked() == Lsn(41));
 }
 
 TEST_CASE_FIXTURE(LogFixture, "log: of two syncs at once one writes a mark") {
