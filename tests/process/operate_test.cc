@@ -26,8 +26,11 @@ TEST_CASE("log: dump, verify and stat of a log that an engine is writing") {
     Application writer(pair.primary);
     for (int i = 0; i < 10; ++i) writer.run("INSERT INTO t VALUES(1)");
     REQUIRE(pair.equal_soon());
+    // The first sync shows the database a moment before its log is in place.
+    REQUIRE(eventually([&] { return json_of(pair, "log stat replica.db").contains("end"); }));
     const Json primary = json_of(pair, "log verify app.db");
     const Json replica = json_of(pair, "log verify replica.db");
+    REQUIRE_MESSAGE((primary.contains("end") && replica.contains("end")), primary << replica);
     CHECK(primary["end"] == replica["end"]);
     CHECK(primary["chain"] == replica["chain"]);
     const Json stat = json_of(pair, "log stat app.db-tanist/log");
