@@ -240,6 +240,21 @@ TEST_CASE("prepare: the refusal of an expected commit takes back nothing before 
     }
 }
 
+// A look reads the wal-index first. The writer may do all the rest before the look reads the slot.
+TEST_CASE("prepare: a look that misses the published commit does not take the next one for it") {
+    Prepared p;
+    HeldBack writer(p, 7);
+    p.look();
+    writer.decide(PreparePhase::granted);
+    writer.publish();
+    const uint32_t next = post_commit(p.control->prepare, {});
+    p.look();
+    CHECK(p.control->prepare.logged_word.load() != next);
+    decide_commit(p.control->prepare, next, PreparePhase::refused);
+    p.look();
+    CHECK(p.count(RecordKind::abort) == 0);
+}
+
 TEST_CASE("prepare: an expected commit that the log lacks is followed by none") {
     Prepared p;
     p.publish_before_expected();
