@@ -373,8 +373,8 @@ Result<LogPoint> Log::State::synced_through(const LogPoint& point) {
     return point;
 }
 
-// If the file has another mark than ours, an older file was copied over it, or a newer object has
-// opened it. After a failure the next call tries again.
+// A foreign mark means that the segment was overwritten, or that another Log has opened it. If the
+// write fails, the next call tries again.
 void Log::mark_last_sync() {
     State& s = *state_;
     if (s.marked >= s.durable || s.sync_lost || s.sync_begun) return;

@@ -7,7 +7,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kNewsWait = 1ms;
-// Capture looks after the WAL only while no commit is held back. One of this many leaves it a gap.
+// Capture maintains the WAL only between held-back commits. So one in this many is not expected.
 constexpr uint64_t kExpectedInARow = 16;
 // If a program waits for `applied` or `received` acknowledgements, it does so again within this
 // time, or its commits are rare.
