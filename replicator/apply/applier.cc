@@ -9,9 +9,11 @@
 namespace tanist {
 namespace {
 
-// Payload bytes of one local commit, unless a single record is larger. A batch should fit into the
-// processor cache: each byte is read, hashed, checksummed and written.
+// Bytes of the distinct pages of one local commit, unless a single record is larger. A batch should
+// fit into the processor cache: each byte is read, hashed, checksummed and written.
 constexpr size_t kMergedBytesMax = 1u << 20;
+// Records that write the same pages again never fill a batch. Readers must see progress anyway.
+constexpr uint64_t kGatheredBytesMax = 8u << 20;
 constexpr size_t kKeptIdleBytesMax = 128u << 10;
 constexpr uint64_t kRecordsBehind = 16;
 constexpr uint32_t kCheckpointFrames = 1000;
@@ -124,15 +126,15 @@ Status Applier::replay_without_last(LogReader& log) {
 
 // Why a record cannot be applied after the point `after`; "" if it can.
 std::string Applier::why_not_next(const RecordHeader& record, const LogPoint& after) const {
-    const std::string name = "record " + to_string(record.position());
+    const auto name = [&] { return "record " + to_string(record.position()); };
     if (record.kind == RecordKind::gap) {
-        return name + ": the primary's database changed in a way that its log did not see";
+        return name() + ": the primary's database changed in a way that its log did not see";
     }
     if (record.previous != after.chain) {
-        return name + " does not continue the history of this database";
+        return name() + " does not continue the history of this database";
     }
     if (record.kind == RecordKind::commit && record.page_bytes != page_bytes_) {
-        return name + " has pages of " + std::to_string(record.page_bytes) +
+        return name() + " has pages of " + std::to_string(record.page_bytes) +
                " bytes, the database of " + std::to_string(page_bytes_);
     }
     return "";
@@ -150,7 +152,7 @@ void Applier::lend_memory(Lsn up_to) {
 // continue.
 Status Applier::gather(LogReader& log, Lsn up_to, Batch& batch) {
     batch.end = applied_;
-    while (batch.end.position.lsn < up_to) {
+    for (uint64_t gathered = 0; batch.end.position.lsn < up_to;) {
         const Lsn lsn = batch.end.position.lsn.next();
         Result<RecordHeader> record = log.header_of(lsn);
         if (!record) {
@@ -161,7 +163,9 @@ Status Applier::gather(LogReader& log, Lsn up_to, Batch& batch) {
         batch.stopped = why_not_next(*record, batch.end);
         if (!batch.stopped.empty()) break;
         if (TANIST_TRY(log.takes_effect(*record))) {
-            const bool fits = record->payload_bytes <= batch.pages.room();
+            const bool fits =
+                record->payload_bytes <= batch.pages.room() && gathered < kGatheredBytesMax;
+            if (fits) gathered += record->payload_bytes;
             if (batch.pages.pages_added() > 0 && lsn > cover_ && !fits) break;
             TANIST_TRY(batch.pages.add(*record));
         }

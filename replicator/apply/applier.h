@@ -40,7 +40,7 @@ class Applier {
     static Result<std::unique_ptr<Applier>> open(const SqliteApi& api, const std::string& db_path,
                                                  IntentFile& intent, LogReader& log,
                                                  RecentPages recent = {});
-    // Applies (applied, up_to] in one or more local commits of about kMergedBytesMax of payload
+    // Applies (applied, up_to] in one or more local commits of about kMergedBytesMax of pages
     // each (a single record may be larger), with passive checkpoints between them. Returns
     // needs_sync before a GAP, a change of the page size, a record that was dropped, or one that
     // does not continue this history. `goes_on` is called between two local commits; false ends the
@@ -100,7 +100,7 @@ class Applier {
     WalWriter writer_;
     RecentPages recent_;
     bool file_differs_ = false;
-    Bytes kept_;  // payloads of the batch
+    Bytes kept_;  // images of the batch
     uint32_t page_bytes_ = 0;
     LogPoint applied_;
     LogPoint durable_;

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <tuple>
 
-#include "replicator/base/hash.h"
-
 namespace tanist {
 namespace {
 
@@ -17,43 +15,49 @@ Error wrong_payload(const RecordHeader& record) {
 
 }  // namespace
 
-Result<std::vector<Pgno>> LogPages::take_payload(const RecordHeader& record, ByteView* kept) {
-    const MutableBytes payload =
-        kept_.subspan(kept_bytes_, static_cast<size_t>(record.payload_bytes));
-    TANIST_TRY(log_.read(record.lsn, kRecordHeaderBytes, payload));
-    if (hash128(payload) != record.payload_hash) return wrong_payload(record);
-    kept_bytes_ += payload.size();
-    *kept = payload;
-    return decode_page_list(record, payload.first(size_t{record.page_count} * 4));
+Status LogPages::keep_images(const RecordHeader& record) {
+    const ByteView list =
+        TANIST_TRY(log_.view(record.lsn, kRecordHeaderBytes, record.list_bytes()));
+    hasher_.update(list);
+    const std::vector<Pgno> pages = TANIST_TRY(decode_page_list(record, list));
+    for (uint32_t i = 0; i < record.page_count; ++i) {
+        const ByteView image = TANIST_TRY(log_.view(record.lsn, record.image_at(i), page_bytes_));
+        hasher_.update(image);
+        Place& place = places_[pages[i].value];
+        if (place.record != kKept) {
+            place = {kKept, static_cast<uint32_t>(kept_bytes_ / page_bytes_)};
+            kept_bytes_ += page_bytes_;
+        }
+        std::memcpy(&kept_[size_t{place.image} * page_bytes_], image.data(), page_bytes_);
+    }
+    return ok_status();
 }
 
-Result<std::vector<Pgno>> LogPages::check_payload(const RecordHeader& record) {
-    Hasher128 hasher;
+Status LogPages::leave_images_in_log(const RecordHeader& record) {
     Bytes piece(std::min<uint64_t>(kReplayReadBytes, record.payload_bytes));
     for (uint64_t at = 0; at < record.payload_bytes;) {
         const size_t bytes = std::min<uint64_t>(piece.size(), record.payload_bytes - at);
         const MutableBytes part = MutableBytes(piece).first(bytes);
         TANIST_TRY(log_.read(record.lsn, kRecordHeaderBytes + at, part));
-        hasher.update(part);
+        hasher_.update(part);
         at += bytes;
     }
-    if (hasher.digest() != record.payload_hash) return wrong_payload(record);
-    return log_.page_list(record);
+    const std::vector<Pgno> pages = TANIST_TRY(log_.page_list(record));
+    const auto number = static_cast<uint32_t>(records_.size());
+    records_.push_back({record.lsn, record.page_count});
+    for (uint32_t i = 0; i < pages.size(); ++i) places_[pages[i].value] = {number, i};
+    return ok_status();
 }
 
 Status LogPages::add(const RecordHeader& record) {
     if (record.encoding != Encoding::raw) {
         return Error{Errc::version, "the record's encoding is not known"};
     }
-    ByteView kept;
-    const std::vector<Pgno> pages = TANIST_TRY(
-        record.payload_bytes <= room() ? take_payload(record, &kept) : check_payload(record));
-
-    const uint32_t number = static_cast<uint32_t>(records_.size());
-    records_.push_back({record.lsn, record.page_count, kept});
-    for (uint32_t i = 0; i < pages.size(); ++i) places_[pages[i].value] = {number, i};
     page_bytes_ = record.page_bytes;
     db_pages_ = record.db_pages;
+    hasher_.reset();
+    TANIST_TRY(record.payload_bytes <= room() ? keep_images(record) : leave_images_in_log(record));
+    if (hasher_.digest() != record.payload_hash) return wrong_payload(record);
     return ok_status();
 }
 
@@ -92,11 +96,8 @@ Status LogPages::fill_from(uint32_t index) {
 
 Result<Pgno> LogPages::page(uint32_t index, MutableBytes image) {
     const Place place = order_[index].place;
-    const Record& record = records_[place.record];
-    if (!record.payload.empty()) {
-        const size_t at =
-            static_cast<size_t>(page_image_offset(record.page_count, page_bytes_, place.image));
-        std::memcpy(image.data(), record.payload.data() + at, page_bytes_);
+    if (place.record == kKept) {
+        std::memcpy(image.data(), &kept_[size_t{place.image} * page_bytes_], page_bytes_);
         return order_[index].pgno;
     }
     if (index < buffered_from_ || index - buffered_from_ >= buffered_count_) {

@@ -1,23 +1,26 @@
 // The pages of consecutive commit records, each with its last image: the content of one local
-// commit. The caller lends memory for the payloads of the first records, so that they are read only
-// once. The images of the other records stay in the log and are read in log order, in large pieces.
-// Further memory: 16 bytes per distinct page, whatever the size of the records.
+// commit. The caller lends memory for the images of the first records, so that they are read only
+// once. A page that many records write takes the room of one image. The images of the other records
+// stay in the log and are read in log order, in large pieces. Further memory: 16 bytes per distinct
+// page, whatever the size of the records.
 #pragma once
 
 #include <unordered_map>
 #include <vector>
 
 #include "replicator/apply/wal_writer.h"
+#include "replicator/base/hash.h"
 #include "replicator/log/log.h"
 
 namespace tanist {
 
 class LogPages : public PageSource {
   public:
-    // `log` and `kept` must outlive this object. `kept` stores as many payloads as fit.
+    // `log` and `kept` must outlive this object. `kept` stores as many images as fit.
     LogPages(LogReader& log, MutableBytes kept) : log_(log), kept_(kept) {}
     // Adds the next record. Reads its payload once and verifies its hash. corrupt: the hash does
-    // not match. Requires: a commit with the same page size as the records before.
+    // not match. After an error the object is useless. Requires: a commit with the same page size
+    // as the records before.
     Status add(const RecordHeader& record);
     // Call after the last add(). Drops pages beyond the end of the database and fixes the order.
     void finish();
@@ -32,9 +35,10 @@ class LogPages : public PageSource {
     Result<Pgno> page(uint32_t index, MutableBytes image) override;
 
   private:
+    static constexpr uint32_t kKept = UINT32_MAX;
     struct Place {
-        uint32_t record = 0;  // index into records_
-        uint32_t image = 0;   // index within the record
+        uint32_t record = 0;  // index into records_, or kKept
+        uint32_t image = 0;   // index within the record, or within kept_
     };
     struct Entry {
         Place place;
@@ -43,16 +47,16 @@ class LogPages : public PageSource {
     struct Record {
         Lsn lsn;
         uint32_t page_count = 0;
-        ByteView payload;  // empty if it is not kept
     };
-    Result<std::vector<Pgno>> take_payload(const RecordHeader& record, ByteView* kept);
-    Result<std::vector<Pgno>> check_payload(const RecordHeader& record);
+    Status keep_images(const RecordHeader& record);
+    Status leave_images_in_log(const RecordHeader& record);
     Status fill_from(uint32_t index);
 
     LogReader& log_;
     MutableBytes kept_;
     size_t kept_bytes_ = 0;
-    std::vector<Record> records_;
+    Hasher128 hasher_;
+    std::vector<Record> records_;  // whose images are not kept
     std::unordered_map<uint32_t, Place> places_;
     std::vector<Entry> order_;
     uint32_t page_bytes_ = 0;

@@ -337,6 +337,7 @@ Status Log::publish() {
     TANIST_TRY(s.flush_buffer());
     std::lock_guard lock(s.mutex);
     s.published = s.finished;
+    s.published_to = s.buffer_at;
     return ok_status();
 }
 
@@ -472,6 +473,7 @@ Status Log::reset(const LogPoint& base) {
         s.segments = {{base, s.options.segment_bytes, kRecordsAt, s.new_form()}};
         s.published = base;
         s.generation += 1;
+        s.drops += 1;
     }
     s.tail = std::move(made);
     s.unsynced.clear();
@@ -523,6 +525,7 @@ Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes) {
             std::lock_guard lock(s.mutex);
             is_lent = s.lent == oldest.first();
             s.segments.erase(s.segments.begin());
+            s.drops += 1;
         }
         std::erase_if(s.unsynced,
                       [&](const State::Unsynced& older) { return older.first == oldest.first(); });

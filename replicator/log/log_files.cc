@@ -130,7 +130,7 @@ Status Log::State::adopt(FoundLog&& found) {
     TANIST_TRY(drop_torn(found));
     LiveSegment& end = segments.back();
     tail = TANIST_TRY(File::open(segment_path(end.first()), File::Mode::write));
-    buffer_at = synced_at = blocks_to = end.end_offset;
+    buffer_at = synced_at = blocks_to = published_to = end.end_offset;
     if (found.torn_bytes > 0) TANIST_TRY(cut_tail(found));
     // A killed process may have left records only in memory. Later records build on them, so they
     // are synced first. The new mark then has the id of this boot.

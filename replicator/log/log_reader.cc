@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <array>
-
 #include <utility>
+
 #include "replicator/log/log_state.h"
 
 namespace tanist {
@@ -9,7 +9,8 @@ namespace {
 
 // One offset is kept per this many records. A step back reads half as many headers.
 constexpr uint64_t kIndexEvery = 4;
-constexpr uint64_t kReadAheadBytes = 32u << 10;
+// The records after a small one are usually wanted next, and one read fetches many.
+constexpr uint64_t kReadAheadBytes = 64u << 10;
 
 Error gone(Lsn lsn) {
     return {Errc::not_found, "LSN " + std::to_string(lsn.value) + " is not in the log"};
@@ -20,10 +21,18 @@ Error gone(Lsn lsn) {
 // One segment is open at a time. The log may retire its file and reuse it at any moment. Data read
 // from it counts only if present() confirms afterwards that the LSN is still in the log.
 struct LogReader::State {
+    struct Place {
+        Lsn first;
+        Lsn last;                 // last published record of the segment
+        uint64_t end_offset = 0;  // the bytes before it no longer change
+        uint64_t generation = 0;
+        uint64_t drops = 0;
+        RecordForm form;
+    };
+
     const Log::State& log;
     File file;
-    Lsn first;                // of the open segment
-    uint64_t generation = 0;  // of the log when the segment was opened
+    Place open;  // of `file`, as last seen
     struct Mark {
         Lsn lsn;
         uint64_t offset;
@@ -32,10 +41,12 @@ struct LogReader::State {
     std::optional<StoredHead> cached;
     uint64_t cached_at = 0;
     std::optional<StoredHead> peeked;  // by is_aborted(); the next seek() usually wants it
-    RecordForm form;                   // of the open segment
-    Bytes stored;                      // read from the open segment; it only grows
+    Bytes room;                        // it only grows
+    ByteView window;                   // the part of `room` that has bytes of the segment...
+    uint64_t window_at = 0;            // ...from this offset on
+    std::array<uint8_t, kSealedHeadBytes> lone_head{};  // read or made outside the window
     StoredDeltas deltas;
-    Bytes decoded;            // the payload of a delta record...
+    Bytes decoded;            // the payload of a delta or sealed record...
     uint64_t decoded_at = 0;  // ...and its offset; 0: none
     const StoredRead from_segment = [this](uint64_t at, MutableBytes out) {
         return read_at(at, out);
@@ -43,69 +54,104 @@ struct LogReader::State {
 
     explicit State(const Log::State& l) : log(l) {}
 
-    struct Place {
-        Lsn first;
-        Lsn last;  // last published record of the segment
-        uint64_t generation;
-        RecordForm form;
-    };
     std::optional<Place> place_of(Lsn lsn) const {
         std::lock_guard lock(log.mutex);
         if (lsn > log.published.position.lsn || lsn < log.segments.front().first()) {
             return std::nullopt;
         }
         const auto after = std::ranges::upper_bound(log.segments, lsn, {}, &LiveSegment::first);
-        const Lsn last =
-            after == log.segments.end() ? log.published.position.lsn : after->previous.position.lsn;
         const LiveSegment& segment = *std::prev(after);
-        return Place{segment.first(), last, log.generation, segment.form};
+        const bool is_tail = after == log.segments.end();
+        const Lsn published = log.published.position.lsn;
+        return Place{segment.first(),
+                     is_tail ? published : std::min(published, after->previous.position.lsn),
+                     is_tail ? log.published_to : segment.end_offset,
+                     log.generation,
+                     log.drops.load(),
+                     segment.form};
     }
 
-    bool present(Lsn lsn) const {
-        std::optional<Place> place = place_of(lsn);
-        return place && place->first == first && place->generation == generation;
+    bool is_open(const Place& place) const {
+        return file.is_open() && place.first == open.first && place.generation == open.generation;
+    }
+
+    // Whether the open segment has this record, and is still in the log.
+    bool present(Lsn lsn) {
+        if (!file.is_open() || lsn < open.first) return false;
+        if (lsn <= open.last && log.drops.load() == open.drops) return true;
+        const std::optional<Place> place = place_of(lsn);
+        if (!place || !is_open(*place)) return false;
+        open = *place;
+        return true;
+    }
+
+    // Passes `outcome` on if the record that it was read from is still present.
+    template <class T>
+    Result<T> confirm(Lsn lsn, Result<T> outcome) {
+        if (!outcome) window = {};  // the next try reads the file again
+        if (present(lsn)) return outcome;
+        forget();
+        return gone(lsn);
     }
 
     void forget() {
         file.close();
         index.clear();
+        window = {};
         deltas = {};
         decoded_at = 0;
         cached.reset();
         peeked.reset();
     }
 
-    Status open_place(const Place& place) {
-        if (file.is_open() && place.first == first && place.generation == generation) {
-            return ok_status();
-        }
+    Status open_segment_of(Lsn lsn) {
+        const std::optional<Place> place = place_of(lsn);
+        if (!place) return gone(lsn);
         forget();
-        const std::string name = log.directory + "/" + segment_name(place.first);
-        file = TANIST_TRY(File::open(name, File::Mode::read));
-        first = place.first;
-        generation = place.generation;
-        form = place.form;
-        index = {{first, kRecordsAt}};
+        Result<File> opened = File::open(log.segment_path(place->first), File::Mode::read);
+        if (!opened) {
+            const std::optional<Place> now = place_of(lsn);
+            return now && now->generation == place->generation ? opened.error() : gone(lsn);
+        }
+        file = std::move(*opened);
+        open = *place;
+        index = {{open.first, kRecordsAt}};
         return ok_status();
+    }
+
+    bool in_window(uint64_t offset, size_t count) const {
+        return offset >= window_at && offset + count <= window_at + window.size();
     }
 
     // May end early, at the end of a record.
     Result<size_t> read_at(uint64_t offset, MutableBytes out) const {
-        const size_t kept = log.recent.read({generation, first, offset}, out);
+        if (in_window(offset, out.size())) {
+            std::copy_n(window.data() + (offset - window_at), out.size(), out.data());
+            return out.size();
+        }
+        const size_t kept = log.recent.read({open.generation, open.first, offset}, out);
         return kept > 0 ? kept : file.read_at(offset, out);
+    }
+
+    // Bytes of one stored record, valid until the next call.
+    Result<ByteView> stored(uint64_t offset, size_t count) {
+        if (!in_window(offset, count)) {
+            const uint64_t left = open.end_offset - std::min(offset, open.end_offset);
+            const size_t wanted = std::max<size_t>(count, std::min(left, kReadAheadBytes));
+            window = {};
+            if (room.size() < wanted) room.resize(wanted);
+            const size_t got = TANIST_TRY(read_at(offset, MutableBytes(room).first(wanted)));
+            if (got < count) return corrupt("the file ends within the record");
+            window = ByteView(room).first(got);
+            window_at = offset;
+        }
+        return window.subspan(offset - window_at, count);
     }
 
     Result<StoredHead> decode_at(uint64_t offset, Lsn lsn) {
         if (peeked && peeked->header.lsn == lsn) return *peeked;
-        std::array<uint8_t, kSealedHeadBytes> bytes;
-        const MutableBytes head = MutableBytes(bytes).first(form.head_bytes());
-        if (log.recent.read({generation, first, offset}, head) < head.size())
-            TANIST_TRY(file.read_exactly_at(offset, head));
-        return decode(head, offset, lsn);
-    }
-
-    Result<StoredHead> decode(ByteView bytes, uint64_t offset, Lsn lsn) const {
-        Result<StoredHead> head = form.open_head(bytes);
+        const Result<ByteView> bytes = head_at(offset);
+        Result<StoredHead> head = bytes ? open.form.open_head(*bytes) : bytes.error();
         if (head.ok() && head->header.lsn == lsn) return head;
         const std::string where = file.path() + " at byte " + std::to_string(offset);
         if (!head.ok()) return Error(head.error()).in(where);
@@ -113,44 +159,75 @@ struct LogReader::State {
                        " stands where LSN " + std::to_string(lsn.value) + " belongs");
     }
 
-    uint64_t behind_cached() const { return cached_at + form.stored_bytes(*cached); }
-
-    MutableBytes room_for(size_t bytes) {
-        if (stored.size() < bytes) stored.resize(bytes);
-        return MutableBytes(stored).first(bytes);
+    // After a long record, the next one is likely long too. Reading ahead would then be wasted.
+    Result<ByteView> head_at(uint64_t offset) {
+        const size_t count = open.form.head_bytes();
+        if (!cached || open.form.stored_bytes(*cached) <= kReadAheadBytes / 2)
+            return stored(offset, count);
+        TANIST_TRY(read_stored(from_segment, offset, MutableBytes(lone_head).first(count)));
+        return ByteView(lone_head).first(count);
     }
+
+    uint64_t behind_cached() const { return cached_at + open.form.stored_bytes(*cached); }
 
     // Reads from the record in `cached`. The page numbers of a delta record need no decoding.
     Status read_payload(uint64_t from, MutableBytes out) {
         const RecordHeader& header = cached->header;
-        if (!cached->is_delta() || from + out.size() <= uint64_t{header.page_count} * 4) {
-            return form.read_payload(from_segment, cached_at, *cached, from, out);
-        }
+        if (!cached->is_delta() || from + out.size() <= header.list_bytes())
+            return open.form.read_payload(from_segment, cached_at, *cached, from, out);
         if (out.size() == header.payload_bytes) return decode_payload(out);
-        if (std::exchange(decoded_at, 0) != cached_at) {
-            decoded.resize(header.payload_bytes);
-            TANIST_TRY(decode_payload(decoded));
-            // A base from the disk may be damaged, and a caller that reads a part cannot check
-            // that.
-            if (from != 0 && hash128(decoded) != header.payload_hash)
-                return corrupt("the payload does not fit its hash");
-        }
-        decoded_at = cached_at;
-        std::copy_n(&decoded[from], out.size(), out.begin());
+        const ByteView whole = TANIST_TRY(checked_payload());
+        std::copy_n(&whole[from], out.size(), out.begin());
         return ok_status();
     }
 
     Status decode_payload(MutableBytes payload) {
-        const MutableBytes bytes = room_for(cached->delta_bytes);
-        TANIST_TRY(form.read_payload(from_segment, cached_at, *cached, 0, bytes));
-        return deltas.decode(from_segment, cached_at, *cached, bytes, payload);
+        if (!cached->is_delta()) return read_payload(0, payload);
+        const ByteView steps = TANIST_TRY(stored_deltas());
+        return deltas.decode(from_segment, cached_at, *cached, steps, payload);
+    }
+
+    Result<ByteView> stored_deltas() {
+        return stored(cached_at + kRecordHeaderBytes, cached->delta_bytes);
+    }
+
+    // A base from the disk may be damaged, and a caller that reads a part cannot check that.
+    Result<ByteView> checked_payload() {
+        if (std::exchange(decoded_at, 0) != cached_at) {
+            decoded.resize(cached->header.payload_bytes);
+            TANIST_TRY(decode_payload(decoded));
+            if (hash128(decoded) != cached->header.payload_hash)
+                return corrupt("the payload does not fit its hash");
+        }
+        decoded_at = cached_at;
+        return ByteView(decoded);
+    }
+
+    ByteView wire_header() {
+        const auto bytes = std::span(lone_head).first<kRecordHeaderBytes>();
+        seal_record(cached->header, bytes);
+        return bytes;
+    }
+
+    Result<ByteView> view(uint64_t offset, size_t count) {
+        const RecordHeader& header = cached->header;
+        if (offset == 0) return wire_header();
+        if (open.form.sealed()) {
+            const ByteView whole = TANIST_TRY(checked_payload());
+            return whole.subspan(offset - kRecordHeaderBytes, count);
+        }
+        if (!cached->is_delta() || offset == kRecordHeaderBytes)
+            return stored(cached_at + offset, count);
+        const ByteView steps = TANIST_TRY(stored_deltas());
+        const auto image = static_cast<uint32_t>(offset - header.image_at(0)) / header.page_bytes;
+        return deltas.image(from_segment, cached_at, *cached, steps, image);
     }
 
     // Reads bytes of the record in `cached` as on the wire, however it is stored.
     Status read_wire(uint64_t offset, MutableBytes out) {
         if (offset < kRecordHeaderBytes) {
             const size_t count = std::min<size_t>(out.size(), kRecordHeaderBytes - offset);
-            std::copy_n(cached->bytes.begin() + static_cast<ptrdiff_t>(offset), count, out.begin());
+            std::copy_n(&wire_header()[offset], count, out.begin());
             out = out.subspan(count);
             offset += count;
         }
@@ -186,19 +263,14 @@ struct LogReader::State {
         }
     }
 
-    Result<LogReader::Run> read_records(Lsn from, Lsn end, size_t bytes_max, Bytes& out);
-    Status open_cached(ByteView record, Bytes& out);
-
     // Makes `cached` the header of `lsn`.
     Status locate(Lsn lsn) {
-        std::optional<Place> place = place_of(lsn);
-        if (!place) return gone(lsn);
-        Status opened = open_place(*place);
-        if (opened.ok() && cached && cached->header.lsn == lsn) return ok_status();
-        Status sought = opened.ok() ? seek(lsn) : std::move(opened);
-        if (present(lsn)) return sought;
-        forget();
-        return gone(lsn);
+        if (!present(lsn)) {
+            TANIST_TRY(open_segment_of(lsn));
+        } else if (cached && cached->header.lsn == lsn) {
+            return ok_status();
+        }
+        return confirm(lsn, seek(lsn));
     }
 };
 
@@ -222,85 +294,27 @@ Status LogReader::read(Lsn lsn, uint64_t offset, MutableBytes out) {
         return invalid("LSN " + std::to_string(lsn.value) + " has only " + std::to_string(bytes) +
                        " bytes");
     }
-    Status got = s.read_wire(offset, out);
-    if (s.present(lsn)) return got;
-    s.forget();
-    return gone(lsn);
+    return s.confirm(lsn, s.read_wire(offset, out));
+}
+
+Result<ByteView> LogReader::view(Lsn lsn, uint64_t offset, size_t count) {
+    State& s = *state_;
+    TANIST_TRY(s.locate(lsn));
+    Result<ByteView> bytes = s.view(offset, count);
+    if (!bytes) bytes = std::move(bytes).error().in(s.file.path());
+    return s.confirm(lsn, std::move(bytes));
 }
 
 Result<LogReader::Run> LogReader::read_run(Lsn from, Lsn last, size_t bytes_max, Bytes& out) {
-    State& s = *state_;
-    TANIST_TRY(s.locate(from));
-    const std::optional<State::Place> place = s.place_of(from);
-    if (!place) return gone(from);
-    if (s.cached->header.record_bytes() > bytes_max) return Run{from, 0};
-    const size_t before = out.size();
-    Result<Run> run = s.read_records(from, std::min(last, place->last), bytes_max, out);
-    if (run.ok()) out.resize(before + run->bytes);
-    if (s.present(from)) return run;
-    s.forget();
-    return gone(from);
-}
-
-// Requires: `cached` is the header of `from`. Bytes in `out` after the run have no meaning. An
-// error counts only if the segment still belongs to the log.
-Result<LogReader::Run> LogReader::State::read_records(Lsn from, Lsn end, size_t bytes_max,
-                                                      Bytes& out) {
-    const uint64_t start = cached_at;
-    // Bytes after the last record may be anything, so a single record is read alone. For several
-    // records, the first one gives an estimate of the stored size.
-    const uint64_t first_bytes = form.stored_bytes(*cached);
-    const uint64_t records =
-        std::min(end.value - from.value + 1, bytes_max / cached->header.record_bytes());
-    const uint64_t guess = cached->is_delta() ? records * first_bytes + kReadAheadBytes : bytes_max;
-    const MutableBytes bytes = room_for(from == end ? first_bytes : std::max(first_bytes, guess));
-    const size_t got = TANIST_TRY(read_at(start, bytes));
-    out.reserve(out.size() + records * cached->header.record_bytes());
     Run run{from, 0};
-    uint64_t at = 0;  // offset of the next record in `bytes`
-    for (Lsn lsn = from; lsn <= end; lsn = lsn.next()) {
-        const ByteView left = bytes.first(got).subspan(at);
-        if (left.size() < form.head_bytes()) break;
-        Result<StoredHead> head = decode(left.first(form.head_bytes()), start + at, lsn);
-        if (!head.ok()) {
-            if (lsn == from || present(from)) return std::move(head).error();
-            break;
-        }
-        const uint64_t whole = form.stored_bytes(*head);
-        if (whole > left.size() || run.bytes + head->header.record_bytes() > bytes_max) break;
-        cached = *head;
-        cached_at = start + at;
-        TANIST_TRY(open_cached(left.first(whole), out));
-        run = {lsn, run.bytes + head->header.record_bytes()};
-        at += whole;
+    for (Lsn lsn = from; lsn <= last; lsn = lsn.next()) {
+        const RecordHeader header = TANIST_TRY(header_of(lsn));
+        if (run.bytes + header.record_bytes() > bytes_max) break;
+        out.resize(out.size() + header.record_bytes());
+        TANIST_TRY(read(lsn, 0, MutableBytes(out).last(header.record_bytes())));
+        run = {lsn, run.bytes + header.record_bytes()};
     }
-    if (run.bytes == 0) return gone(from);
     return run;
-}
-
-// Appends the record in `cached` to `out`, as on the wire. `record`: its stored bytes.
-Status LogReader::State::open_cached(ByteView record, Bytes& out) {
-    const StoredHead& head = *cached;
-    if (!form.sealed() && !head.is_delta()) {
-        ByteWriter(out).raw(record);
-        return ok_status();
-    }
-    const auto from_memory = [record](uint64_t at, MutableBytes bytes) -> Result<size_t> {
-        const size_t count = std::min<size_t>(bytes.size(), record.size() - at);
-        std::copy_n(record.begin() + static_cast<ptrdiff_t>(at), count, bytes.begin());
-        return count;
-    };
-    const size_t at = out.size();
-    out.resize(at + head.header.record_bytes());
-    std::copy(head.bytes.begin(), head.bytes.end(), &out[at]);
-    const MutableBytes payload = MutableBytes(out).subspan(
-        at + kRecordHeaderBytes, static_cast<size_t>(head.header.payload_bytes));
-    Status opened =
-        form.sealed()
-            ? form.read_payload(from_memory, 0, head, 0, payload)
-            : deltas.decode(from_segment, cached_at, head,
-                            record.subspan(kRecordHeaderBytes, head.delta_bytes), payload);
-    return opened.ok() ? std::move(opened) : Status(Error(opened.error()).in(file.path()));
 }
 
 // The cursor stays at `record`, because its payload is read next.
@@ -308,20 +322,17 @@ Result<bool> LogReader::is_aborted(const RecordHeader& record) {
     State& s = *state_;
     TANIST_TRY(s.locate(record.lsn));
     const Lsn next_lsn = record.lsn.next();
-    Result<StoredHead> next = gone(next_lsn);
+    const auto aborts = [&](const StoredHead& next) {
+        return next.header.kind == RecordKind::abort && next.header.subject == record.lsn;
+    };
     if (s.present(next_lsn)) {
-        next = s.decode_at(s.behind_cached(), next_lsn);
-        if (!s.present(next_lsn)) return gone(next_lsn);
-        if (next) s.peeked = *next;
-    } else {
-        State other(s.log);
-        Status located = other.locate(next_lsn);
-        if (!located && located.error().code == Errc::not_found) return false;
-        TANIST_TRY(std::move(located));
-        next = *other.cached;
+        s.peeked = TANIST_TRY(s.confirm(next_lsn, s.decode_at(s.behind_cached(), next_lsn)));
+        return aborts(*s.peeked);
     }
-    if (!next) return std::move(next).error();
-    return next->header.kind == RecordKind::abort && next->header.subject == record.lsn;
+    State other(s.log);
+    const Status located = other.locate(next_lsn);
+    if (located) return aborts(*other.cached);
+    return located.error().code == Errc::not_found ? Result<bool>(false) : located.error();
 }
 
 Result<bool> LogReader::takes_effect(const RecordHeader& record) {
@@ -337,8 +348,7 @@ Result<std::vector<Pgno>> LogReader::page_list(const RecordHeader& record) {
 }
 
 Status LogReader::read_image(const RecordHeader& record, uint32_t index, MutableBytes image) {
-    const uint64_t at = page_image_offset(record.page_count, record.page_bytes, index);
-    return read(record.lsn, kRecordHeaderBytes + at, image);
+    return read(record.lsn, record.image_at(index), image);
 }
 
 Result<Bytes> LogReader::payload(const RecordHeader& header) {

@@ -43,8 +43,12 @@ struct Log::State {
     mutable std::mutex mutex;
     std::vector<LiveSegment> segments;  // never empty; guarded by mutex
     LogPoint published;                 // guarded by mutex
+    uint64_t published_to = 0;          // offset after that record; guarded by mutex
     uint64_t generation = 0;            // counts reset(); guarded by mutex
     Lsn lent;                           // first LSN of the lent segment; guarded by mutex
+    // Rises, under the mutex, before the file of a segment is removed or reused. While it stands
+    // still, a reader needs no lock to know that its segment is in the log.
+    std::atomic<uint64_t> drops{0};
 
     RecentWrites recent;
 

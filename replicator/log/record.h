@@ -67,6 +67,12 @@ struct RecordHeader {
     LogPoint point() const { return {position(), chain}; }
     // Header and payload, padded to a multiple of 8.
     uint64_t record_bytes() const { return kRecordHeaderBytes + padded(payload_bytes); }
+    // Of the page numbers and their padding.
+    uint64_t list_bytes() const { return padded(uint64_t{page_count} * 4); }
+    // The offset of image `index` in the record.
+    uint64_t image_at(uint32_t index) const {
+        return kRecordHeaderBytes + list_bytes() + uint64_t{index} * page_bytes;
+    }
     bool operator==(const RecordHeader&) const = default;
 };
 

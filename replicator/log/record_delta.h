@@ -1,44 +1,70 @@
-// Writes whole records as their differences from the records before them. A small commit changes
-// a few bytes of each page. Format: docs/wire-protocol.md, "Deltas". Pure.
+// Sends whole records as their differences from the records before them. Several records form a
+// run. Format: docs/wire-protocol.md, "Deltas". Pure.
 //
-// Sender and receiver each keep one object for a session, and give it the same runs in the same
-// order. If their states differ nevertheless, the hash of a header or a payload is wrong. After an
-// error the object must be discarded.
+//   sender: RunEncoder ══> receiver: RunSplitter (headers) ──> RunDecoder (pages)
+//
+// Each of the three serves one session, and must get all of its records in order. If their states
+// differ nevertheless, the hash of a header or a payload is wrong. After an error the session must
+// end. The splitter and the decoder may be on different threads.
 #pragma once
 
+#include <functional>
 #include <unordered_map>
 
 #include "replicator/log/record.h"
 
 namespace tanist {
 
-// Both are part of the format.
-constexpr size_t kRunBytesMax = 64u << 10;     // of the records of one call
-constexpr size_t kDeltaCacheBytes = 8u << 20;  // of the images that an object keeps
+// All three are part of the format, and count whole pages.
+constexpr size_t kRunRecordBytesMax = 64u << 10;  // also of a run, for an older replica
+constexpr size_t kRunBytesMax = 1u << 20;
+constexpr size_t kDeltaCacheBytes = 8u << 20;  // of the images that each side keeps
 
-// Appends the steps that turn `base` into `image`. Requires: equal sizes, below 64 KiB.
-void append_delta(ByteView image, ByteView base, ByteWriter& out);
-// Takes the steps of one image from `steps`, and appends that image. False: they are malformed.
-bool apply_delta(ByteReader& steps, ByteView base, Bytes& out);
-
-class RecordDeltas {
+// The last image in each slot; zeros at first.
+class BaseImages {
   public:
-    // Appends the deltas of `run` to `out`. They are at most 3 % longer than the run. corrupt: the
-    // run is too long, or does not consist of whole records.
-    Status encode(ByteView run, Bytes& out);
-    // Returns the run. Accepts any input. Payloads are not compared with their hashes. Errors: as
-    // decode_record_header().
-    Result<Bytes> decode(ByteView deltas);
+    MutableBytes of(uint32_t pgno, uint32_t page_bytes);
 
   private:
-    template <class Coder>
-    Status walk(Coder& coder);
-    Bytes& base_of(uint32_t page, uint32_t page_bytes);
-
-    Bytes run_;
-    Bytes header_ = Bytes(kRecordHeaderBytes);
     uint32_t page_bytes_ = 0;
-    std::unordered_map<uint32_t, Bytes> images_;  // by slot
+    std::unordered_map<uint32_t, Bytes> slots_;
+};
+
+class RunEncoder {
+  public:
+    // As LogReader::view().
+    using View = std::function<Result<ByteView>(uint64_t offset, size_t count)>;
+    // Appends one record to `out`, at most 3 % longer than it is. Requires: it has at most
+    // kRunRecordBytesMax. Errors: those of `view`.
+    Status add(const RecordHeader& header, const View& view, Bytes& out);
+
+  private:
+    std::array<uint8_t, kRecordHeaderBytes> header_{};
+    BaseImages images_;
+};
+
+struct DeltaRecord {
+    RecordHeader header;
+    ByteView pages;  // the page numbers and the steps, within the run
+};
+
+class RunSplitter {
+  public:
+    // Accepts any input. Errors: corrupt, and those of decode_record_header().
+    Result<std::vector<DeltaRecord>> split(ByteView run);
+
+  private:
+    std::array<uint8_t, kRecordHeaderBytes> header_{};
+};
+
+class RunDecoder {
+  public:
+    // Calls `take` with the payload: first the page numbers, then each image. The bytes are valid
+    // during that call. Nothing is compared with its hash. Requires: `record` is from split().
+    void decode(const DeltaRecord& record, const std::function<void(ByteView)>& take);
+
+  private:
+    BaseImages images_;
 };
 
 }  // namespace tanist

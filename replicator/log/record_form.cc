@@ -34,14 +34,15 @@ constexpr size_t kDeltaFieldsBytes = 16;
 Result<StoredHead> open_plain_head(ByteView stored) {
     if (stored.size() < kRecordHeaderBytes) return decode_record_header(stored).error();
     StoredHead head;
-    std::copy_n(stored.begin(), head.bytes.size(), head.bytes.begin());
+    std::array<uint8_t, kRecordHeaderBytes> bytes;
+    std::memcpy(bytes.data(), stored.data(), bytes.size());
     ByteReader in(stored.subspan(kDeltaFieldsAt));
-    if (const uint32_t bytes = in.u32(); bytes != 0 && in.u32() == ~bytes) {
-        head.delta_bytes = bytes;
+    if (const uint32_t length = in.u32(); length != 0 && in.u32() == ~length) {
+        head.delta_bytes = length;
         head.delta_hash = in.u64();
-        std::fill_n(&head.bytes[kDeltaFieldsAt], kDeltaFieldsBytes, uint8_t{0});
+        std::fill_n(&bytes[kDeltaFieldsAt], kDeltaFieldsBytes, uint8_t{0});
     }
-    head.header = TANIST_TRY(decode_record_header(head.bytes));
+    head.header = TANIST_TRY(decode_record_header(bytes));
     const uint64_t whole = head.header.payload_bytes;
     if (head.is_delta() && (head.delta_bytes >= whole || whole > kDeltaPayloadBytesMax)) {
         return corrupt("the delta record is too long");
@@ -83,10 +84,9 @@ Result<StoredHead> RecordForm::open_head(ByteView stored) const {
     in.into(head.nonce.bytes);
     const ByteView open = stored.first(kSealedOpenBytes);
     const ByteView seal = stored.subspan(kSealedOpenBytes, kRecordHeaderBytes + kSealTagBytes);
-    if (!cipher_->open(head.nonce, 0, bound_to(group_, open), seal, head.bytes)) {
-        return no_seal();
-    }
-    head.header = TANIST_TRY(decode_record_header(head.bytes));
+    std::array<uint8_t, kRecordHeaderBytes> bytes;
+    if (!cipher_->open(head.nonce, 0, bound_to(group_, open), seal, bytes)) return no_seal();
+    head.header = TANIST_TRY(decode_record_header(bytes));
     if (head.header.lsn != lsn) return no_seal();
     return head;
 }

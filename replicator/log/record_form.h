@@ -24,8 +24,7 @@ constexpr size_t kDeltaPayloadBytesMax = 64u << 10;
 // The head of a stored record, opened.
 struct StoredHead {
     RecordHeader header;
-    std::array<uint8_t, kRecordHeaderBytes> bytes{};  // as on the wire
-    SealNonce nonce;                                  // zeros when plain
+    SealNonce nonce;           // zeros when plain
     uint32_t delta_bytes = 0;  // of the stored payload; 0: the record is stored whole
     uint64_t delta_hash = 0;
     bool is_delta() const { return delta_bytes != 0; }

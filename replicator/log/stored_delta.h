@@ -24,6 +24,9 @@ class StoredDeltas {
     // cached. Accepts any `stored`, and compares no hash. Errors: corrupt, and those of `read`.
     Status decode(const StoredRead& read, uint64_t at, const StoredHead& head, ByteView stored,
                   MutableBytes payload);
+    // The same for the image at `index` alone. It is valid until the next call.
+    Result<ByteView> image(const StoredRead& read, uint64_t at, const StoredHead& head,
+                           ByteView stored, uint32_t index);
 
   private:
     struct Page {

@@ -258,6 +258,8 @@ void ShipLoop::receive_all() {
             }
             peer.is_held = (welcome->capabilities & kIsHeld) != 0;
             peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
+            if ((welcome->capabilities & kTakesLongRuns) != 0)
+                peer.deltas.run_bytes_max = kRunBytesMax;
             peer.takes_needed = (welcome->capabilities & kTakesNeeded) != 0;
             if (!reached_by(peer, welcome->node)) continue;
             member_list_sender_->say_list(member);

@@ -12,7 +12,6 @@
 #include "replicator/base/lag_history.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/state/diverged.h"
-#include "replicator/log/record_delta.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/mailbox.h"
 #include "replicator/peer/member_list_sender.h"
@@ -22,6 +21,7 @@
 #include "replicator/primary/ship/ack_delay.h"
 #include "replicator/primary/ship/gathering.h"
 #include "replicator/primary/ship/rearm.h"
+#include "replicator/primary/ship/record_sender.h"
 #include "replicator/primary/ship/replica_progress.h"
 #include "replicator/primary/witness_links.h"
 #include "replicator/wire/link.h"
@@ -76,7 +76,7 @@ class ShipLoop {
         size_t slot = 0;  // in ControlBlock::ack, as long as it is a member
         std::unique_ptr<ReplicaProgress> progress;
         std::unique_ptr<LogReader> reader;
-        RecordDeltas deltas;  // of the session on `main`
+        SessionDeltas deltas;  // of the session on `main`
         bool takes_deltas = false;
         bool takes_needed = false;
         bool is_held = false;

@@ -55,13 +55,16 @@ bool LogWriter::may_append_here(const std::vector<StoreCommand>& commands) const
     for (const StoreCommand& command : commands) {
         if (const auto* part = std::get_if<receiver_action::AppendPart>(&command)) {
             bytes += part->bytes.size();
+        } else if (const auto* run = std::get_if<receiver_action::AppendRun>(&command)) {
+            bytes += run->bytes;
         } else if (!std::holds_alternative<receiver_action::AppendBegin>(command) &&
                    !std::holds_alternative<receiver_action::AppendFinish>(command)) {
             return false;
         }
     }
     return bytes <= kHereBytesMax && !commands.empty() &&
-           std::holds_alternative<receiver_action::AppendFinish>(commands.back());
+           (std::holds_alternative<receiver_action::AppendFinish>(commands.back()) ||
+            std::holds_alternative<receiver_action::AppendRun>(commands.back()));
 }
 
 bool LogWriter::append_here(std::vector<StoreCommand>& commands) {
@@ -105,20 +108,42 @@ void LogWriter::fail(const Error& error) {
     to_net_.push_back(receiver_event::AppendFailed{error.message, error.code == Errc::no_space});
 }
 
-void LogWriter::handle(receiver_action::AppendBegin& command) {
+void LogWriter::begin(const RecordHeader& header) {
     if (failed_) return;
-    // Records before a long record must not wait until the long one is durable.
-    if (command.header.payload_bytes > kPublishWritten) publish_durable();
-    taken_bytes_ = 0;
     open_ = true;
-    auto begun = shared_.appended_to().begin(command.header.payload_bytes);
-    if (!begun) fail(begun.error());
+    if (auto begun = shared_.appended_to().begin(header.payload_bytes); !begun) fail(begun.error());
+}
+
+void LogWriter::write(ByteView part) {
+    if (failed_) return;
+    if (auto written = shared_.appended_to().write(part); !written) fail(written.error());
+}
+
+void LogWriter::finish(const RecordHeader& header) {
+    if (failed_) return;
+    open_ = false;
+    if (auto finished = shared_.appended_to().finish_received(header); !finished)
+        return fail(finished.error());
+    appended_ = true;
+    unsynced_bytes_ += header.record_bytes();
+    if (std::exchange(problem_published_, false)) shared_.control.set_problem("");
+}
+
+void LogWriter::report_appended(const RecordHeader& header) {
+    if (failed_) return;
+    to_net_.push_back(receiver_event::Appended{header.lsn, header.record_bytes(), header.chain});
+}
+
+void LogWriter::handle(receiver_action::AppendBegin& command) {
+    // Records before a long record must not wait until the long one is durable.
+    if (!failed_ && command.header.payload_bytes > kPublishWritten) publish_durable();
+    taken_bytes_ = 0;
+    begin(command.header);
 }
 
 void LogWriter::handle(receiver_action::AppendPart& command) {
+    write(command.bytes);
     if (failed_) return;
-    if (auto written = shared_.appended_to().write(command.bytes); !written)
-        return fail(written.error());
     taken_bytes_ += command.bytes.size();
     if (taken_bytes_ < kPublishWritten) return;
     to_net_.push_back(receiver_event::Written{taken_bytes_});
@@ -127,16 +152,22 @@ void LogWriter::handle(receiver_action::AppendPart& command) {
 }
 
 void LogWriter::handle(receiver_action::AppendFinish& command) {
-    if (failed_) return;
-    open_ = false;
-    if (auto finished = shared_.appended_to().finish_received(command.header); !finished)
-        return fail(finished.error());
-    appended_ = true;
-    taken_bytes_ = 0;
-    unsynced_bytes_ += command.header.record_bytes();
-    if (std::exchange(problem_published_, false)) shared_.control.set_problem("");
-    to_net_.push_back(receiver_event::Appended{command.header.lsn, command.header.record_bytes(),
-                                               command.header.chain});
+    finish(command.header);
+    report_appended(command.header);
+}
+
+void LogWriter::handle(receiver_action::AppendRun& command) {
+    if (command.is_first) runs_ = {};
+    const std::span<const DeltaRecord> records = command.records;
+    for (const DeltaRecord& record : records.first(command.kept)) {
+        begin(record.header);
+        runs_.decode(record, [this](ByteView part) { write(part); });
+        finish(record.header);
+    }
+    for (const DeltaRecord& record : records.subspan(command.kept))
+        runs_.decode(record, [](ByteView) {});
+    if (command.kept > 0) return report_appended(records[command.kept - 1].header);
+    to_net_.push_back(receiver_event::Written{command.bytes});
 }
 
 void LogWriter::handle(receiver_action::AppendAbandon&) {

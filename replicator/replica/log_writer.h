@@ -39,11 +39,16 @@ class LogWriter {
     void handle(receiver_action::AppendBegin& command);
     void handle(receiver_action::AppendPart& command);
     void handle(receiver_action::AppendFinish& command);
+    void handle(receiver_action::AppendRun& command);
     void handle(receiver_action::AppendAbandon& command);
     void handle(receiver_action::BeginSyncLog& command);
     void handle(receiver_action::DropSyncLog& command);
     void handle(receiver_action::KeepSyncLog& command);
     void handle(receiver_action::Adopt& command);
+    void begin(const RecordHeader& header);
+    void write(ByteView part);
+    void finish(const RecordHeader& header);
+    void report_appended(const RecordHeader& header);
     void fail(const Error& error);
     void pause_under_load();
     bool make_durable();
@@ -67,6 +72,7 @@ class LogWriter {
     uint64_t taken_bytes_ = 0;        // of the record being appended, not yet reported
     uint64_t unsynced_bytes_ = 0;     // of the records appended since the last sync
     uint64_t batch_bytes_ = 0;        // of the records that the last sync covered
+    RunDecoder runs_;                 // of the newest session
     Instant synced_{0};
     RateLimit retention_{500ms};
     std::vector<ReceiverEvent> to_net_;     // reported together, before and after each sync

@@ -255,7 +255,12 @@ void ReplicaLoop::act(receiver_action::PersistEpoch& action) {
 }
 
 void ReplicaLoop::act(receiver_action::AppendPart& action) {
-    if (!action.frame) action.frame = frame_;
+    action.frame = frame_;
+    to_store_.push_back(std::move(action));
+}
+
+void ReplicaLoop::act(receiver_action::AppendRun& action) {
+    action.frame = frame_;
     to_store_.push_back(std::move(action));
 }
 

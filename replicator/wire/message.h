@@ -120,9 +120,10 @@ struct Hello {
 // Welcome::capabilities: the replica applies late because an operator wants it to. Its log does not
 // lag.
 constexpr uint32_t kAppliesLate = 1;
-constexpr uint32_t kTakesDeltas = 2;  // the replica knows kDataDeltas
-constexpr uint32_t kIsHeld = 4;       // an operator holds it, so it is not elected
-constexpr uint32_t kTakesNeeded = 8;  // it reads Heartbeat::needed
+constexpr uint32_t kTakesDeltas = 2;     // the replica knows kDataDeltas
+constexpr uint32_t kIsHeld = 4;          // an operator holds it, so it is not elected
+constexpr uint32_t kTakesNeeded = 8;     // it reads Heartbeat::needed
+constexpr uint32_t kTakesLongRuns = 16;  // of deltas, up to kRunBytesMax
 
 enum class ReplicaState : uint16_t { empty = 1, following = 2, needs_sync = 3 };
 

@@ -4,9 +4,9 @@
 #include <array>
 #include <cstdlib>
 
-#include "replicator/log/record_delta.h"
 #include "replicator/log/recovery.h"
 #include "replicator/log/stored_delta.h"
+#include "tests/support/whole_records.h"
 
 namespace {
 
@@ -36,11 +36,18 @@ void try_record(ByteView bytes) {
 }
 
 void try_deltas(ByteView bytes) {
-    const Result<Bytes> run = RecordDeltas().decode(bytes);
-    if (!run) return;
-    Bytes again;
-    require(run->size() <= kRunBytesMax && RecordDeltas().encode(*run, again).ok());
-    require(*RecordDeltas().decode(again) == *run);
+    const auto records = RunSplitter().split(bytes);
+    if (!records) return;
+    RunEncoder encoder;
+    RunSplitter splitter;
+    RunDecoder decoder, second;
+    for (const DeltaRecord& record : *records) {
+        const Bytes whole = decode_record(decoder, record);
+        Bytes again;
+        require(whole.size() == record.header.record_bytes() && whole.size() <= kRunRecordBytesMax);
+        require(encode_record(encoder, whole, again));
+        require(decode_record(second, splitter.split(again)->at(0)) == whole);
+    }
 }
 
 // A scan stops at the hash of the stored bytes, but a reader decodes without it.

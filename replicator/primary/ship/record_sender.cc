@@ -6,28 +6,51 @@
 namespace tanist {
 namespace {
 
-// Small records travel together: a message costs about as much as 16 KiB of bytes. False: the next
-// one is long, or the budget is short.
-Result<bool> take_run(LogReader& log, const replica_progress_action::SendRecords& action,
-                      replica_progress_event::Sent& sent, Bytes& body) {
-    const uint64_t left = action.budget_bytes - sent.body_bytes;
-    if (sent.next_offset != 0 || left < kDataPrefixBytes + kRunBytesMax) return false;
-    body.resize(kDataPrefixBytes);
-    auto run = TANIST_TRY(log.read_run(sent.next, action.last, kRunBytesMax, body));
-    if (run.bytes == 0) return false;
-    sent.next = run.through.next();
-    return true;
+using replica_progress_action::SendRecords;
+using replica_progress_event::Sent;
+
+constexpr size_t kSmallBodyBytes = 1000;  // the deltas of a usual commit fit
+
+// Each function below fills `body` after its prefix. It returns the bytes that count against the
+// credit, without the prefix. Zero: the next record is too long for it, or the budget is short.
+
+// Small records travel together: a message costs about as much as 16 KiB of bytes.
+Result<uint64_t> take_run(LogReader& log, Lsn last, uint64_t budget, Sent& sent, Bytes& body) {
+    const size_t bytes_max = std::min<uint64_t>(budget, kRunRecordBytesMax);
+    const auto run = TANIST_TRY(log.read_run(sent.next, last, bytes_max, body));
+    if (run.bytes != 0) sent.next = run.through.next();
+    return run.bytes;
 }
 
-// Takes a chunk of one record. False: a whole chunk does not fit the budget.
-Result<bool> take_chunk(LogReader& log, const replica_progress_action::SendRecords& action,
-                        replica_progress_event::Sent& sent, Bytes& body) {
+Result<uint64_t> take_deltas(LogReader& log, Lsn last, uint64_t budget, Sent& sent, Bytes& body,
+                             SessionDeltas& deltas) {
+    const uint64_t bytes_max = std::min<uint64_t>(budget, deltas.run_bytes_max);
+    const RunEncoder::View view = [&](uint64_t offset, size_t count) {
+        return log.view(sent.next, offset, count);
+    };
+    uint64_t bytes = 0;
+    for (; sent.next <= last && body.size() <= limits::kBodyBytesMax / 2;
+         sent.next = sent.next.next()) {
+        const Result<RecordHeader> header = log.header_of(sent.next);
+        // The encoder has the records so far, so they must be sent. The next call meets the error.
+        if (!header) return bytes != 0 ? Result<uint64_t>(bytes) : header.error();
+        const uint64_t more = header->record_bytes();
+        if (more > kRunRecordBytesMax || bytes + more > bytes_max) break;
+        // The encoder has a part of this record, so even a dropped record must end the session.
+        if (Status added = deltas.encoder.add(*header, view, body); !added)
+            return Error{Errc::io, added.error().message};
+        bytes += more;
+    }
+    return bytes;
+}
+
+Result<uint64_t> take_chunk(LogReader& log, uint64_t budget, Sent& sent, Bytes& body) {
     auto header = TANIST_TRY(log.header_of(sent.next));
     const uint64_t left = header.record_bytes() - sent.next_offset;
     const uint64_t count = std::min<uint64_t>(left, limits::kBodyBytesMax);
     // No smaller chunks: credit returns long before it is used up, and the first chunk must hold
     // the whole header.
-    if (sent.body_bytes + kDataPrefixBytes + count > action.budget_bytes) return false;
+    if (count > budget) return uint64_t{0};
     body.resize(kDataPrefixBytes + count);
     TANIST_TRY(log.read(sent.next, sent.next_offset, MutableBytes(body).subspan(kDataPrefixBytes)));
     sent.next_offset += count;
@@ -35,40 +58,36 @@ Result<bool> take_chunk(LogReader& log, const replica_progress_action::SendRecor
         sent.next = sent.next.next();
         sent.next_offset = 0;
     }
-    return true;
+    return count;
 }
 
 }  // namespace
 
-Result<replica_progress_event::Sent> send_records(
-    LogReader& log, const replica_progress_action::SendRecords& action,
-    const std::function<bool(ByteView, Bytes)>& send, RecordDeltas* deltas) {
-    replica_progress_event::Sent sent{0, action.lsn, action.offset};
-    while (sent.next <= action.last) {
+Result<Sent> send_records(LogReader& log, const SendRecords& action,
+                          const std::function<bool(ByteView, Bytes)>& send, SessionDeltas* deltas) {
+    Sent sent{0, action.lsn, action.offset};
+    while (sent.next <= action.last && sent.body_bytes + kDataPrefixBytes < action.budget_bytes) {
+        const uint64_t budget = action.budget_bytes - sent.body_bytes - kDataPrefixBytes;
         Envelope envelope = action.envelope;
         envelope.lsn = sent.next;
         envelope.offset = sent.next_offset;
         Bytes body;
-        auto taken = take_run(log, action, sent, body);
-        const bool is_run = taken.ok() && *taken;
-        if (taken.ok() && !*taken) taken = take_chunk(log, action, sent, body);
-        if (!taken.ok()) {
-            if (taken.error().code == Errc::not_found) break;
-            return std::move(taken).error();
+        body.reserve(kSmallBodyBytes);
+        body.resize(kDataPrefixBytes);
+        Result<uint64_t> taken = uint64_t{0};
+        if (sent.next_offset == 0) {
+            taken = deltas != nullptr ? take_deltas(log, action.last, budget, sent, body, *deltas)
+                                      : take_run(log, action.last, budget, sent, body);
         }
-        if (!*taken) break;
-        const uint64_t body_bytes = body.size();
-        if (is_run && deltas != nullptr) {
-            const Bytes run = std::exchange(body, Bytes(kDataPrefixBytes));
-            body.reserve(run.size() / 8);
-            TANIST_TRY(deltas->encode(ByteView(run).subspan(kDataPrefixBytes), body));
-            envelope.flags |= kDataDeltas;
-        }
+        if (taken.ok() && *taken != 0 && deltas != nullptr) envelope.flags |= kDataDeltas;
+        if (taken.ok() && *taken == 0) taken = take_chunk(log, budget, sent, body);
+        if (!taken.ok() && taken.error().code != Errc::not_found) return std::move(taken).error();
+        if (!taken.ok() || *taken == 0) break;
         Bytes sealed = encode_data(envelope, action.committed, sent.next_offset == 0, body);
         if (!send(sealed, std::move(body))) {
             return Error{Errc::unreachable, "the connection takes nothing"};
         }
-        sent.body_bytes += body_bytes;
+        sent.body_bytes += kDataPrefixBytes + *taken;
     }
     return sent;
 }

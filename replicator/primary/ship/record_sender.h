@@ -9,12 +9,18 @@
 
 namespace tanist {
 
+// The state of one session whose replica takes deltas.
+struct SessionDeltas {
+    size_t run_bytes_max = kRunRecordBytesMax;
+    RunEncoder encoder;
+};
+
 // `send` takes an envelope and a body, and returns false if the connection is gone. If retention
 // has dropped a record, sending ends early; the next LogView tells ReplicaProgress. Errors:
-// unreachable if `send` returned false; else the log could not be read. With `deltas`, which
-// belongs to the session, small records are sent as deltas.
+// unreachable if `send` returned false; else the log could not be read. With `deltas`, small
+// records are sent as deltas.
 Result<replica_progress_event::Sent> send_records(
     LogReader& log, const replica_progress_action::SendRecords& action,
-    const std::function<bool(ByteView, Bytes)>& send, RecordDeltas* deltas = nullptr);
+    const std::function<bool(ByteView, Bytes)>& send, SessionDeltas* deltas = nullptr);
 
 }  // namespace tanist

@@ -3,13 +3,18 @@
 #include <algorithm>
 
 namespace tanist {
+namespace {
 
-Status RecordAssembly::begin(const From& from, ByteView bytes, const LogPoint& previous,
-                             GroupId group) {
-    if (bytes.size() < kRecordHeaderBytes) {
-        return corrupt("the first chunk of a record lacks its header");
-    }
-    auto header = TANIST_TRY(decode_record_header(bytes.first(kRecordHeaderBytes)));
+Error out_of_order(Lsn lsn) {
+    return invalid("a chunk of record " + std::to_string(lsn.value) + " came out of order");
+}
+
+}  // namespace
+
+Status RecordAssembly::check_whole(const From& from, const RecordHeader& header,
+                                   const LogPoint& previous, GroupId group) const {
+    if (open_ || from.lsn != previous.position.lsn.next() || from.offset != 0)
+        return out_of_order(from.lsn);
     if (header.lsn != from.lsn || header.group != group) {
         return corrupt("a record is not the one its envelope announces");
     }
@@ -19,9 +24,6 @@ Status RecordAssembly::begin(const From& from, ByteView bytes, const LogPoint& p
                                         " does not continue the history here, which ends at " +
                                         to_string(previous.position)};
     }
-    header_ = header;
-    offset_ = 0;
-    open_ = true;
     return ok_status();
 }
 
@@ -30,11 +32,17 @@ Result<RecordAssembly::Step> RecordAssembly::take(const From& from, ByteView byt
     Step step;
     step.begins = !open_;
     if (open_ ? from.lsn != header_.lsn || from.offset != offset_
-              : from.lsn != previous.position.lsn.next() || from.offset != 0) {
-        return invalid("a chunk of record " + std::to_string(from.lsn.value) +
-                       " came out of order");
+              : from.lsn != previous.position.lsn.next() || from.offset != 0)
+        return out_of_order(from.lsn);
+    if (step.begins) {
+        if (bytes.size() < kRecordHeaderBytes)
+            return corrupt("the first chunk of a record lacks its header");
+        const RecordHeader header = TANIST_TRY(decode_record_header(bytes));
+        TANIST_TRY(check_whole(from, header, previous, group));
+        header_ = header;
+        offset_ = 0;
+        open_ = true;
     }
-    if (step.begins) TANIST_TRY(begin(from, bytes, previous, group));
     uint64_t total = header_.record_bytes();
     step.used = std::min<uint64_t>(bytes.size(), total - offset_);
     uint64_t end = offset_ + step.used;

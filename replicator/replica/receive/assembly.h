@@ -25,12 +25,14 @@ class RecordAssembly {
     // invalid (out of order), corrupt and version (not a record), refused (another history).
     // Requires: not empty.
     Result<Step> take(const From& from, ByteView bytes, const LogPoint& previous, GroupId group);
+    // The same checks for a record that has come whole.
+    Status check_whole(const From& from, const RecordHeader& header, const LogPoint& previous,
+                       GroupId group) const;
     bool open() const { return open_; }
     void drop() { open_ = false; }
     const RecordHeader& header() const { return header_; }  // of the record begun last
 
   private:
-    Status begin(const From& from, ByteView bytes, const LogPoint& previous, GroupId group);
     bool open_ = false;
     RecordHeader header_;
     uint64_t offset_ = 0;

@@ -17,6 +17,8 @@ constexpr Nanos kKilledAfter = limits::kHeartbeatIdleEvery + 250ms;
 // Nothing else detects that the sync connection alone was lost.
 constexpr Nanos kSyncStalledAfter = 10s;
 
+Error bad_length() { return corrupt("the records of a message do not add up to its length"); }
+
 }  // namespace
 
 // -- the session's life
@@ -179,8 +181,8 @@ void Receiver::State::welcome() {
     welcome.node = self.node;
     welcome.name = self.name;
     welcome.state = state;
-    welcome.capabilities =
-        kTakesDeltas | kTakesNeeded | (self.late ? kAppliesLate : 0) | (self.held ? kIsHeld : 0);
+    welcome.capabilities = kTakesDeltas | kTakesLongRuns | kTakesNeeded |
+                           (self.late ? kAppliesLate : 0) | (self.held ? kIsHeld : 0);
     welcome.end = received.position;
     welcome.end_chain = received.chain;
     welcome.durable = durable;
@@ -219,36 +221,52 @@ void Receiver::State::ack() {
 }
 
 void Receiver::State::data(const Envelope& envelope, const Data& data) {
-    Frame bytes(nullptr, data.bytes);
-    // Records that are discarded below are the base of later deltas, too.
-    if ((envelope.flags & kDataDeltas) != 0) {
-        Result<Bytes> run = session->deltas.decode(data.bytes);
-        if (!run) return break_session(RefuseCode::protocol, run.error().message);
-        const auto decoded = std::make_shared<const Bytes>(std::move(*run));
-        bytes = Frame(decoded, *decoded);
-    }
-    const uint64_t body_bytes = kDataPrefixBytes + bytes.bytes().size();
     committed = std::max(committed, data.committed);
     session->is_urgent = (envelope.flags & kDataReceiptWanted) != 0;
     session->receipt_wanted |= session->is_urgent;
-    bool expected = state == ReplicaState::following || sync_has_log();
-    bool repeat = !assembly.open() && envelope.lsn <= accepted.position.lsn;
-    if (!expected || at_gap || repeat || log_failed) return session->credit.discarded(body_bytes);
-    Status taken = take_records(envelope, bytes);
-    if (taken.ok() && !at_gap && ((envelope.flags & kDataLast) != 0) == assembly.open()) {
-        assembly.drop();
-        taken = corrupt("the records of a message do not add up to its length");
-    }
-    if (!taken.ok()) {
-        const bool other = taken.error().code == Errc::refused;
-        const RefuseCode code = other ? RefuseCode::diverged : RefuseCode::protocol;
-        return break_session(code, taken.error().message);
-    }
-    session->credit.accepted(body_bytes);
+    const bool is_run = (envelope.flags & kDataDeltas) != 0;
+    const Status taken = is_run ? take_run(envelope, data.bytes) : take_bytes(envelope, data.bytes);
+    if (taken) return;
+    const bool other = taken.error().code == Errc::refused;
+    break_session(other ? RefuseCode::diverged : RefuseCode::protocol, taken.error().message);
 }
 
-Status Receiver::State::take_records(const Envelope& envelope, const Frame& frame) {
-    ByteView bytes = frame;
+bool Receiver::State::wants_records(const Envelope& envelope) const {
+    const bool expected = state == ReplicaState::following || sync_has_log();
+    const bool repeat = !assembly.open() && envelope.lsn <= accepted.position.lsn;
+    return expected && !at_gap && !repeat && !log_failed;
+}
+
+Status Receiver::State::take_run(const Envelope& envelope, ByteView bytes) {
+    act::AppendRun run;
+    run.records = TANIST_TRY(session->runs.split(bytes));
+    if (run.records.empty() || (envelope.flags & kDataLast) == 0) return bad_length();
+    run.is_first = !std::exchange(session->has_runs, true);
+    for (const DeltaRecord& record : run.records) run.bytes += record.header.record_bytes();
+    session->credit.part(run.bytes);
+    session->credit.accepted(kDataPrefixBytes + run.bytes);
+    const size_t wanted = wants_records(envelope) ? run.records.size() : 0;
+    RecordAssembly::From from{envelope.lsn, envelope.offset, envelope.epoch};
+    Status follows = ok_status();
+    for (; run.kept < wanted; ++run.kept, from.lsn = from.lsn.next()) {
+        const RecordHeader& header = run.records[run.kept].header;
+        follows = assembly.check_whole(from, header, accepted, self.group);
+        if (!follows || header.kind == RecordKind::gap) break;
+        accepted = header.point();
+    }
+    const bool meets_gap = follows && run.kept < wanted;
+    if (run.kept > 0) unanswered.push_back({accepted, session->credit.queued()});
+    emit(std::move(run));
+    if (meets_gap) meet_gap(from.lsn);
+    return follows;
+}
+
+Status Receiver::State::take_bytes(const Envelope& envelope, ByteView bytes) {
+    const uint64_t body_bytes = kDataPrefixBytes + bytes.size();
+    if (!wants_records(envelope)) {
+        session->credit.discarded(body_bytes);
+        return ok_status();
+    }
     RecordAssembly::From from{envelope.lsn, envelope.offset, envelope.epoch};
     while (!bytes.empty()) {
         auto step = TANIST_TRY(assembly.take(from, bytes, accepted, self.group));
@@ -259,13 +277,18 @@ Status Receiver::State::take_records(const Envelope& envelope, const Frame& fram
         }
         session->credit.part(step.part.size());
         if (step.begins) emit(act::AppendBegin{assembly.header()});
-        if (!step.part.empty()) emit(act::AppendPart{step.part, frame});
+        if (!step.part.empty()) emit(act::AppendPart{step.part});
         if (!step.finishes) break;
         accepted = assembly.header().point();
         unanswered.push_back({accepted, session->credit.queued()});
         emit(act::AppendFinish{assembly.header()});
         from = {from.lsn.next(), 0, envelope.epoch};
     }
+    if (!at_gap && ((envelope.flags & kDataLast) != 0) == assembly.open()) {
+        assembly.drop();
+        return bad_length();
+    }
+    session->credit.accepted(body_bytes);
     return ok_status();
 }
 

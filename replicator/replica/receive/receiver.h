@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "replicator/log/log.h"
+#include "replicator/log/record_delta.h"
 #include "replicator/wire/link.h"
 #include "replicator/wire/message.h"
 
@@ -152,12 +153,22 @@ struct AppendBegin {
     RecordHeader header;
 };  // then parts, then finish
 struct AppendPart {
-    ByteView bytes;  // of the payload, no padding
-    Frame frame;     // owns the bytes; if empty, the Frame of the Received event does
+    ByteView bytes;    // of the payload, no padding
+    Frame frame = {};  // the caller's place for the owner of the bytes
 };
 struct AppendFinish {
     RecordHeader header;
-};                        // answered by Appended or AppendFailed
+};  // answered by Appended or AppendFailed
+// Whole records as deltas. The log takes the first `kept`; the last of these is answered by
+// Appended. If there are none, Written answers with `bytes`. Later runs build on every record, so
+// all must be decoded, even after AppendFailed.
+struct AppendRun {
+    std::vector<DeltaRecord> records;
+    size_t kept = 0;
+    uint64_t bytes = 0;     // of all records, with whole pages
+    bool is_first = false;  // of its session: the bases are zeros
+    Frame frame = {};       // the caller's place for the owner of the bytes
+};
 struct AppendAbandon {};  // drops the open record; always answered by AppendAbandoned
 // The records up to `lsn` are settled, also those that have not arrived yet. appliable() says how
 // far the log may be applied.
@@ -207,11 +218,11 @@ struct Alarm {
 using ReceiverAction = std::variant<
     receiver_action::Send, receiver_action::Adopt, receiver_action::PersistEpoch,
     receiver_action::AppendBegin, receiver_action::AppendPart, receiver_action::AppendFinish,
-    receiver_action::AppendAbandon, receiver_action::CommittedUpTo, receiver_action::BeginSyncLog,
-    receiver_action::DropSyncLog, receiver_action::KeepSyncLog, receiver_action::SyncBegan,
-    receiver_action::SyncGotPages, receiver_action::SyncComplete, receiver_action::SyncAborted,
-    receiver_action::Compare, receiver_action::PrimaryHeard, receiver_action::Report,
-    receiver_action::KeepCopy, receiver_action::Alarm>;
+    receiver_action::AppendRun, receiver_action::AppendAbandon, receiver_action::CommittedUpTo,
+    receiver_action::BeginSyncLog, receiver_action::DropSyncLog, receiver_action::KeepSyncLog,
+    receiver_action::SyncBegan, receiver_action::SyncGotPages, receiver_action::SyncComplete,
+    receiver_action::SyncAborted, receiver_action::Compare, receiver_action::PrimaryHeard,
+    receiver_action::Report, receiver_action::KeepCopy, receiver_action::Alarm>;
 
 // A refused primary asks again within seconds. If it has stopped asking, the refusal is no longer
 // shown.

@@ -95,7 +95,9 @@ struct Receiver::State {
     void ack();
     void ack_after(Instant since);
     void data(const Envelope& envelope, const Data& data);
-    Status take_records(const Envelope& envelope, const Frame& frame);
+    bool wants_records(const Envelope& envelope) const;
+    Status take_bytes(const Envelope& envelope, ByteView bytes);
+    Status take_run(const Envelope& envelope, ByteView bytes);
     void publish_committed();
     void publish_settled(Lsn to) {
         if (std::exchange(committed_published, to) != to) emit(receiver_action::CommittedUpTo{to});

@@ -2,13 +2,17 @@
 
 #include <random>
 
+#include "replicator/log/page_delta.h"
+#include "tests/support/whole_records.h"
 #include "tests/unit/log/log_fixture.h"
 
 namespace tanist {
 namespace {
 
 struct DeltaSession {
-    RecordDeltas sender, receiver;
+    RunEncoder sender;
+    RunSplitter receiver;
+    RunDecoder decoder;
     std::mt19937 dice{1};
     Bytes page = noise(4096);
 
@@ -31,8 +35,10 @@ struct DeltaSession {
     // Returns the deltas, after the receiver has made the record from them.
     Bytes send(uint32_t number = 1) {
         Bytes deltas;
-        REQUIRE(sender.encode(record(number), deltas).ok());
-        REQUIRE((receiver.decode(deltas).value() == record(number)));
+        const Bytes whole = record(number);
+        REQUIRE(encode_record(sender, whole, deltas));
+        const std::vector<DeltaRecord> records = receiver.split(deltas).value();
+        REQUIRE((records.size() == 1 && decode_record(decoder, records[0]) == whole));
         return deltas;
     }
     void insert_pointer(size_t at) {
@@ -61,10 +67,18 @@ TEST_CASE_FIXTURE(DeltaSession, "deltas: any edits, page sizes and shared slots 
     }
 }
 
+TEST_CASE("deltas: a copy takes the bytes of the base, although a step before has replaced them") {
+    Bytes base{1, 2, 3, 4, 5, 6};
+    const Bytes steps{2, 0, 8, 9, 2, 0, 0xFE, 0, 0, 2, 0, 0xFE};
+    ByteReader in(steps);
+    REQUIRE(apply_delta(in, base));
+    CHECK(base == Bytes{8, 9, 1, 2, 3, 4});
+}
+
 TEST_CASE_FIXTURE(DeltaSession, "deltas: a cut message is refused") {
     const Bytes whole = send();
     for (size_t size = 1; size < whole.size(); ++size)
-        REQUIRE_FALSE(RecordDeltas().decode(ByteView(whole).first(size)).ok());
+        REQUIRE_FALSE(RunSplitter().split(ByteView(whole).first(size)).ok());
 }
 
 TEST_CASE_FIXTURE(DeltaSession, "deltas: a copy from outside the base is refused") {
@@ -72,14 +86,16 @@ TEST_CASE_FIXTURE(DeltaSession, "deltas: a copy from outside the base is refused
     Bytes deltas = send();
     SUBCASE("before") { deltas.back() = 0xFF; }
     SUBCASE("behind") { deltas.back() = 1; }
-    CHECK_FALSE(receiver.decode(deltas).ok());
+    CHECK_FALSE(receiver.split(deltas).ok());
 }
 
 TEST_CASE_FIXTURE(DeltaSession, "deltas: a short message cannot grow beyond the longest run") {
     send();
     Bytes many;
-    for (int i = 0; i < 16; ++i) ByteWriter(many).raw(send());
-    CHECK_FALSE(receiver.decode(many).ok());
+    for (int i = 0; i < 244; ++i) ByteWriter(many).raw(send());
+    CHECK(receiver.split(many).ok());
+    ByteWriter(many).raw(send());
+    CHECK_FALSE(receiver.split(many).ok());
 }
 
 }  // namespace tanist

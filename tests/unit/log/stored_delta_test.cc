@@ -42,9 +42,18 @@ struct DeltaLog : LogFixture {
     void change_often(int commits) {
         for (int i = 0; i < commits; ++i) change({2, 3});
     }
+    static Bytes views(LogReader& reader, Lsn lsn) {
+        const RecordHeader header = *reader.header_of(lsn);
+        Bytes payload;
+        ByteWriter(payload).raw(*reader.view(lsn, kRecordHeaderBytes, header.list_bytes()));
+        for (uint32_t i = 0; i < header.page_count; ++i)
+            ByteWriter(payload).raw(*reader.view(lsn, header.image_at(i), header.page_bytes));
+        return payload;
+    }
     bool reads(LogReader& reader, size_t index) {
         const Lsn lsn(index + 1);
         Bytes run;
+        if (random() % 3 == 0) return views(reader, lsn) == payloads[index];
         if (random() % 2 == 0) return *reader.payload(*reader.header_of(lsn)) == payloads[index];
         const Lsn through = reader.read_run(lsn, Lsn(end_lsn()), 256 << 10, run)->through;
         ByteReader in(run);
@@ -90,6 +99,26 @@ TEST_CASE_FIXTURE(DeltaLog,
     CHECK(verifies());
 }
 
+TEST_CASE_FIXTURE(DeltaLog, "delta records: a reader at the end sees each commit that follows") {
+    const auto reader = log->reader();
+    for (size_t i = 0; i < 200; ++i) {
+        change({2, 3});
+        REQUIRE(reads(*reader, i));
+    }
+}
+
+TEST_CASE_FIXTURE(DeltaLog,
+                  "delta records: what a reader has read ahead is gone with its segment") {
+    begin_anew(256 << 10);
+    change_often(100);
+    const auto reader = log->reader();
+    REQUIRE(reader->header_of(Lsn(1)).ok());
+    SUBCASE("retention") { REQUIRE(log->retain(Lsn(100), 0).ok()); }
+    SUBCASE("reset") { REQUIRE(log->reset({}).ok()); }
+    CHECK(reader->header_of(Lsn(1)).error().code == Errc::not_found);
+    CHECK(reader->header_of(Lsn(2)).error().code == Errc::not_found);
+}
+
 TEST_CASE_FIXTURE(DeltaLog, "delta records: pages that change all over are stored whole") {
     for (int i = 0; i < 10; ++i) change({1}, 512, 512);
     CHECK(log->stat().bytes == 10 * kSmallRecordBytes);
@@ -106,7 +135,7 @@ TEST_CASE_FIXTURE(
 }
 
 TEST_CASE_FIXTURE(DeltaLog, "delta records: a changed byte of a synced one is damage") {
-    change({1}, 512);
+    change({1}, 512, 512);
     change({1}, 512);
     REQUIRE(log->sync().ok());
     for (uint64_t at = kRecordsAt + kSmallRecordBytes; at < end_offset() - 8; ++at) {

@@ -12,10 +12,11 @@
 #include <utility>
 
 #include "replicator/base/hash.h"
-#include "replicator/log/record_delta.h"
 #include "replicator/primary/ship/replica_progress.h"
 #include "replicator/replica/receive/receiver.h"
+#include "tests/support/whole_records.h"
 #include "tests/support/wire_samples.h"
+#include "tests/unit/receive/session_parts.h"
 
 namespace tanist {
 
@@ -25,32 +26,6 @@ namespace rev = receiver_event;
 namespace ract = receiver_action;
 using namespace std::chrono_literals;
 using testing::filled;
-
-struct Record {
-    RecordHeader header;
-    Bytes bytes;  // as stored
-};
-
-struct Packet {
-    Bytes envelope, body;
-};
-
-// A connection delivers in order, and loses only its tail.
-struct Connection {
-    LinkId link = 0;
-    bool primary_open = true;  // the primary still has its socket
-    bool broken = false;
-    std::deque<Packet> to_replica, to_primary;
-};
-
-// What the log thread of a replica would do, in order.
-struct StoreCommand {
-    enum Kind { begin, part, finish, abandon, begin_sync, drop_sync, keep_sync } kind;
-    RecordHeader header;
-    Bytes bytes;
-    LogPoint base;
-    uint64_t number = 0;
-};
 
 class World {
   public:
@@ -364,16 +339,14 @@ class World {
             envelope.offset = sent.next_offset;
             envelope.flags = roll(2) == 0 ? kDataReceiptWanted : uint16_t{0};
 
-            auto& spent = spent_[envelope.session];
-            spent += packet.body.size();
-            if (spent > granted_[envelope.session]) broke("more was sent than granted");
-            sent.body_bytes += packet.body.size();
+            size_t body_bytes = packet.body.size();
             if (count == record.bytes.size()) {
-                packet.body.resize(kDataPrefixBytes);
-                if (!deltas_[envelope.session].encode(record.bytes, packet.body))
-                    broke("no deltas");
                 envelope.flags |= kDataDeltas;
+                body_bytes = fill_run(send, sent, packet.body);
             }
+            if ((spent_[envelope.session] += body_bytes) > granted_[envelope.session])
+                broke("more was sent than granted");
+            sent.body_bytes += body_bytes;
             packet.envelope = encode_data(envelope, send.committed, count == left, packet.body);
             if (!put(main_, true, std::move(packet))) {
                 events.push_back(fev::LinkFailed{"gone"});
@@ -383,6 +356,18 @@ class World {
             if (count == left) sent.next = sent.next.next();
         }
         events.push_back(sent);
+    }
+    // Leaves sent.next at the run's last record. Returns the bytes that count against the credit.
+    size_t fill_run(const fact::SendRecords& send, fev::Sent& sent, Bytes& body) {
+        body.resize(kDataPrefixBytes);
+        for (size_t bytes = body.size();; sent.next = sent.next.next()) {
+            encode_record(deltas_[send.envelope.session], records_.at(sent.next).bytes, body);
+            bytes += records_.at(sent.next).bytes.size();
+            if (sent.next == send.last || roll(3) == 0) return bytes;
+            const size_t more = records_.at(sent.next.next()).bytes.size();
+            if (more > kRunRecordBytesMax || sent.body_bytes + bytes + more > send.budget_bytes)
+                return bytes;
+        }
     }
     void act(fact::StartSync&, std::deque<ReplicaProgressEvent>& events) {
         sync_ = connect().link;
@@ -447,6 +432,17 @@ class World {
     void act(ract::AppendFinish& a, Events&) {
         store_.push_back({StoreCommand::finish, a.header, {}, {}});
     }
+    void act(ract::AppendRun& run, Events&) {
+        if (run.is_first) decoder_ = {};
+        for (size_t i = 0; i < run.records.size(); ++i) {
+            Bytes payload;
+            decoder_.decode(run.records[i], [&](ByteView part) { ByteWriter(payload).raw(part); });
+            if (i >= run.kept) continue;
+            store_.push_back(
+                {StoreCommand::whole, run.records[i].header, payload, {}, i + 1 == run.kept});
+        }
+        if (run.kept == 0) store_.push_back({StoreCommand::skip, {}, {}, {}, run.bytes});
+    }
     void act(ract::AppendAbandon&, Events&) {
         store_.push_back({StoreCommand::abandon, {}, {}, {}});
     }
@@ -502,6 +498,7 @@ class World {
             return step_receiver(rev::AppendAbandoned{log()});
         }
         if (command.kind >= StoreCommand::begin_sync) return handle_sync(command);
+        if (command.kind == StoreCommand::skip) return step_receiver(rev::Written{command.number});
         if (store_failed_) return;
         if (fails) {
             store_failed_ = true;
@@ -513,7 +510,8 @@ class World {
             payload_.insert(payload_.end(), command.bytes.begin(), command.bytes.end());
             if (roll(2) == 0) step_receiver(rev::Written{command.bytes.size()});
         } else {
-            finish(command.header);
+            if (command.kind == StoreCommand::whole) payload_ = command.bytes;
+            finish(command.header, command.kind == StoreCommand::finish || command.number != 0);
         }
     }
     void handle_sync(const StoreCommand& command) {
@@ -540,13 +538,14 @@ class World {
     }
     LogPoint& log() { return sync_log_ ? *sync_log_ : log_end_; }
     // PREFIX, CHAIN: what gets here is the next record, whole, once.
-    void finish(const RecordHeader& header) {
+    void finish(const RecordHeader& header, bool answers) {
         if (header.lsn != log().position.lsn.next()) broke("a record out of order");
         if (header.kind == RecordKind::gap) broke("a gap is in the log");
         if (header.previous != log().chain) broke("a record that breaks the chain");
         if (hash128(payload_) != header.payload_hash) broke("a record's payload differs");
         log() = {header.position(), header.chain};
         if (installed_) installed_log_ = log();
+        if (!answers) return;
         step_receiver(rev::Appended{header.lsn, header.record_bytes(), header.chain});
         if (roll(3) == 0) make_durable();
     }
@@ -579,7 +578,8 @@ class World {
     std::vector<Packet> seen_;
     LinkId links_ = 0, main_ = 0, sync_ = 0;
     std::map<uint64_t, uint64_t> granted_, spent_;
-    std::map<uint64_t, RecordDeltas> deltas_;
+    std::map<uint64_t, RunEncoder> deltas_;
+    RunDecoder decoder_;
 
     std::unique_ptr<Receiver> receiver_;
     bool adopted_ = false;

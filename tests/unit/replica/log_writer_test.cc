@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "tests/support/eventually.h"
+#include "tests/support/whole_records.h"
 #include "tests/unit/log/log_fixture.h"
 
 using namespace tanist;
@@ -15,6 +16,9 @@ constexpr uint64_t kRecords = 30;
 struct StoreFixture : LogFixture {
     ReplicaShared shared{linked_sqlite(), Layout{dir.path("replica.db")}, Settings{}};
     LogWriter store{shared};
+    RunEncoder encoder;
+    RunSplitter splitter;
+    bool is_first = true;
 
     StoreFixture() {
         REQUIRE(make_directory(shared.layout.directory).ok());
@@ -31,6 +35,26 @@ struct StoreFixture : LogFixture {
         made.push_back(receiver_action::AppendPart{*payload, Frame(payload, *payload)});
         made.push_back(receiver_action::AppendFinish{header});
         return made;
+    }
+    // As the next run of a session. The log is to take the first `kept` records.
+    void hand_over_run(uint64_t from, uint64_t last, size_t kept) {
+        const auto bytes = std::make_shared<Bytes>();
+        for (uint64_t lsn = from; lsn <= last; ++lsn) {
+            Bytes record;
+            REQUIRE(log->reader()->read_run(Lsn(lsn), Lsn(lsn), kRunBytesMax, record).ok());
+            encode_record(encoder, record, *bytes);
+        }
+        std::vector<StoreCommand> made;
+        made.push_back(receiver_action::AppendRun{splitter.split(*bytes).value(), kept, 1,
+                                                  std::exchange(is_first, false),
+                                                  Frame(bytes, *bytes)});
+        store.hand_over(made);
+    }
+    // The end of the replica's log, once everything is handled.
+    uint64_t stored_end() {
+        store.start();
+        store.stop();
+        return shared.log->end().position.lsn.value;
     }
     bool append_here(uint64_t lsn) {
         std::vector<StoreCommand> made = commands(lsn);
@@ -101,6 +125,24 @@ TEST_CASE_FIXTURE(StoreFixture, "store_loop: what was stored here is durable whe
     REQUIRE(append_here(1));
     store.stop();
     CHECK(told() == std::vector<std::string>{"appended 1", "durable 1"});
+}
+
+TEST_CASE_FIXTURE(StoreFixture, "store_loop: a run builds on records that the log did not take") {
+    hand_over_run(1, 3, 2);
+    hand_over_run(4, 4, 0);
+    hand_over_run(3, 5, 3);
+    hand_over_run(6, 6, 0);
+    hand_over_run(6, 6, 1);
+    CHECK(stored_end() == 6);
+}
+
+TEST_CASE_FIXTURE(StoreFixture, "store_loop: a run builds on records that came after a failure") {
+    hand_over_run(2, 3, 2);  // out of order
+    hand_over_run(1, 1, 1);
+    std::vector<StoreCommand> abandon{receiver_action::AppendAbandon{}};
+    store.hand_over(abandon);
+    hand_over_run(1, 2, 2);
+    CHECK(stored_end() == 2);
 }
 
 TEST_CASE_FIXTURE(RetainFixture, "store_loop: what is applied leaves a replica's log") {

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "tests/support/whole_records.h"
 #include "tests/unit/log/log_fixture.h"
 
 using namespace tanist;
@@ -12,6 +13,7 @@ namespace {
 struct SenderFixture : LogFixture {
     std::vector<Envelope> envelopes;
     std::vector<Bytes> bodies;
+    std::optional<SessionDeltas> deltas;
 
     replica_progress_event::Sent send(uint64_t from, uint64_t last, uint64_t budget = 8u << 20) {
         std::unique_ptr<LogReader> reader = log->reader();
@@ -20,21 +22,33 @@ struct SenderFixture : LogFixture {
         action.offset = 0;
         action.budget_bytes = budget;
         action.last = Lsn(last);
-        auto sent = send_records(*reader, action, [&](ByteView envelope, Bytes body) {
+        const auto keep = [&](ByteView envelope, Bytes body) {
             auto decoded = decode_envelope(envelope);
             REQUIRE(decoded.ok());
             envelopes.push_back(*decoded);
             bodies.push_back(std::move(body));
             return true;
-        });
+        };
+        auto sent = send_records(*reader, action, keep, deltas ? &*deltas : nullptr);
         REQUIRE(sent.ok());
         return *sent;
     }
     // What the bodies hold, one after the other.
     Bytes stream() const {
         Bytes all;
-        for (const Bytes& body : bodies)
-            all.insert(all.end(), body.begin() + kDataPrefixBytes, body.end());
+        RunSplitter splitter;
+        RunDecoder decoder;
+        for (size_t i = 0; i < bodies.size(); ++i) {
+            REQUIRE(bodies[i].size() <= kDataPrefixBytes + limits::kBodyBytesMax);
+            const ByteView bytes = ByteView(bodies[i]).subspan(kDataPrefixBytes);
+            if ((envelopes[i].flags & kDataDeltas) == 0) {
+                ByteWriter(all).raw(bytes);
+                continue;
+            }
+            const std::vector<DeltaRecord> records = splitter.split(bytes).value();
+            for (const DeltaRecord& record : records)
+                ByteWriter(all).raw(decode_record(decoder, record));
+        }
         return all;
     }
     Bytes stored(uint64_t lsn) {
@@ -93,4 +107,30 @@ TEST_CASE_FIXTURE(SenderFixture, "record_sender: nothing beyond the budget leave
     CHECK(sent.body_bytes <= 100'000);
     CHECK(sent.next < Lsn(101));
     CHECK(stream() == stored(1, sent.next.value - 1));
+}
+
+TEST_CASE_FIXTURE(SenderFixture, "record_sender: deltas and long records arrive in order") {
+    options = {.segment_bytes = 1u << 20, .deltas = true};
+    SUBCASE("plain") {}
+    SUBCASE("sealed") { options = {.cipher = std::make_shared<LogCipher>(LogKey{}), .seal = true}; }
+    REQUIRE(reopen());
+    deltas.emplace().run_bytes_max = kRunBytesMax;
+    for (const uint32_t pages : {100, 1, 200, 3, 600, 126}) append(8, pages);
+    CHECK(send(2, 48).next == Lsn(49));
+    CHECK((stream() == stored(2, 48)));
+}
+
+TEST_CASE_FIXTURE(SenderFixture, "record_sender: an older replica gets no run beyond 64 KiB") {
+    append(100, 4);
+    deltas.emplace();
+    const uint64_t whole = send(1, 100).body_bytes;
+    CHECK(bodies.size() > whole / kRunRecordBytesMax);
+}
+
+TEST_CASE_FIXTURE(SenderFixture, "record_sender: deltas count against the budget as whole pages") {
+    append(100, 4);
+    deltas.emplace().run_bytes_max = kRunBytesMax;
+    const auto sent = send(1, 100, 100'000);
+    CHECK(sent.body_bytes == kDataPrefixBytes + stored(1, sent.next.value - 1).size());
+    CHECK(sent.body_bytes <= 100'000);
 }
