@@ -7,7 +7,9 @@ namespace tanist {
 namespace {
 
 constexpr uint64_t kFlagSealed = 1;
-constexpr uint64_t kFlagDeltas = 2;
+constexpr uint64_t kFlagDeltas = 6;
+// Its program knew no steps from zeros. Such a segment is read, but gets no more deltas.
+constexpr uint64_t kFlagOlderDeltas = 2;
 constexpr std::array<uint8_t, 40> kSegmentReserved{};
 constexpr size_t kNameDigits = 20;
 constexpr std::string_view kNameEnd = ".log";
@@ -32,9 +34,9 @@ Result<SegmentHeader> decode_segment_header(ByteView bytes) {
     TANIST_TRY(check_header_frame(bytes, "segment", kSegmentMagic, kSegmentVersion));
     ByteReader in(bytes.subspan(8));
     const uint64_t flags = in.u64();
-    if (flags > kFlagDeltas) {
+    if (flags > kFlagOlderDeltas && flags != kFlagDeltas) {
         return Error{Errc::version, "segment flags " + std::to_string(flags) +
-                                        " are not known; this Tanist knows only 0, 1 and 2"};
+                                        " are not known; this Tanist knows only 0, 1, 2 and 6"};
     }
     SegmentHeader header;
     Lsn first;

@@ -25,7 +25,7 @@ struct SegmentHeader {
     GroupId group;
     LogPoint previous;        // the point before the first record
     uint64_t sealed_by = 0;   // LogCipher::id(); zero: the records are plain
-    bool has_deltas = false;  // records may be deltas; never if they are sealed
+    bool has_deltas = false;  // new records may be deltas; never if they are sealed
     Lsn first() const { return previous.position.lsn.next(); }
     bool operator==(const SegmentHeader&) const = default;
 };

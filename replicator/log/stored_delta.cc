@@ -52,7 +52,7 @@ ByteView StoredDeltas::encode(const RecordHeader& header, ByteView payload, uint
         scratch_.resize(entry_at + kLengthBytes + kBaseBytes);
         const size_t content_at = scratch_.size();
         append_delta(image, page.image, scratch_);
-        if (!has_base) {
+        if (!has_base && scratch_.size() - content_at >= image.size()) {
             scratch_.resize(content_at);
             ByteWriter(scratch_).raw(image);
         }
@@ -95,7 +95,8 @@ Status StoredDeltas::decode_entry(const StoredRead& read, uint64_t at, ByteView 
     if (base_at == 0 && in.left() == page_bytes_) {
         copy_bytes(in.raw(page_bytes_), page.image.data());
     } else {
-        if (base_at == 0 || !apply_delta(in, page.image)) return malformed_delta();
+        if (base_at == 0) std::memset(page.image.data(), 0, page.image.size());
+        if (!apply_delta(in, page.image)) return malformed_delta();
     }
     page.at = at;
     return ok_status();

@@ -99,6 +99,12 @@ TEST_CASE_FIXTURE(DeltaLog,
     CHECK(verifies());
 }
 
+TEST_CASE_FIXTURE(DeltaLog, "delta records: a new page that is nearly empty takes few bytes") {
+    for (uint32_t pgno = 1; pgno <= 100; ++pgno) change({pgno});
+    CHECK(log->stat().bytes < 100 * 300);
+    CHECK((verifies() && reads(*log->reader(), 50)));
+}
+
 TEST_CASE_FIXTURE(DeltaLog, "delta records: a reader at the end sees each commit that follows") {
     const auto reader = log->reader();
     for (size_t i = 0; i < 200; ++i) {
@@ -167,7 +173,7 @@ TEST_CASE_FIXTURE(LogFixture, "delta records: a segment of an older program gets
 }
 
 TEST_CASE_FIXTURE(DeltaLog, "delta records: the golden log is read, and written the same") {
-    const std::string golden = TANIST_SOURCE_DIR "/tests/golden/v1-deltas";
+    const std::string golden = TANIST_SOURCE_DIR "/tests/golden/v1-deltas-from-zeros";
     begin_anew(4096);
     for (const uint32_t other : {2, 3, 2}) change({1, other}, 512);
     Bytes written = *read_file(segment_path(1), 4096);
@@ -176,4 +182,15 @@ TEST_CASE_FIXTURE(DeltaLog, "delta records: the golden log is read, and written 
     if (std::getenv("TANIST_REWRITE_GOLDEN") != nullptr) REQUIRE(replace_file(path, written).ok());
     CHECK(*read_unchecked_file(path, 4096) == written);
     CHECK(walk_log(golden, nullptr, true, {})->records == 3);
+}
+
+TEST_CASE_FIXTURE(DeltaLog, "delta records: a segment with flag 2 is read, and gets no more") {
+    log.reset();
+    std::filesystem::copy_file(TANIST_SOURCE_DIR "/tests/golden/v1-deltas/" + segment_name(Lsn(1)),
+                               segment_path(1), std::filesystem::copy_options::overwrite_existing);
+    REQUIRE((reopen() && end_lsn() == 3));
+    const uint64_t before = log->stat().bytes;
+    change({9}, 512);
+    CHECK(log->stat().bytes == before + kSmallRecordBytes);
+    CHECK(verifies());
 }
