@@ -194,8 +194,8 @@ class LogReader {
     // padding.
     Status read(Lsn lsn, uint64_t offset, MutableBytes out);
     // The same without a copy, valid until the next call. The range is the header, the page
-    // numbers with their padding, or one image. The caller must check the payload's hash, or pass
-    // it on. Requires: the record is small enough for memory.
+    // numbers with their padding, or one image; any other is invalid. The caller must check the
+    // payload's hash, or pass it on. Requires: the record is small enough for memory.
     Result<ByteView> view(Lsn lsn, uint64_t offset, size_t count);
     // Appends the records `from`, from + 1, ... up to `last` to `out`, as on the wire. One call
     // reads as many whole records as fit into `bytes_max`. Returns the last LSN appended; not_found

@@ -9,8 +9,9 @@ namespace {
 
 // One offset is kept per this many records. A step back reads half as many headers.
 constexpr uint64_t kIndexEvery = 4;
-// The records after a small one are usually wanted next, and one read fetches many.
-constexpr uint64_t kReadAheadBytes = 64u << 10;
+// A read takes more bytes than it needs. The surplus doubles while the reads go straight on.
+constexpr size_t kReadAheadMin = 1u << 10;
+constexpr size_t kReadAheadMax = 64u << 10;
 
 Error gone(Lsn lsn) {
     return {Errc::not_found, "LSN " + std::to_string(lsn.value) + " is not in the log"};
@@ -44,6 +45,7 @@ struct LogReader::State {
     Bytes room;                        // it only grows
     ByteView window;                   // the part of `room` that has bytes of the segment...
     uint64_t window_at = 0;            // ...from this offset on
+    size_t read_ahead = kReadAheadMin;
     std::array<uint8_t, kSealedHeadBytes> lone_head{};  // read or made outside the window
     StoredDeltas deltas;
     Bytes decoded;            // the payload of a delta or sealed record...
@@ -136,8 +138,10 @@ struct LogReader::State {
     // Bytes of one stored record, valid until the next call.
     Result<ByteView> stored(uint64_t offset, size_t count) {
         if (!in_window(offset, count)) {
+            const bool goes_on = offset - window_at <= window.size() + kReadAheadMin;  // or wraps
+            read_ahead = goes_on ? std::min(2 * read_ahead, kReadAheadMax) : kReadAheadMin;
             const uint64_t left = open.end_offset - std::min(offset, open.end_offset);
-            const size_t wanted = std::max<size_t>(count, std::min(left, kReadAheadBytes));
+            const size_t wanted = std::max(count, std::min<size_t>(left, count + read_ahead));
             window = {};
             if (room.size() < wanted) room.resize(wanted);
             const size_t got = TANIST_TRY(read_at(offset, MutableBytes(room).first(wanted)));
@@ -148,9 +152,7 @@ struct LogReader::State {
         return window.subspan(offset - window_at, count);
     }
 
-    Result<StoredHead> decode_at(uint64_t offset, Lsn lsn) {
-        if (peeked && peeked->header.lsn == lsn) return *peeked;
-        const Result<ByteView> bytes = head_at(offset);
+    Result<StoredHead> decode(const Result<ByteView>& bytes, uint64_t offset, Lsn lsn) const {
         Result<StoredHead> head = bytes ? open.form.open_head(*bytes) : bytes.error();
         if (head.ok() && head->header.lsn == lsn) return head;
         const std::string where = file.path() + " at byte " + std::to_string(offset);
@@ -159,13 +161,16 @@ struct LogReader::State {
                        " stands where LSN " + std::to_string(lsn.value) + " belongs");
     }
 
-    // After a long record, the next one is likely long too. Reading ahead would then be wasted.
-    Result<ByteView> head_at(uint64_t offset) {
-        const size_t count = open.form.head_bytes();
-        if (!cached || open.form.stored_bytes(*cached) <= kReadAheadBytes / 2)
-            return stored(offset, count);
-        TANIST_TRY(read_stored(from_segment, offset, MutableBytes(lone_head).first(count)));
-        return ByteView(lone_head).first(count);
+    Result<StoredHead> decode_at(uint64_t offset, Lsn lsn) {
+        if (peeked && peeked->header.lsn == lsn) return *peeked;
+        return decode(stored(offset, open.form.head_bytes()), offset, lsn);
+    }
+
+    // The window stays at the record in `cached`, because its payload is read next.
+    Result<StoredHead> decode_next() {
+        const MutableBytes bytes = MutableBytes(lone_head).first(open.form.head_bytes());
+        TANIST_TRY(read_stored(from_segment, behind_cached(), bytes));
+        return decode(ByteView(bytes), behind_cached(), cached->header.lsn.next());
     }
 
     uint64_t behind_cached() const { return cached_at + open.form.stored_bytes(*cached); }
@@ -211,16 +216,19 @@ struct LogReader::State {
 
     Result<ByteView> view(uint64_t offset, size_t count) {
         const RecordHeader& header = cached->header;
-        if (offset == 0) return wire_header();
+        if (offset == 0 && count == kRecordHeaderBytes) return wire_header();
+        const bool is_list = offset == kRecordHeaderBytes && count == header.list_bytes();
+        const uint64_t image = count == 0 ? 0 : (offset - header.image_at(0)) / count;  // or wraps
+        if (!is_list && (count != header.page_bytes || image >= header.page_count ||
+                         offset != header.image_at(static_cast<uint32_t>(image))))
+            return invalid("LSN " + std::to_string(header.lsn.value) + " has no such part");
         if (open.form.sealed()) {
             const ByteView whole = TANIST_TRY(checked_payload());
             return whole.subspan(offset - kRecordHeaderBytes, count);
         }
-        if (!cached->is_delta() || offset == kRecordHeaderBytes)
-            return stored(cached_at + offset, count);
+        if (!cached->is_delta() || is_list) return stored(cached_at + offset, count);
         const ByteView steps = TANIST_TRY(stored_deltas());
-        const auto image = static_cast<uint32_t>(offset - header.image_at(0)) / header.page_bytes;
-        return deltas.image(from_segment, cached_at, *cached, steps, image);
+        return deltas.image(from_segment, cached_at, *cached, steps, static_cast<uint32_t>(image));
     }
 
     // Reads bytes of the record in `cached` as on the wire, however it is stored.
@@ -317,7 +325,6 @@ Result<LogReader::Run> LogReader::read_run(Lsn from, Lsn last, size_t bytes_max,
     return run;
 }
 
-// The cursor stays at `record`, because its payload is read next.
 Result<bool> LogReader::is_aborted(const RecordHeader& record) {
     State& s = *state_;
     TANIST_TRY(s.locate(record.lsn));
@@ -326,7 +333,7 @@ Result<bool> LogReader::is_aborted(const RecordHeader& record) {
         return next.header.kind == RecordKind::abort && next.header.subject == record.lsn;
     };
     if (s.present(next_lsn)) {
-        s.peeked = TANIST_TRY(s.confirm(next_lsn, s.decode_at(s.behind_cached(), next_lsn)));
+        s.peeked = TANIST_TRY(s.confirm(next_lsn, s.decode_next()));
         return aborts(*s.peeked);
     }
     State other(s.log);

@@ -15,10 +15,10 @@ struct SessionDeltas {
     RunEncoder encoder;
 };
 
-// `send` takes an envelope and a body, and returns false if the connection is gone. If retention
-// has dropped a record, sending ends early; the next LogView tells ReplicaProgress. Errors:
-// unreachable if `send` returned false; else the log could not be read. With `deltas`, small
-// records are sent as deltas.
+// `send` takes an envelope and a body, and returns false if the connection is gone. With `deltas`,
+// small records are sent as deltas. If retention has dropped the next record, sending ends early;
+// the next LogView tells ReplicaProgress. Errors: unreachable if `send` returned false; else the
+// log could not be read, or has dropped a record that was half encoded. The session must then end.
 Result<replica_progress_event::Sent> send_records(
     LogReader& log, const replica_progress_action::SendRecords& action,
     const std::function<bool(ByteView, Bytes)>& send, SessionDeltas* deltas = nullptr);

@@ -125,6 +125,17 @@ TEST_CASE_FIXTURE(DeltaLog,
     CHECK(reader->header_of(Lsn(2)).error().code == Errc::not_found);
 }
 
+TEST_CASE_FIXTURE(DeltaLog, "delta records: a view of anything but a part of a record is refused") {
+    change_often(2);
+    const auto reader = log->reader();
+    const RecordHeader header = *reader->header_of(Lsn(2));
+    CHECK(reader->view(Lsn(2), header.image_at(1), 4096).ok());
+    CHECK_FALSE(reader->view(Lsn(2), header.image_at(2), 4096).ok());
+    CHECK_FALSE(reader->view(Lsn(2), header.image_at(0) + 8, 4096).ok());
+    CHECK_FALSE(reader->view(Lsn(2), header.image_at(0), 8192).ok());
+    CHECK_FALSE(reader->view(Lsn(2), 0, 4096).ok());
+}
+
 TEST_CASE_FIXTURE(DeltaLog, "delta records: pages that change all over are stored whole") {
     for (int i = 0; i < 10; ++i) change({1}, 512, 512);
     CHECK(log->stat().bytes == 10 * kSmallRecordBytes);
