@@ -157,7 +157,6 @@ void LogWriter::handle(receiver_action::AppendFinish& command) {
 }
 
 void LogWriter::handle(receiver_action::AppendRun& command) {
-    if (command.is_first) runs_ = {};
     const std::span<const DeltaRecord> records = command.records;
     for (const DeltaRecord& record : records.first(command.kept)) {
         begin(record.header);

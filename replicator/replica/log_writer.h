@@ -27,7 +27,7 @@ class LogWriter {
     void hand_over(std::vector<StoreCommand>& commands);
     // Appends the records on the calling thread. False: the caller must hand them over. The events
     // for the receiver, also those of a later sync_here(), go to `to_net` after the store thread's
-    // events. The receiver counts records one by one, so all events must arrive in one order.
+    // events. The receiver expects the answers in the order of its commands.
     bool append_here(std::vector<StoreCommand>& commands);
     void sync_here();
     // Wakes the apply thread, once the receiver has handled the events.
@@ -40,6 +40,7 @@ class LogWriter {
     void handle(receiver_action::AppendPart& command);
     void handle(receiver_action::AppendFinish& command);
     void handle(receiver_action::AppendRun& command);
+    void handle(receiver_action::EndRuns&) { runs_ = {}; }
     void handle(receiver_action::AppendAbandon& command);
     void handle(receiver_action::BeginSyncLog& command);
     void handle(receiver_action::DropSyncLog& command);
@@ -72,7 +73,7 @@ class LogWriter {
     uint64_t taken_bytes_ = 0;        // of the record being appended, not yet reported
     uint64_t unsynced_bytes_ = 0;     // of the records appended since the last sync
     uint64_t batch_bytes_ = 0;        // of the records that the last sync covered
-    RunDecoder runs_;                 // of the newest session
+    RunDecoder runs_;                 // of the present session
     Instant synced_{0};
     RateLimit retention_{500ms};
     std::vector<ReceiverEvent> to_net_;     // reported together, before and after each sync

@@ -55,7 +55,7 @@ struct NotAdmitted {
 };
 // The log has taken these bytes of AppendParts since the last Written or Appended. This gives
 // credit back before the record is finished, which records larger than the window need. It may
-// follow every part.
+// follow every part. It also answers an AppendRun of which nothing is kept.
 struct Written {
     uint64_t bytes;
 };
@@ -165,10 +165,10 @@ struct AppendFinish {
 struct AppendRun {
     std::vector<DeltaRecord> records;
     size_t kept = 0;
-    uint64_t bytes = 0;     // of all records, with whole pages
-    bool is_first = false;  // of its session: the bases are zeros
-    Frame frame = {};       // the caller's place for the owner of the bytes
+    uint64_t bytes = 0;  // of all records, with whole pages
+    Frame frame = {};    // the caller's place for the owner of the bytes
 };
+struct EndRuns {};        // their session has ended; the next run builds on zeros
 struct AppendAbandon {};  // drops the open record; always answered by AppendAbandoned
 // The records up to `lsn` are settled, also those that have not arrived yet. appliable() says how
 // far the log may be applied.
@@ -218,11 +218,12 @@ struct Alarm {
 using ReceiverAction = std::variant<
     receiver_action::Send, receiver_action::Adopt, receiver_action::PersistEpoch,
     receiver_action::AppendBegin, receiver_action::AppendPart, receiver_action::AppendFinish,
-    receiver_action::AppendRun, receiver_action::AppendAbandon, receiver_action::CommittedUpTo,
-    receiver_action::BeginSyncLog, receiver_action::DropSyncLog, receiver_action::KeepSyncLog,
-    receiver_action::SyncBegan, receiver_action::SyncGotPages, receiver_action::SyncComplete,
-    receiver_action::SyncAborted, receiver_action::Compare, receiver_action::PrimaryHeard,
-    receiver_action::Report, receiver_action::KeepCopy, receiver_action::Alarm>;
+    receiver_action::AppendRun, receiver_action::EndRuns, receiver_action::AppendAbandon,
+    receiver_action::CommittedUpTo, receiver_action::BeginSyncLog, receiver_action::DropSyncLog,
+    receiver_action::KeepSyncLog, receiver_action::SyncBegan, receiver_action::SyncGotPages,
+    receiver_action::SyncComplete, receiver_action::SyncAborted, receiver_action::Compare,
+    receiver_action::PrimaryHeard, receiver_action::Report, receiver_action::KeepCopy,
+    receiver_action::Alarm>;
 
 // A refused primary asks again within seconds. If it has stopped asking, the refusal is no longer
 // shown.

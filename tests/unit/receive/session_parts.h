@@ -27,7 +27,7 @@ struct Connection {
 
 // What the log thread of a replica would do, in order.
 struct StoreCommand {
-    // `whole`: a record of a run, whose last one has a `number`. `skip`: a run without any.
+    // `whole`: a record of a run; `number` counts down to 1. `skip`: a run without any.
     enum Kind { begin, part, finish, whole, skip, abandon, begin_sync, drop_sync, keep_sync } kind;
     RecordHeader header;
     Bytes bytes;

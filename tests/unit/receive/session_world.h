@@ -173,6 +173,7 @@ class World {
     void lose_history() { log_end_ = {{Epoch(1), Lsn(3)}, filled<Chain>(77)}; }
 
     void restart_replica() {
+        decoder_ = {};
         for (Connection& connection : connections_) cut(connection);
         store_.clear();
         sync_log_.reset();
@@ -433,16 +434,15 @@ class World {
         store_.push_back({StoreCommand::finish, a.header, {}, {}});
     }
     void act(ract::AppendRun& run, Events&) {
-        if (run.is_first) decoder_ = {};
         for (size_t i = 0; i < run.records.size(); ++i) {
-            Bytes payload;
-            decoder_.decode(run.records[i], [&](ByteView part) { ByteWriter(payload).raw(part); });
+            Bytes bytes;
+            decoder_.decode(run.records[i], [&](ByteView part) { ByteWriter(bytes).raw(part); });
             if (i >= run.kept) continue;
-            store_.push_back(
-                {StoreCommand::whole, run.records[i].header, payload, {}, i + 1 == run.kept});
+            store_.push_back({StoreCommand::whole, run.records[i].header, bytes, {}, run.kept - i});
         }
         if (run.kept == 0) store_.push_back({StoreCommand::skip, {}, {}, {}, run.bytes});
     }
+    void act(ract::EndRuns&, Events&) { decoder_ = {}; }
     void act(ract::AppendAbandon&, Events&) {
         store_.push_back({StoreCommand::abandon, {}, {}, {}});
     }
@@ -511,7 +511,7 @@ class World {
             if (roll(2) == 0) step_receiver(rev::Written{command.bytes.size()});
         } else {
             if (command.kind == StoreCommand::whole) payload_ = command.bytes;
-            finish(command.header, command.kind == StoreCommand::finish || command.number != 0);
+            finish(command.header, command.number <= 1);
         }
     }
     void handle_sync(const StoreCommand& command) {

@@ -18,7 +18,6 @@ struct StoreFixture : LogFixture {
     LogWriter store{shared};
     RunEncoder encoder;
     RunSplitter splitter;
-    bool is_first = true;
 
     StoreFixture() {
         REQUIRE(make_directory(shared.layout.directory).ok());
@@ -44,11 +43,12 @@ struct StoreFixture : LogFixture {
             REQUIRE(log->reader()->read_run(Lsn(lsn), Lsn(lsn), kRunBytesMax, record).ok());
             encode_record(encoder, record, *bytes);
         }
-        std::vector<StoreCommand> made;
-        made.push_back(receiver_action::AppendRun{splitter.split(*bytes).value(), kept, 1,
-                                                  std::exchange(is_first, false),
-                                                  Frame(bytes, *bytes)});
-        store.hand_over(made);
+        hand_over(receiver_action::AppendRun{splitter.split(*bytes).value(), kept, 1,
+                                             Frame(bytes, *bytes)});
+    }
+    void hand_over(StoreCommand command) {
+        std::vector<StoreCommand> one{std::move(command)};
+        store.hand_over(one);
     }
     // The end of the replica's log, once everything is handled.
     uint64_t stored_end() {
@@ -128,19 +128,28 @@ TEST_CASE_FIXTURE(StoreFixture, "store_loop: what was stored here is durable whe
 }
 
 TEST_CASE_FIXTURE(StoreFixture, "store_loop: a run builds on records that the log did not take") {
-    hand_over_run(1, 3, 2);
-    hand_over_run(4, 4, 0);
-    hand_over_run(3, 5, 3);
-    hand_over_run(6, 6, 0);
-    hand_over_run(6, 6, 1);
-    CHECK(stored_end() == 6);
+    hand_over_run(1, 2, 1);
+    hand_over_run(2, 2, 1);  // no difference from its base
+    hand_over_run(3, 3, 0);
+    hand_over_run(3, 3, 1);
+    CHECK(stored_end() == 3);
+}
+
+TEST_CASE_FIXTURE(StoreFixture, "store_loop: the runs of a new session build on zeros") {
+    REQUIRE((log->begin(520) && log->write(commit_payload(1, 512, 0)) &&
+             log->finish(commit_header(1)) && log->publish()));
+    hand_over_run(1, kRecords, kRecords);
+    hand_over(receiver_action::EndRuns{});
+    encoder = {};
+    splitter = {};
+    hand_over_run(kRecords + 1, kRecords + 1, 1);
+    CHECK(stored_end() == kRecords + 1);
 }
 
 TEST_CASE_FIXTURE(StoreFixture, "store_loop: a run builds on records that came after a failure") {
     hand_over_run(2, 3, 2);  // out of order
     hand_over_run(1, 1, 1);
-    std::vector<StoreCommand> abandon{receiver_action::AppendAbandon{}};
-    store.hand_over(abandon);
+    hand_over(receiver_action::AppendAbandon{});
     hand_over_run(1, 2, 2);
     CHECK(stored_end() == 2);
 }
