@@ -1,7 +1,8 @@
 // bench_apply DIR --commits N --pages N: the same commits, page for page, put into three copies of
 // one database: by the stock pager, by our WAL writer (one local commit each, like the pager), and
 // by the applier as a replica runs it (read from a log, checked, merged when behind). Prints the
-// pages per second of the three, and whether the files are equal in the end.
+// pages per second of the three, and whether the files are equal in the end. Then come two floors
+// without SQLite and Tanist, for the second and the third: only their system calls.
 //
 // Checkpoints are part of all three, every 1000 frames, without fsync: a disk that others use as
 // well would drown the difference.
@@ -9,12 +10,16 @@
 // The stock pager is called directly: Debian's libsqlite3 exports its internal functions. That is
 // good enough for a yardstick and for nothing else; where they are missing, so is the comparison.
 #include <dlfcn.h>
+#include <fcntl.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <fstream>
 #include <iterator>
+#include <map>
+#include <utility>
 #include <vector>
 
 #include "replicator/apply/applier.h"
@@ -221,6 +226,47 @@ double run_applier(const std::string& path, const std::vector<Commit>& commits, 
     return seconds_since(start);
 }
 
+// A writer of a WAL must lock it and append the frames. A checkpoint copies the newest frame of
+// each page into the database. With `log`, a file as long as all pages, these are read from it
+// first, and 64 commits share a lock and a write.
+double run_floor(const std::string& path, const std::vector<Commit>& commits, const char* log) {
+    constexpr size_t kFrameBytes = 24 + kPageBytes;
+    const int db = ::open(path.c_str(), O_RDWR), source = log ? ::open(log, O_RDONLY) : -1;
+    const int wal = ::open((path + "-floor").c_str(), O_RDWR | O_CREAT | O_TRUNC, 0600);
+    const auto lock = [&](short type) {
+        struct flock range = {type, SEEK_SET, 0, 1, 0};
+        return ::fcntl(db, F_SETLK, &range) == 0;
+    };
+    const size_t together = log ? 64 : 1, pages = commits[0].pages.size();
+    Bytes frames(together * pages * kFrameBytes);
+    std::map<uint32_t, size_t> newest;
+    bool ok = true;
+    const auto start = steady_clock::now();
+    for (size_t at = 0, frame = 0; at + together <= commits.size(); at += together) {
+        const size_t first = frame;
+        if (log) ok &= ::read(source, frames.data(), together * pages * kPageBytes) > 0;
+        for (const Commit& commit : std::span(commits).subspan(at, together)) {
+            for (const Pgno pgno : commit.pages) {
+                if (!log)
+                    make_image(commit.seed, pgno,
+                               {&frames[(frame - first) * kFrameBytes], kPageBytes});
+                newest[pgno.value] = frame++;
+            }
+        }
+        ok &= lock(F_WRLCK) &&
+              ::pwrite(wal, frames.data(), frames.size(), first * kFrameBytes) > 0 && lock(F_UNLCK);
+        if (frame < (log ? 4 : 1) * kCheckpointFrames)
+            continue;  // as the applier when it is behind
+        for (const auto& [pgno, from] : std::exchange(newest, {})) {
+            ok &= ::pread(wal, frames.data(), kPageBytes, from * kFrameBytes + 24) > 0 &&
+                  ::pwrite(db, frames.data(), kPageBytes, (pgno - 1) * size_t{kPageBytes}) > 0;
+        }
+        frame = 0;
+    }
+    if (!ok) give_up("a system call of the floor has failed");
+    return seconds_since(start);
+}
+
 // The whole of the file after a checkpoint, without the replica's mark.
 std::string content_of(const std::string& path) {
     {
@@ -242,7 +288,8 @@ int main(int argc, char** argv) {
     const auto pages = static_cast<uint32_t>(arguments.number("pages", 4));
     arguments.finish(1, "bench_apply DIR [--commits N] [--pages PER_COMMIT]");
     const std::string base = arguments.words()[0];
-    const std::string paths[] = {base + "/stock.db", base + "/writer.db", base + "/applier.db"};
+    const std::string paths[] = {base + "/stock.db", base + "/writer.db", base + "/applier.db",
+                                 base + "/floor.db", base + "/floor_from_log.db"};
     for (const std::string& path : paths) make_database(path);
     int64_t db_pages = 0;
     {
@@ -252,12 +299,16 @@ int main(int argc, char** argv) {
     }
     const std::vector<Commit> commits = draw_commits(count, pages);
     const double total = static_cast<double>(count) * pages;
+    const std::string log = base + "/floor.log";
+    if (!replace_file(log, Bytes(static_cast<size_t>(total) * kPageBytes, 1))) give_up(log);
     const double stock = run_stock(paths[0], commits);
     const double writer = run_writer(paths[1], commits, static_cast<uint32_t>(db_pages));
+    const double floor = run_floor(paths[3], commits, nullptr);
     const double applier = run_applier(paths[2], commits, static_cast<uint32_t>(db_pages));
+    const double floor_from_log = run_floor(paths[4], commits, log.c_str());
     const std::string truth = content_of(paths[0]);
     const bool equal = truth == content_of(paths[1]) && truth == content_of(paths[2]);
-    std::printf("%.1f %.1f %.1f %d\n", stock > 0 ? total / stock : 0.0, total / writer,
-                total / applier, equal ? 1 : 0);
+    std::printf("%.1f %.1f %.1f %d %.1f %.1f\n", stock > 0 ? total / stock : 0.0, total / writer,
+                total / applier, equal ? 1 : 0, total / floor, total / floor_from_log);
     return equal || stock == 0 ? 0 : 1;
 }
