@@ -38,7 +38,7 @@ std::optional<SavedPages> read_saved_pages(const std::string& path) {
 Result<uint64_t> hash_in_file(SqliteHandle& database, uint32_t pgno, MutableBytes image) {
     TANIST_TRY(database.read_db(uint64_t{pgno - 1} * image.size(), image));
     if (pgno == 1) set_primary_page_1(image);
-    return hash64(image);
+    return hash64_of_page(image);
 }
 
 // Picks the first pages of a list, and ever fewer of the later ones.
@@ -70,7 +70,7 @@ class RecentPages::Loader {
         for (uint32_t i = record.page_count; i-- > 0;) {
             if (!is_last_write(pages[i].value) || !is_certain || is_full()) continue;
             TANIST_TRY(log_.read_image(record, i, image_));
-            into_.add_oldest({pages[i].value, hash64(image_)});
+            into_.add_oldest({pages[i].value, hash64_of_page(image_)});
         }
         return ok_status();
     }
@@ -137,13 +137,15 @@ void RecentPages::add_oldest(const PageHash& page) {
 
 void RecentPages::record(const std::vector<PageHash>& written, uint32_t db_pages) {
     for (const PageHash& page : written) {
-        if (!by_pgno_.contains(page.pgno)) add_oldest(page);
-        const auto entry = by_pgno_[page.pgno];
-        entry->page = page;
-        entries_.splice(entries_.begin(), entries_, entry);
-        if (entries_.size() <= kPagesMax) continue;
-        by_pgno_.erase(entries_.back().page.pgno);
-        entries_.pop_back();
+        const auto [found, is_new] = by_pgno_.try_emplace(page.pgno);
+        if (is_new) {
+            const bool is_full = entries_.size() >= kPagesMax;
+            if (is_full) by_pgno_.erase(entries_.back().page.pgno);
+            found->second = is_full ? std::prev(entries_.end()) : entries_.emplace(entries_.end());
+            highest_ = std::max(highest_, page.pgno);
+        }
+        found->second->page = page;
+        entries_.splice(entries_.begin(), entries_, found->second);
     }
     if (highest_ <= db_pages) return;
     entries_.remove_if([&](const Entry& entry) {

@@ -5,6 +5,7 @@
 // On x86 the shared libxxhash has variants that use the processor's widest vectors. They give the
 // same hashes, and take a quarter of the time for a page. The static library lacks them.
 extern "C" {
+[[gnu::weak]] decltype(XXH3_64bits) XXH3_64bits_dispatch;
 [[gnu::weak]] decltype(XXH3_128bits) XXH3_128bits_dispatch;
 [[gnu::weak]] decltype(XXH3_128bits_update) XXH3_128bits_update_dispatch;
 }
@@ -30,6 +31,10 @@ Hash128 from_xxh(XXH128_hash_t value) {
 
 // The extension calls this one. A weak symbol would bind to any libxxhash of the application.
 uint64_t hash64(ByteView bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
+
+uint64_t hash64_of_page(ByteView image) {
+    return fastest(XXH3_64bits_dispatch, XXH3_64bits)(image.data(), image.size());
+}
 
 Hash128 hash128(ByteView bytes) {
     return from_xxh(fastest(XXH3_128bits_dispatch, XXH3_128bits)(bytes.data(), bytes.size()));

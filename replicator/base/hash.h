@@ -12,6 +12,7 @@ struct XXH3_state_s;
 namespace tanist {
 
 uint64_t hash64(ByteView bytes);
+uint64_t hash64_of_page(ByteView image);  // the same value, faster; not for the extension
 Hash128 hash128(ByteView bytes);
 
 // hash128 over several pieces. The value equals that of one call over their concatenation.
