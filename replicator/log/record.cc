@@ -76,10 +76,6 @@ uint64_t raw_payload_bytes(uint32_t page_count, uint32_t page_bytes) {
     return page_image_offset(page_count, page_bytes, page_count);
 }
 
-uint64_t page_image_offset(uint32_t page_count, uint32_t page_bytes, uint32_t index) {
-    return padded(uint64_t{page_count} * 4) + uint64_t{index} * page_bytes;
-}
-
 // Encodes in place: every commit seals a header, and sealing must not allocate.
 void seal_record(RecordHeader& h, std::span<uint8_t, kRecordHeaderBytes> out) {
     SpanWriter w(out);

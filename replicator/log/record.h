@@ -44,6 +44,11 @@ struct WalPoint {
     bool operator==(const WalPoint&) const = default;
 };
 
+// Offset of image `index` within a raw payload.
+constexpr uint64_t page_image_offset(uint32_t page_count, uint32_t page_bytes, uint32_t index) {
+    return padded(uint64_t{page_count} * 4) + uint64_t{index} * page_bytes;
+}
+
 struct RecordHeader {
     RecordKind kind = RecordKind::commit;
     Encoding encoding = Encoding::raw;
@@ -67,18 +72,16 @@ struct RecordHeader {
     LogPoint point() const { return {position(), chain}; }
     // Header and payload, padded to a multiple of 8.
     uint64_t record_bytes() const { return kRecordHeaderBytes + padded(payload_bytes); }
-    // Of the page numbers and their padding.
-    uint64_t list_bytes() const { return padded(uint64_t{page_count} * 4); }
+    // The length of the page numbers and their padding.
+    uint64_t list_bytes() const { return page_image_offset(page_count, page_bytes, 0); }
     // The offset of image `index` in the record.
     uint64_t image_at(uint32_t index) const {
-        return kRecordHeaderBytes + list_bytes() + uint64_t{index} * page_bytes;
+        return kRecordHeaderBytes + page_image_offset(page_count, page_bytes, index);
     }
     bool operator==(const RecordHeader&) const = default;
 };
 
 uint64_t raw_payload_bytes(uint32_t page_count, uint32_t page_bytes);
-// Offset of image `index` within a raw payload.
-uint64_t page_image_offset(uint32_t page_count, uint32_t page_bytes, uint32_t index);
 
 // Fills `chain` and writes the bytes. Requires: payload_hash set; why_invalid() is empty.
 void seal_record(RecordHeader& header, std::span<uint8_t, kRecordHeaderBytes> out);

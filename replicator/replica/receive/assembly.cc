@@ -3,18 +3,17 @@
 #include <algorithm>
 
 namespace tanist {
-namespace {
 
-Error out_of_order(Lsn lsn) {
-    return invalid("a chunk of record " + std::to_string(lsn.value) + " came out of order");
+Status RecordAssembly::check_order(const From& from, const LogPoint& previous) const {
+    const Lsn lsn = open_ ? header_.lsn : previous.position.lsn.next();
+    if (from.lsn == lsn && from.offset == (open_ ? offset_ : 0)) return ok_status();
+    return invalid("a chunk of record " + std::to_string(from.lsn.value) + " came out of order");
 }
-
-}  // namespace
 
 Status RecordAssembly::check_whole(const From& from, const RecordHeader& header,
                                    const LogPoint& previous, GroupId group) const {
-    if (open_ || from.lsn != previous.position.lsn.next() || from.offset != 0)
-        return out_of_order(from.lsn);
+    if (open_) return invalid("a whole record came between the chunks of another one");
+    TANIST_TRY(check_order(from, previous));
     if (header.lsn != from.lsn || header.group != group) {
         return corrupt("a record is not the one its envelope announces");
     }
@@ -31,9 +30,7 @@ Result<RecordAssembly::Step> RecordAssembly::take(const From& from, ByteView byt
                                                   const LogPoint& previous, GroupId group) {
     Step step;
     step.begins = !open_;
-    if (open_ ? from.lsn != header_.lsn || from.offset != offset_
-              : from.lsn != previous.position.lsn.next() || from.offset != 0)
-        return out_of_order(from.lsn);
+    TANIST_TRY(check_order(from, previous));
     if (step.begins) {
         if (bytes.size() < kRecordHeaderBytes)
             return corrupt("the first chunk of a record lacks its header");

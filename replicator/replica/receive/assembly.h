@@ -33,6 +33,7 @@ class RecordAssembly {
     const RecordHeader& header() const { return header_; }  // of the record begun last
 
   private:
+    Status check_order(const From& from, const LogPoint& previous) const;
     bool open_ = false;
     RecordHeader header_;
     uint64_t offset_ = 0;

@@ -29,7 +29,7 @@ void Receiver::State::end_session(const std::string& why) {
     // abandoned, so that the answer has the end of the other log.
     if (sync < SyncStep::installing) abort_sync();
     abandon();
-    if (session->has_runs) emit(act::EndRuns{});
+    emit(act::EndRuns{});
     session.reset();
     ack_at.reset();
     at_gap = false;
@@ -242,7 +242,6 @@ Status Receiver::State::take_run(const Envelope& envelope, ByteView bytes) {
     act::AppendRun run;
     run.records = TANIST_TRY(session->runs.split(bytes));
     if (run.records.empty() || (envelope.flags & kDataLast) == 0) return bad_length();
-    session->has_runs = true;
     for (const DeltaRecord& record : run.records) run.bytes += record.header.record_bytes();
     session->credit.part(run.bytes);
     session->credit.accepted(kDataPrefixBytes + run.bytes);

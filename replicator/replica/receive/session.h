@@ -30,7 +30,6 @@ struct Session {
     uint64_t credit_sent = 0;  // consumed() at the last ack
     int64_t echo_unix_ns = 0;
     RunSplitter runs;
-    bool has_runs = false;          // an AppendRun has gone to the log
     bool takes_late_files = false;  // the primary does
     bool is_urgent = false;  // a commit may wait until the last records are received or applied
     bool receipt_wanted = false;  // of records whose Appended is still to come
