@@ -19,7 +19,7 @@ class LogPages : public PageSource {
     // `log` and `kept` must outlive this object. `kept` stores as many images as fit.
     LogPages(LogReader& log, MutableBytes kept) : log_(log), kept_(kept) {}
     // Adds the next record. Reads its payload once and verifies its hash. corrupt: the hash does
-    // not match. After an error the object is useless. Requires: a commit with the same page size
+    // not match. After an error, discard the object. Requires: a commit with the same page size
     // as the records before.
     Status add(const RecordHeader& record);
     // Call after the last add(). Drops pages beyond the end of the database and fixes the order.

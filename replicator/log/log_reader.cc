@@ -87,7 +87,7 @@ struct LogReader::State {
         return true;
     }
 
-    // Passes `outcome` on if the record that it was read from is still present.
+    // Returns `outcome` if the record `lsn` is still present, else not_found.
     template <class T>
     Result<T> confirm(Lsn lsn, Result<T> outcome) {
         if (!outcome) window = {};  // the next try reads the file again

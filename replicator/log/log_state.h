@@ -46,8 +46,8 @@ struct Log::State {
     uint64_t published_to = 0;          // offset after that record; guarded by mutex
     uint64_t generation = 0;            // counts reset(); guarded by mutex
     Lsn lent;                           // first LSN of the lent segment; guarded by mutex
-    // Rises, under the mutex, before the file of a segment is removed or reused. While it stands
-    // still, a reader needs no lock to know that its segment is in the log.
+    // Counts dropped segments and resets. It rises under the mutex, before a file is removed or
+    // reused. While the count is unchanged, a reader needs no lock to know that its segment exists.
     std::atomic<uint64_t> drops{0};
 
     RecentWrites recent;

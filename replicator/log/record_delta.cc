@@ -34,7 +34,7 @@ Status RunEncoder::add(const RecordHeader& header, const View& view, Bytes& out)
 
 Result<std::vector<DeltaRecord>> RunSplitter::split(ByteView run) {
     std::vector<DeltaRecord> records;
-    records.reserve(run.size() / kRecordHeaderBytes + 1);  // a small commit needs more bytes
+    records.reserve(run.size() / kRecordHeaderBytes + 1);  // a usual record takes more
     uint64_t run_bytes = 0;
     for (ByteReader in(run); in.left() > 0;) {
         if (!apply_delta(in, header_)) return malformed_run();

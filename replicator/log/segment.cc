@@ -8,7 +8,8 @@ namespace {
 
 constexpr uint64_t kFlagSealed = 1;
 constexpr uint64_t kFlagDeltas = 6;
-// Its program knew no steps from zeros. Such a segment is read, but gets no more deltas.
+// Earlier programs wrote this flag, and cannot read steps from zeros. So such a segment gets no
+// more deltas.
 constexpr uint64_t kFlagOlderDeltas = 2;
 constexpr std::array<uint8_t, 40> kSegmentReserved{};
 constexpr size_t kNameDigits = 20;

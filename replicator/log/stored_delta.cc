@@ -15,7 +15,7 @@ Error malformed_delta() { return corrupt("the deltas of a record do not make its
 // GCC 12's std::ranges::copy copies const bytes one by one.
 uint8_t* copy_bytes(ByteView from, uint8_t* to) { return std::copy(from.begin(), from.end(), to); }
 
-// What the stored payload has for the page at `index`. Empty: the payload is cut short.
+// Returns the stored bytes of the page at `index`. Empty: the payload is cut short.
 ByteView entry_of(const StoredHead& head, ByteView stored, uint32_t index) {
     ByteReader in(stored);
     in.raw(head.header.list_bytes());

@@ -366,7 +366,7 @@ void ApplyLoop::apply_what_is_due() {
         if (!retry_)
             note(NoteLevel::error, "apply is held up", {{"reason", outcome.error().message}});
         shared_.control.set_problem(outcome.error().message);
-        reader_ = shared_.log->reader();  // this one may have cached a bad read
+        reader_ = shared_.log->reader();  // the old reader may have cached a bad read
         retry_ = true;
         return;
     }

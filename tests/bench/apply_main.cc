@@ -1,8 +1,8 @@
 // bench_apply DIR --commits N --pages N: the same commits, page for page, put into three copies of
 // one database: by the stock pager, by our WAL writer (one local commit each, like the pager), and
 // by the applier as a replica runs it (read from a log, checked, merged when behind). Prints the
-// pages per second of the three, and whether the files are equal in the end. Then come two floors
-// without SQLite and Tanist, for the second and the third: only their system calls.
+// pages per second of the three, and whether the files are equal in the end. The last two numbers
+// are floors for the WAL writer and the applier. A floor makes only the system calls.
 //
 // Checkpoints are part of all three, every 1000 frames, without fsync: a disk that others use as
 // well would drown the difference.
@@ -227,8 +227,8 @@ double run_applier(const std::string& path, const std::vector<Commit>& commits, 
 }
 
 // A writer of a WAL must lock it and append the frames. A checkpoint copies the newest frame of
-// each page into the database. With `log`, a file as long as all pages, these are read from it
-// first, and 64 commits share a lock and a write.
+// each page into the database. If `log` names a file, the pages are read from that file first,
+// and 64 commits share a lock and a write.
 double run_floor(const std::string& path, const std::vector<Commit>& commits, const char* log) {
     constexpr size_t kFrameBytes = 24 + kPageBytes;
     const int db = ::open(path.c_str(), O_RDWR), source = log ? ::open(log, O_RDONLY) : -1;

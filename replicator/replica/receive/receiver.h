@@ -168,7 +168,7 @@ struct AppendRun {
     uint64_t bytes = 0;  // of all records, with whole pages
     Frame frame = {};    // the caller's place for the owner of the bytes
 };
-struct EndRuns {};        // their session has ended; the next run builds on zeros
+struct EndRuns {};        // a session has ended; the next run builds on zeros
 struct AppendAbandon {};  // drops the open record; always answered by AppendAbandoned
 // The records up to `lsn` are settled, also those that have not arrived yet. appliable() says how
 // far the log may be applied.

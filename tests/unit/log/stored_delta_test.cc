@@ -114,7 +114,7 @@ TEST_CASE_FIXTURE(DeltaLog, "delta records: a reader at the end sees each commit
 }
 
 TEST_CASE_FIXTURE(DeltaLog,
-                  "delta records: what a reader has read ahead is gone with its segment") {
+                  "delta records: a reader forgets its window when the segment is dropped") {
     begin_anew(256 << 10);
     change_often(100);
     const auto reader = log->reader();
