@@ -18,6 +18,7 @@ Error wrong_payload(const RecordHeader& record) {
 Status LogPages::keep_images(const RecordHeader& record) {
     const ByteView list =
         TANIST_TRY(log_.view(record.lsn, kRecordHeaderBytes, record.list_bytes()));
+    hasher_.reset();
     hasher_.update(list);
     const std::vector<Pgno> pages = TANIST_TRY(decode_page_list(record, list));
     for (uint32_t i = 0; i < record.page_count; ++i) {
@@ -30,18 +31,12 @@ Status LogPages::keep_images(const RecordHeader& record) {
         }
         std::memcpy(&kept_[size_t{place.image} * page_bytes_], image.data(), page_bytes_);
     }
+    if (hasher_.digest() != record.payload_hash) return wrong_payload(record);
     return ok_status();
 }
 
 Status LogPages::leave_images_in_log(const RecordHeader& record) {
-    Bytes piece(std::min<uint64_t>(kReplayReadBytes, record.payload_bytes));
-    for (uint64_t at = 0; at < record.payload_bytes;) {
-        const size_t bytes = std::min<uint64_t>(piece.size(), record.payload_bytes - at);
-        const MutableBytes part = MutableBytes(piece).first(bytes);
-        TANIST_TRY(log_.read(record.lsn, kRecordHeaderBytes + at, part));
-        hasher_.update(part);
-        at += bytes;
-    }
+    TANIST_TRY(log_.check_payload(record));
     const std::vector<Pgno> pages = TANIST_TRY(log_.page_list(record));
     const auto number = static_cast<uint32_t>(records_.size());
     records_.push_back({record.lsn, record.page_count});
@@ -55,10 +50,7 @@ Status LogPages::add(const RecordHeader& record) {
     }
     page_bytes_ = record.page_bytes;
     db_pages_ = record.db_pages;
-    hasher_.reset();
-    TANIST_TRY(record.payload_bytes <= room() ? keep_images(record) : leave_images_in_log(record));
-    if (hasher_.digest() != record.payload_hash) return wrong_payload(record);
-    return ok_status();
+    return record.payload_bytes <= room() ? keep_images(record) : leave_images_in_log(record);
 }
 
 void LogPages::finish() {

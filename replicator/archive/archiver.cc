@@ -185,12 +185,13 @@ Status Archiver::archive_log() {
         if (writes) {
             TANIST_TRY(pause(Nanos(0)));
             auto file = write_log_file(history_, *reader, *after_, end, ++sequence_);
-            if (!file &&
-                (file.error().code == Errc::not_found || file.error().code == Errc::corrupt)) {
+            if (!file && file.error().code == Errc::not_found) {
                 TANIST_TRY(skip_to_end(*reader, after_->lsn));
                 file = write_log_file(history_, *reader, *after_, after_->lsn.next(), sequence_);
                 broken = true;
             }
+            if (!file && file.error().code == Errc::corrupt)
+                options_.primary->check_log(after_->lsn.next());
             if (!file) return std::move(file).error();
             broken = std::exchange(branches_, false) || broken || file->begins_with_gap();
             after_ = file->last.position;
@@ -243,7 +244,9 @@ Status Archiver::skip_to_end(LogReader& reader, Lsn archived) {
     note(NoteLevel::error, "the archive has a gap; a new base follows it",
          {{"database", options_.db},
           {"records", std::to_string(first.value) + " to " + std::to_string(before.value)},
-          {"reason", "the log lost one of them before it was archived; see log_bytes_max"}});
+          {"reason",
+           "the log dropped one of them before it was archived, because of log_bytes_max or "
+           "damage"}});
     const Lock lock(mutex_);
     lost_ += before.value - first.value + 1;
     return ok_status();

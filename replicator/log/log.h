@@ -75,6 +75,7 @@ struct LogStat {
     Lsn first;           // oldest record; zero if there is none
     LogPoint base;       // the point before `first`
     LogPoint end;
+    Lsn damaged;  // the newest record that check() could not read; zero if there is none
 };
 
 // A segment that receives no more records.
@@ -165,6 +166,16 @@ class Log {
     bool was_removed() const;
     void set_bytes_max(uint64_t bytes);
 
+    // -- damage that appears while the log is open.
+    // Reads records anew and compares their hashes: from `from` on, until `bytes` are read or the
+    // log ends. Call it if a read has failed, or has given wrong bytes. Any thread.
+    // corrupt: a record is damaged or its file is gone; stat() names it from now on. New records
+    // then go to another segment, so that no delta builds on the damage.
+    Status check(Lsn from, uint64_t bytes);
+    // Drops the segments up to the damaged one, once a later one has a record. Keeps them if
+    // `needed` is a later record of the damaged segment. Owner thread.
+    Status drop_damaged(Lsn needed);
+
     // -- archiving; any one thread.
     // Lends the oldest closed segment that ends after LSN `after`. The next segment must have a
     // record at or below `durable`; otherwise a power failure could make the lent segment the last
@@ -183,7 +194,7 @@ class Log {
 };
 
 // A cursor that follows the tail. For a record that retain() or reset() has dropped it returns
-// not_found.
+// not_found. For any other record that it cannot read it returns corrupt; see Log::check().
 class LogReader {
   public:
     ~LogReader();
@@ -216,6 +227,8 @@ class LogReader {
     Status read_image(const RecordHeader& record, uint32_t index, MutableBytes image);
     // The payload alone, verified against payload_hash.
     Result<Bytes> payload(const RecordHeader& header);
+    // Verifies a payload of any size against payload_hash.
+    Status check_payload(const RecordHeader& header);
 
   private:
     friend class Log;

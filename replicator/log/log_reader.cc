@@ -12,6 +12,12 @@ constexpr uint64_t kIndexEvery = 4;
 // A read takes more bytes than it needs. The surplus doubles while the reads go straight on.
 constexpr size_t kReadAheadMin = 1u << 10;
 constexpr size_t kReadAheadMax = 64u << 10;
+constexpr uint64_t kCheckedTogether = 1u << 20;
+
+Error wrong_payload(const File& segment, Lsn lsn) {
+    return corrupt(segment.path() + ": the payload of LSN " + std::to_string(lsn.value) +
+                   " does not fit its hash");
+}
 
 Error gone(Lsn lsn) {
     return {Errc::not_found, "LSN " + std::to_string(lsn.value) + " is not in the log"};
@@ -113,7 +119,9 @@ struct LogReader::State {
         Result<File> opened = File::open(log.segment_path(place->first), File::Mode::read);
         if (!opened) {
             const std::optional<Place> now = place_of(lsn);
-            return now && now->generation == place->generation ? opened.error() : gone(lsn);
+            if (!now || now->generation != place->generation) return gone(lsn);
+            if (opened.error().code != Errc::not_found) return opened.error();
+            return corrupt(log.segment_path(place->first) + " was removed");
         }
         file = std::move(*opened);
         open = *place;
@@ -132,7 +140,8 @@ struct LogReader::State {
             return out.size();
         }
         const size_t kept = log.recent.read({open.generation, open.first, offset}, out);
-        return kept > 0 ? kept : file.read_at(offset, out);
+        const Result<size_t> got = kept > 0 ? kept : file.read_at(offset, out);
+        return got ? got : corrupt(got.error().message);  // as at a bad sector
     }
 
     // Bytes of one stored record, valid until the next call.
@@ -364,11 +373,20 @@ Result<Bytes> LogReader::payload(const RecordHeader& header) {
     if (s.cached->header != header) return gone(header.lsn);
     Bytes payload(static_cast<size_t>(header.payload_bytes));
     TANIST_TRY(read(header.lsn, kRecordHeaderBytes, payload));
-    if (hash128(payload) != header.payload_hash) {
-        return corrupt(s.file.path() + ": the payload of LSN " + std::to_string(header.lsn.value) +
-                       " does not fit its hash");
-    }
+    if (hash128(payload) != header.payload_hash) return wrong_payload(s.file, header.lsn);
     return payload;
+}
+
+Status LogReader::check_payload(const RecordHeader& header) {
+    Hasher128 hasher;
+    Bytes part;
+    for (uint64_t at = 0; at < header.payload_bytes; at += part.size()) {
+        part.resize(std::min(kCheckedTogether, header.payload_bytes - at));
+        TANIST_TRY(read(header.lsn, kRecordHeaderBytes + at, part));
+        hasher.update(part);
+    }
+    if (hasher.digest() != header.payload_hash) return wrong_payload(state_->file, header.lsn);
+    return ok_status();
 }
 
 }  // namespace tanist

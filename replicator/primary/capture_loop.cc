@@ -162,6 +162,18 @@ void CaptureLoop::request_epoch_record() {
     wake();
 }
 
+// The EPOCH record begins the new segment, and says where the log stands in the WAL.
+void CaptureLoop::check_log(Lsn from, uint64_t bytes) {
+    const Lsn known = log_.stat().damaged;
+    const Status checked = log_.check(from, bytes);
+    if (checked || log_.stat().damaged == known) return;
+    note(NoteLevel::error, "the log is damaged", {{"reason", checked.error().message}});
+    control_.set_notice(
+        "the log was damaged at record " + std::to_string(log_.stat().damaged.value) +
+        ", so replicas that lacked it sync; check the disk, and remove no file of the log by hand");
+    request_epoch_record();
+}
+
 void CaptureLoop::wake() { control_.wake_engine(true); }
 
 void CaptureLoop::run() {
@@ -477,12 +489,21 @@ void CaptureLoop::maintain() {
     if (capturer_ && has_connections()) capturer_->check_file(true);
     notify_archive();
     wal_floor_.saw(control_.captured());
-    if (auto kept = log_.retain(needed(), options_.settings.log_segment_bytes * 4); !kept)
+    if (const Status kept = retain(); !kept)
         note(NoteLevel::warning, "log retention failed", {{"reason", kept.error().message}});
     LogStat stat = log_.stat();
     control_->log_bytes.store(stat.bytes, std::memory_order_relaxed);
     control_->log_first_lsn.store(stat.first.value, std::memory_order_relaxed);
     sync_now_and_then(now);
+}
+
+// Without the damaged segments the log cannot repair the WAL after a power cut, so the WAL is
+// synced first. At rest there is none.
+Status CaptureLoop::retain() {
+    TANIST_TRY(log_.retain(needed(), options_.settings.log_segment_bytes * 4));
+    if (log_.stat().damaged.value == 0 || view_.lost_sync.load()) return ok_status();
+    if (handle_) TANIST_TRY(handle_->sync_wal());
+    return log_.drop_damaged(options_.archiver_needs());
 }
 
 // The oldest record that a replica, the verifier, the archive or (after a power cut) this node

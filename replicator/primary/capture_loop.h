@@ -79,6 +79,9 @@ class CaptureLoop {
     Status await_barrier(Nanos patience, const std::function<Status(Nanos)>& pause);
     // Appends an EPOCH record of the present epoch as soon as no commit is held back.
     void request_epoch_record();
+    // Call it if the log gave an error or wrong bytes within `bytes` from `from` on. If the log is
+    // damaged there, this is reported, and the log soon begins after the damage. Any thread.
+    void check_log(Lsn from, uint64_t bytes);
     bool barrier_passed(uint64_t number) const { return view_.barriers_done.load() >= number; }
     void wake();  // makes the thread look now
     // For commits that wait for replicas. poll_here() captures on the calling thread.
@@ -147,6 +150,7 @@ class CaptureLoop {
     bool poll_again(Nanos& longest);
     Nanos until_next_poll();
     void maintain();
+    Status retain();
     void sync_waited_commits(Instant now);
     void sync_now_and_then(Instant now);
     Lsn needed() const;

@@ -228,7 +228,8 @@ LogView ShipLoop::log_view() {
             .bytes = bytes,
             .news_waits_until = news_waits_until_,
             .synced = Lsn(control_->durable_lsn.load()),
-            .sends_synced = commits_wait() && control_->lease_deadline_ns.load() == 0};
+            .sends_synced = commits_wait() && control_->lease_deadline_ns.load() == 0,
+            .damaged = stat.damaged};
 }
 
 void ShipLoop::receive_all() {
@@ -427,6 +428,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Connect&) {
         return;
     }
     peer.main = *link;
+    peer.reader = log_.reader();
     peer.deltas = {};
     by_link_[peer.main] = &peer;
     member_list_sender_->ask({peer.main, 0, peer.server, peer.member.endpoint});
@@ -462,9 +464,15 @@ void ShipLoop::fail_link(Peer& peer) {
 
 void ShipLoop::act(Peer& peer, replica_progress_action::LookUp& action) {
     replica_progress_event::HistoryLookedUp answer{action.lsn, std::nullopt};
-    if (auto header = peer.reader->header_of(action.lsn))
-        answer.point = LogPoint{header->position(), header->chain};
+    const Result<RecordHeader> header = peer.reader->header_of(action.lsn);
+    if (header) answer.point = header->point();
+    if (!header && header.error().code == Errc::corrupt) capture_.check_log(action.lsn, 1);
     pending_.emplace_back(&peer, answer);
+}
+
+// The credit bounds the bytes that were sent and not acknowledged.
+void ShipLoop::act(Peer&, replica_progress_action::CheckLog& action) {
+    capture_.check_log(action.from, 2 * limits::kCreditWindowBytes);
 }
 
 void ShipLoop::act(Peer& peer, replica_progress_action::StartSync&) {

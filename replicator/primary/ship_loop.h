@@ -75,8 +75,9 @@ class ShipLoop {
         Member member;
         size_t slot = 0;  // in ControlBlock::ack, as long as it is a member
         std::unique_ptr<ReplicaProgress> progress;
+        // These two are of the session on `main`, so no bad read outlives it in their caches.
         std::unique_ptr<LogReader> reader;
-        SessionDeltas deltas;  // of the session on `main`
+        SessionDeltas deltas;
         bool takes_deltas = false;
         bool takes_needed = false;
         bool is_held = false;
@@ -133,6 +134,7 @@ class ShipLoop {
     void act(Peer& peer, replica_progress_action::StopSync& action);
     void act(Peer& peer, replica_progress_action::Acknowledged& action);
     void act(Peer& peer, replica_progress_action::Report& action);
+    void act(Peer& peer, replica_progress_action::CheckLog& action);
     void fail_link(Peer& peer);
     void send_sync_pages();
     void end_settled();

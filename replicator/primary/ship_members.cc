@@ -121,7 +121,6 @@ void ShipLoop::ship_to(std::vector<Member> members) {
         auto peer = std::make_unique<Peer>();
         peer->member = member;
         peer->progress = std::make_unique<ReplicaProgress>(options_.self, random_u64());
-        peer->reader = log_.reader();
         peer->slot = free_slot();
         control_->acks.store(
             std::max(control_->acks.load(), static_cast<uint32_t>(peer->slot) + 1));

@@ -28,6 +28,7 @@ struct Pace {
 };
 constexpr Pace kPace{1500us, 4ms};
 constexpr Pace kPaceOfGroup{2ms, 6ms};
+constexpr uint64_t kCheckedBytes = 16u << 20;  // more than the records of one local commit
 constexpr int kQuickTurns = 3;
 constexpr uint64_t kWorthAPause = 2;  // records
 
@@ -362,18 +363,32 @@ void ApplyLoop::apply_what_is_due() {
         publish_applied();
         return shared_.held.load() == held;
     });
-    if (!outcome) {
-        if (!retry_)
-            note(NoteLevel::error, "apply is held up", {{"reason", outcome.error().message}});
-        shared_.control.set_problem(outcome.error().message);
-        reader_ = shared_.log->reader();  // the old reader may have cached a bad read
-        retry_ = true;
-        return;
-    }
+    if (!outcome) return apply_failed(outcome.error());
     if (retry_) shared_.control.set_problem("");
     retry_ = false;
     publish_applied();
     if (outcome->needs_sync) need_sync(outcome->sync_reason);
+}
+
+// Only a sync leads past damage in the log. But it would end the lag that an operator has asked
+// for, so that operator decides.
+void ApplyLoop::apply_failed(const Error& error) {
+    reader_ = shared_.log->reader();  // the old reader may have cached a bad read
+    const Lsn next = applier_->applied().position.lsn.next();
+    const Status checked =
+        error.code == Errc::corrupt ? shared_.log->check(next, kCheckedBytes) : ok_status();
+    const bool syncs = !checked && !shared_.applies_late();
+    std::string sentence = error.message;
+    if (!checked) {
+        sentence = syncs ? "the replica syncs, because its log is damaged; check the disk: "
+                         : "the log is damaged; to sync this replica, which ends its lag, run "
+                           "`tanist resync` on the primary: ";
+        sentence += checked.error().message;
+    }
+    if (!retry_ || syncs) note(NoteLevel::error, "apply is held up", {{"reason", sentence}});
+    shared_.control.set_problem(sentence);
+    retry_ = !syncs;
+    if (syncs) need_sync("its log is damaged: " + checked.error().message);
 }
 
 // From here on the database must not change, because the sync relies on pages that it finds in

@@ -45,6 +45,7 @@ class ApplyLoop {
     void handle(receiver_action::Compare& command);
     void maintain(bool idle);
     void apply_what_is_due();
+    void apply_failed(const Error& error);
     Lsn due();
     void ask_more();
     void try_install();

@@ -104,8 +104,11 @@ void LogWriter::fail(const Error& error) {
     shared_.appended_to().abandon();  // harmless if no record was begun
     // After a failed fdatasync the log must be opened again. Until then sync() returns an error.
     if (!shared_.appended_to().sync()) shared_.lost_sync.store(true);
-    shared_.control.set_problem("the replication log cannot be written: " + error.message);
-    to_net_.push_back(receiver_event::AppendFailed{error.message, error.code == Errc::no_space});
+    const std::string what = error.code == Errc::corrupt
+                                 ? "a record from the primary has arrived damaged: "
+                                 : "the replication log cannot be written: ";
+    shared_.control.set_problem(what + error.message);
+    to_net_.push_back(receiver_event::AppendFailed{error.message, error.code});
 }
 
 void LogWriter::begin(const RecordHeader& header) {

@@ -36,6 +36,7 @@ struct LogView {
     Instant news_waits_until{0};
     Lsn synced = {};            // each heartbeat tells it: see config/primary_synced.h
     bool sends_synced = false;  // commits wait for replicas, so these must hear of each sync soon
+    Lsn damaged = {};           // see LogStat
 };
 
 namespace replica_progress_event {
@@ -48,8 +49,13 @@ struct SyncReceived {
     Envelope envelope;
     Body body;
 };  // on the sync socket
-// Connect or send failed, on either socket, or a record could not be read. Ends the session.
+// Connect or send failed, on either socket. Ends the session.
 struct LinkFailed {
+    std::string reason;
+};
+// Answers SendRecords: a record could not be read. Ends the session.
+struct ReadFailed {
+    Lsn from;
     std::string reason;
 };
 // An operator orders a delta sync. Ignored unless the replica streams.
@@ -83,7 +89,8 @@ using ReplicaProgressEvent =
                  replica_progress_event::SyncReceived, replica_progress_event::LinkFailed,
                  replica_progress_event::SyncOrdered, replica_progress_event::HistoryLookedUp,
                  replica_progress_event::SyncSourceReady, replica_progress_event::SyncSourceFailed,
-                 replica_progress_event::SyncSourceEnded, replica_progress_event::Sent>;
+                 replica_progress_event::SyncSourceEnded, replica_progress_event::Sent,
+                 replica_progress_event::ReadFailed>;
 
 namespace replica_progress_action {
 struct Connect {};     // a fresh socket
@@ -125,6 +132,10 @@ struct Acknowledged {
     Lsn received, durable, applied;
     LateFiles late = {};
 };
+// One of the records on their way from here on may be damaged. A later LogView tells.
+struct CheckLog {
+    Lsn from;
+};
 struct Report {
     PeerState state;
     std::string reason;
@@ -136,7 +147,7 @@ using ReplicaProgressAction =
                  replica_progress_action::SendRecords, replica_progress_action::StartSync,
                  replica_progress_action::AnswerSyncAsk, replica_progress_action::SettleSync,
                  replica_progress_action::StopSync, replica_progress_action::Acknowledged,
-                 replica_progress_action::Report>;
+                 replica_progress_action::Report, replica_progress_action::CheckLog>;
 
 struct PrimaryIdentity {  // of the primary, for HELLO
     ClusterId cluster;

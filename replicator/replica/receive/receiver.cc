@@ -317,8 +317,13 @@ void Receiver::State::on(const ev::AppendFailed& event) {
     if (log_failed || abandons > 0) return;  // the first failure has ended the session
     log_failed = true;
     assembly.drop();
-    const std::string what = event.no_space ? "its disk is full: " : "its log failed: ";
-    if (session) break_session(RefuseCode::storage, what + event.reason);
+    const std::string what =
+        event.code == Errc::no_space ? "its disk is full: " : "its log failed: ";
+    if (session && event.code == Errc::corrupt) {
+        break_session(RefuseCode::protocol, "a record has arrived damaged: " + event.reason);
+    } else if (session) {
+        break_session(RefuseCode::storage, what + event.reason);
+    }
     ++abandons;
     emit(act::AppendAbandon{});
 }

@@ -68,7 +68,7 @@ struct Appended {
 // AppendAbandon.
 struct AppendFailed {
     std::string reason;
-    bool no_space;
+    Errc code;  // corrupt: the record's fault, not the log's
 };
 // Answers AppendAbandon, in order with the other answers: the end of the log.
 struct AppendAbandoned {

@@ -30,9 +30,9 @@ Words files_in(const std::string& archive, const std::string& part) {
     return paths;
 }
 
-void flip_byte(const std::string& path) {
+void flip_byte(const std::string& path, std::optional<size_t> at = {}) {
     std::string content = file_text(path);
-    content[content.size() / 2] ^= 1;
+    content[at.value_or(content.size() / 2)] ^= 1;
     write_text(path, content);
 }
 
@@ -196,6 +196,21 @@ TEST_CASE_FIXTURE(Archived, "restore: a flipped byte in any kind of file is foun
         CHECK(fs::exists(out) == path.ends_with("origin"));
         flip_byte(path);
     }
+}
+
+TEST_CASE_FIXTURE(Archived, "restore: damage in the primary's log is named, and a base follows") {
+    const Words small = {"--log-segment-bytes", "64KiB"};
+    start(small);
+    fs::rename(dir.path("disk"), dir.path("away"));
+    write_text(dir.path("disk"), "");
+    for (int i = 0; i < 12; ++i) commit(20'000);
+    engine.kill();
+    flip_byte(files_in(db + "-tanist/log", ".log").end()[-2], 1000);
+    fs::remove(dir.path("disk"));
+    fs::rename(dir.path("away"), dir.path("disk"));
+    start(small);
+    CHECK(engine.says("the log is damaged"));
+    CHECK(eventually([&] { return rows() == "12"; }));
 }
 
 TEST_CASE_FIXTURE(Archived, "restore: an earlier base stands in for a damaged one") {

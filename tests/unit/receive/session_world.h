@@ -392,7 +392,7 @@ class World {
         if (positions.durable > log_end_.position.lsn) broke("acknowledged what is not there");
         if (!whole_) broke("acknowledged what leads to no database");
     }
-    void act(fact::Report&, std::deque<ReplicaProgressEvent>&) {}
+    void act(std::variant<fact::Report, fact::CheckLog>, std::deque<ReplicaProgressEvent>&) {}
 
     // -- the replica's adapter
 
@@ -502,7 +502,7 @@ class World {
         if (store_failed_) return;
         if (fails) {
             store_failed_ = true;
-            return step_receiver(rev::AppendFailed{"a fault", true});
+            return step_receiver(rev::AppendFailed{"a fault", Errc::no_space});
         }
         if (command.kind == StoreCommand::begin) {
             payload_.clear();
