@@ -26,7 +26,6 @@ struct ArchivedLog {
     uint64_t file_bytes;                       // this many new bytes are archived without delay
     std::function<uint64_t()> bytes_appended;  // a running total
     std::function<void()> append_record;       // appends a record without pages soon
-    std::function<void(Lsn)> check_log;        // if it is damaged from there on, drops that part
 };
 
 struct ArchiverOptions {

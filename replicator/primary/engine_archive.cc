@@ -65,8 +65,7 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
             .database = std::make_unique<PrimaryDatabase>(api, layout.db, log, control, capture),
             .primary = ArchivedLog{log, settings.log_segment_bytes,
                                    [&capture] { return capture.view().log_bytes.load(); },
-                                   [&capture] { capture.request_epoch_record(); },
-                                   [&capture](Lsn from) { capture.check_log(from, UINT64_MAX); }}},
+                                   [&capture] { capture.request_epoch_record(); }}},
         control);
 }
 

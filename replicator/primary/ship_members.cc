@@ -63,14 +63,15 @@ void ShipLoop::reload_members() {
     const Layout& layout = options_.layout;
     const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);
     if (bytes && *bytes == members_file_) return;
-    if (!bytes && has_members_ && peer_auth_->list().version != 0) {
+    const Result<MemberList> held = read_member_list(layout);
+    if (!held) return;  // the status reports the error
+    // Somebody has removed or emptied the file.
+    if (held->version == 0 && has_members_ && peer_auth_->list().version != 0) {
         const Result<File> lock = lock_directory(layout.directory);
-        if (lock && !path_exists(layout.members()))
+        if (const auto still = read_member_list(layout); lock && still && still->version == 0)
             show_list_write(layout, write_member_list(layout, peer_auth_->list()));
         return;
     }
-    const Result<MemberList> held = read_member_list(layout);
-    if (!held) return;  // the status reports the error
     MemberList list = *held;
     complete(list);
     const bool current = list == *held && list.epoch >= options_.self.epoch;

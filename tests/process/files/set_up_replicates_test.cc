@@ -10,6 +10,7 @@
 #include "replicator/members/setup.h"
 #include "tests/support/cluster.h"
 #include "tests/support/in_child.h"
+#include "tests/support/trio.h"
 
 using namespace tanist;
 using namespace tanist::testing;
@@ -198,4 +199,14 @@ TEST_CASE("set up: a database whose WAL is indexed by Turso is refused") {
     const SetUp set_up;
     REQUIRE(replace_file(set_up.db + "-tshm", {}).ok());
     CHECK(contains(open_says(set_up.db), "multiprocess_wal"));
+}
+
+TEST_CASE("set up: a running primary writes a removed or emptied member list again") {
+    Trio trio;
+    const std::string list = Layout(trio.a.db).members();
+    SUBCASE("removed") { std::filesystem::remove(list); }
+    SUBCASE("emptied") { write_text(list, ""); }
+    REQUIRE(eventually([&] { return trio.knows_all(trio.a); }));
+    REQUIRE(trio.a.writes());
+    CHECK(Trio::equal_soon(trio.a, {&trio.b, &trio.c}));
 }
