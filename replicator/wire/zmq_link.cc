@@ -11,6 +11,7 @@
 #include <zmq.hpp>
 
 #include "replicator/base/limits.h"
+#include "replicator/base/rate_limit.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/wire/limits/connection_limiter.h"
@@ -333,7 +334,9 @@ class ZmqLink final : public Link {
 
     // Returns how long wait() may block.
     Nanos watch_binders(Nanos longest) {
+        const bool checks_paths = path_checks_.allows(boot_now());
         for (Binder& binder : binders_) {
+            if (checks_paths && binder.bound) restore_path(binder);
             if (!binder.bound && !try_bind(binder)) longest = std::min(longest, kBindAgain);
             watch(binder.socket, binder.news, longest);
             if (!binder.limiter) continue;
@@ -477,6 +480,14 @@ class ZmqLink final : public Link {
                (binder.tries < kTriesForThePath || user_serving(path) || unix_path_is_taken(path));
     }
 
+    // A cleaner of temporary files may remove the path. The socket keeps its connections.
+    static void restore_path(Binder& binder) {
+        const std::string& endpoint = binder.endpoint;
+        if (endpoint.starts_with("ipc:///") && !unix_socket_exists(endpoint.substr(6)) &&
+            refuse_public_path(endpoint))
+            try_bind(binder);
+    }
+
     static bool try_bind(Binder& binder) {
         ++binder.tries;
         binder.news.taken = true;
@@ -557,6 +568,7 @@ class ZmqLink final : public Link {
     LinkId last_turn_ = 0;  // the connector that was read last
     int received_ = 0;      // messages since the last wait()
     HeapGuard heap_;
+    RateLimit path_checks_{1s};
     Peers peers_;
     LinkId last_id_ = 0;
     uint64_t dropped_ = 0;

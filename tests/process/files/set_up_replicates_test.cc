@@ -210,3 +210,12 @@ TEST_CASE("set up: a running primary writes a removed or emptied member list aga
     REQUIRE(trio.a.writes());
     CHECK(Trio::equal_soon(trio.a, {&trio.b, &trio.c}));
 }
+
+TEST_CASE("set up: a replica whose socket was removed is reached again") {
+    Trio trio;
+    REQUIRE(std::filesystem::remove(trio.dir.path("b.sock")));
+    trio.a.daemon.stop();
+    trio.a.start(trio.dir);
+    REQUIRE(trio.a.writes());
+    CHECK(Trio::equal_soon(trio.a, {&trio.b}));
+}
