@@ -31,6 +31,9 @@ struct ReplicaOptions {
 // would starve it.
 int replica_gives_way(const Layout& layout, const Settings& settings);
 
+// Renames a damaged log, so that the next replica begins a new one. Requires: no replica runs.
+Status set_log_aside(const Layout& layout);
+
 class Replica {
   public:
     static Result<std::unique_ptr<Replica>> start(const SqliteApi& api, ReplicaOptions options);

@@ -286,7 +286,8 @@ void ReplicaLoop::act(receiver_action::DropSyncLog&) {
 
 void ReplicaLoop::check_tail() {
     const Lsn base = begins_.base.position.lsn;
-    if (tail_check_.begin(receiver_->view(), base, *shared_.log)) go_on_with_sync();
+    if (tail_check_.begin(receiver_->view(), base, *shared_.log, shared_.database_beyond_log()))
+        go_on_with_sync();
 }
 
 void ReplicaLoop::record_primary() {
@@ -304,10 +305,11 @@ void ReplicaLoop::go_on_with_sync() {
                                 HistoryAsk{*asked}});
     }
     const std::optional<Divergence> found = tail_check_.divergence();
-    if (found && !is_database_saved(shared_.layout, shared_.log->end())) {
+    const LogPoint end = shared_.database_beyond_log().value_or(shared_.log->end());
+    if (found && !is_database_saved(shared_.layout, end)) {
         note(NoteLevel::warning, "this node has commits that the primary does not have",
              {{"common", to_string(found->common.position)},
-              {"end", to_string(shared_.log->end().position)},
+              {"end", to_string(end.position)},
               {"primary", found->primary}});
         shared_.host->diverged(*found);
         return;

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 
+#include "replicator/apply/intent.h"
 #include "replicator/os/notes.h"
+#include "replicator/peer/local/diverged_tail.h"
+#include "replicator/replica/replica.h"
 #include "replicator/replica/replica_archive.h"
 
 namespace tanist {
-namespace {
 
 // A backup that was unpacked over the directory leaves segments that do not fit each other. The log
 // then counts as lost, and the primary's log replaces it. The files may still have the only copy of
@@ -20,8 +22,6 @@ Status set_log_aside(const Layout& layout) {
          {{"see", "tanist log verify " + aside}});
     return sync_directory(layout.directory);
 }
-
-}  // namespace
 
 Status ReplicaShared::open_log(GroupId group) {
     const LogOptions options = TANIST_TRY(log_options(layout, settings));
@@ -50,6 +50,14 @@ void ReplicaShared::leave_database_version() {
 LogPoint ReplicaShared::log_end() const {
     const std::lock_guard lock(exchanging_);
     return log->end();
+}
+
+std::optional<LogPoint> ReplicaShared::database_beyond_log() const {
+    const Result<IntentFile> file = IntentFile::open(layout.intent());
+    const std::optional<Intent> last = file ? file->read() : std::nullopt;
+    const LogPoint end = log_end();
+    if (!last || last->syncing || last->done.position.lsn <= end.position.lsn) return std::nullopt;
+    return is_saved_after(layout, end) ? std::nullopt : std::optional(last->done);
 }
 
 // The chain proves that the asker has this log's history up to `point`.

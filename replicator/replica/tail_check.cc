@@ -2,22 +2,25 @@
 
 namespace tanist {
 
-bool TailCheck::begin(const ReceiverView& view, Lsn sync_base, Log& log) {
+bool TailCheck::begin(const ReceiverView& view, Lsn sync_base, Log& log,
+                      const std::optional<LogPoint>& database) {
     view_ = view;
     search_.reset();
     const LogStat stat = log.stat();
     waiting_ = view.end.position.lsn > stat.end.position.lsn;
     if (waiting_) return false;
     // A log without records is compared, too: the database has the commits up to its base.
-    search_.emplace(stat.base, stat.end, PrimaryLog{view.epoch, view.primary_base, sync_base});
+    base_ = database.value_or(stat.base);
+    search_.emplace(base_, database.value_or(stat.end),
+                    PrimaryLog{view.epoch, view.primary_base, sync_base});
     return true;
 }
 
 bool TailCheck::answered(const History& theirs, Log& log) {
     if (!search_ || search_->next() != theirs.asked) return false;
     std::optional<LogPoint> ours;
-    if (theirs.asked == log.base().position.lsn) {
-        ours = log.base();
+    if (theirs.asked == base_.position.lsn) {
+        ours = base_;
     } else if (auto header = log.reader()->header_of(theirs.asked)) {
         ours = header->point();
     }

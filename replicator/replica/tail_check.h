@@ -16,8 +16,10 @@ class TailCheck {
   public:
     // Call it when a sync wants to begin. True: continue with question(), divergence(), or the
     // sync. False: the log is still storing earlier records (waiting()); call begin() again when it
-    // has stored them. `sync_base`: where the sync begins in the primary's log.
-    bool begin(const ReceiverView& view, Lsn sync_base, Log& log);
+    // has stored them. `sync_base`: where the sync begins in the primary's log. `database`: the
+    // database's point, if the log has lost the records up to it.
+    bool begin(const ReceiverView& view, Lsn sync_base, Log& log,
+               const std::optional<LogPoint>& database);
     bool waiting() const { return waiting_; }
     // Takes an answer of the primary. False: it belongs to an earlier search.
     bool answered(const History& theirs, Log& log);
@@ -29,6 +31,7 @@ class TailCheck {
   private:
     ReceiverView view_;
     bool waiting_ = false;
+    LogPoint base_;  // of the search
     std::optional<HistorySearch> search_;
 };
 

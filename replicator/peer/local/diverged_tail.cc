@@ -174,7 +174,8 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
                                         const Settings& settings, Log& log,
                                         const Divergence& found) {
     DivergedTail tail(found);
-    tail.end = log.end();
+    // If the log has lost its records, `common` is the database's own point.
+    tail.end = found.common.position.lsn > log.end().position.lsn ? found.common : log.end();
     tail.has_all_commits = tail.proved;
     tail.name = name_for(layout, tail);
     tail.saved_unix_ns = unix_now_ns();
