@@ -185,13 +185,11 @@ Status Archiver::archive_log() {
         if (writes) {
             TANIST_TRY(pause(Nanos(0)));
             auto file = write_log_file(history_, *reader, *after_, end, ++sequence_);
-            if (!file && file.error().code == Errc::not_found) {
+            if (!file && is_lost(file.error(), end)) {
                 TANIST_TRY(skip_to_end(*reader, after_->lsn));
                 file = write_log_file(history_, *reader, *after_, after_->lsn.next(), sequence_);
                 broken = true;
             }
-            if (!file && file.error().code == Errc::corrupt)
-                options_.primary->check_log(after_->lsn.next());
             if (!file) return std::move(file).error();
             broken = std::exchange(branches_, false) || broken || file->begins_with_gap();
             after_ = file->last.position;
@@ -204,6 +202,12 @@ Status Archiver::archive_log() {
         publish();
     }
     return ok_status();
+}
+
+// Whether the log will never give all records up to `end`. One bad read does not prove that.
+bool Archiver::is_lost(const Error& error, Lsn end) {
+    if (error.code != Errc::corrupt) return error.code == Errc::not_found;
+    return !options_.primary->log.check(after_->lsn.next(), end);
 }
 
 Status Archiver::resume(LogReader& reader) {
@@ -245,8 +249,7 @@ Status Archiver::skip_to_end(LogReader& reader, Lsn archived) {
          {{"database", options_.db},
           {"records", std::to_string(first.value) + " to " + std::to_string(before.value)},
           {"reason",
-           "the log dropped one of them before it was archived, because of log_bytes_max or "
-           "damage"}});
+           "one of them was damaged, or log_bytes_max dropped it before it was archived"}});
     const Lock lock(mutex_);
     lost_ += before.value - first.value + 1;
     return ok_status();

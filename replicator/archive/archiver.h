@@ -62,6 +62,7 @@ class Archiver {
     // -- archiver.cc: the log thread
     void run_log();
     Status archive_log();
+    bool is_lost(const Error& error, Lsn end);
     Status resume(LogReader& reader);
     Status skip_to_end(LogReader& reader, Lsn archived);
 

@@ -82,7 +82,7 @@ LogStat Log::stat() const {
     stat.base = state_->segments.front().previous;
     stat.end = state_->published;
     if (stat.end.position.lsn > stat.base.position.lsn) stat.first = stat.base.position.lsn.next();
-    if (state_->damaged.load() > stat.base.position.lsn) stat.damaged = state_->damaged;
+    if (state_->in_doubt.load() > stat.base.position.lsn) stat.in_doubt = state_->in_doubt;
     return stat;
 }
 
@@ -475,7 +475,7 @@ Status Log::reset(const LogPoint& base) {
         s.published = base;
         s.generation += 1;
         s.drops += 1;
-        s.damaged = Lsn(0);
+        s.in_doubt = Lsn(0);
     }
     s.tail = std::move(made);
     s.unsynced.clear();

@@ -75,7 +75,12 @@ struct LogStat {
     Lsn first;           // oldest record; zero if there is none
     LogPoint base;       // the point before `first`
     LogPoint end;
-    Lsn damaged;  // the newest record that check() could not read; zero if there is none
+    Lsn in_doubt;  // the last record in doubt, see check(); zero if there is none
+};
+
+struct LogDamage {
+    Lsn lsn;
+    std::string reason;  // names the file
 };
 
 // A segment that receives no more records.
@@ -167,13 +172,14 @@ class Log {
     void set_bytes_max(uint64_t bytes);
 
     // -- damage that appears while the log is open.
-    // Reads records anew and compares their hashes: from `from` on, until `bytes` are read or the
-    // log ends. Call it if a read has failed, or has given wrong bytes. Any thread.
-    // corrupt: a record is damaged or its file is gone; stat() names it from now on. New records
-    // then go to another segment, so that no delta builds on the damage.
-    Status check(Lsn from, uint64_t bytes);
-    // Drops the segments up to the damaged one, once a later one has a record. Keeps them if
-    // `needed` is a later record of the damaged segment. Owner thread.
+    // Reads the records from `from` to `last` anew, and compares their hashes. Call it if a read
+    // has failed, or has given wrong bytes. Any thread.
+    // corrupt: a record is damaged, or its file is gone. All records so far are then in doubt. New
+    // ones go to another segment, so that no delta builds on them.
+    Status check(Lsn from, Lsn last);
+    // The damage that has put records in doubt; nothing once they are dropped. Any thread.
+    std::optional<LogDamage> damage() const;
+    // Drops the segments in doubt that end before `needed`, once a later one has a record.
     Status drop_damaged(Lsn needed);
 
     // -- archiving; any one thread.

@@ -5,33 +5,39 @@
 
 namespace tanist {
 
-// A new reader has cached nothing, so one bad read is not taken for damage.
-Status Log::check(Lsn from, uint64_t bytes) {
+// A new reader has cached nothing, so one bad read is not taken for damage. Damage seldom comes
+// alone, and a search through the whole log would take too long.
+Status Log::check(Lsn from, Lsn last) {
     State& s = *state_;
     const std::unique_ptr<LogReader> fresh = reader();
-    for (Lsn lsn = from; bytes > 0; lsn = lsn.next()) {
+    for (Lsn lsn = from; lsn <= last; lsn = lsn.next()) {
         const Result<RecordHeader> header = fresh->header_of(lsn);
         const Status checked = header ? fresh->check_payload(*header) : header.error();
-        if (!checked && checked.error().code != Errc::corrupt) break;
-        if (!checked) {
-            const std::lock_guard lock(s.mutex);
-            if (lsn <= s.published.position.lsn) s.damaged = std::max(s.damaged.load(), lsn);
-            return checked;
+        if (checked) continue;
+        if (checked.error().code != Errc::corrupt) break;
+        const std::lock_guard lock(s.mutex);
+        if (lsn > s.in_doubt.load()) {
+            s.in_doubt = s.published.position.lsn;
+            s.damage = {lsn, checked.error().message};
         }
-        bytes -= std::min(bytes, header->record_bytes());
+        return checked;
     }
     return ok_status();
 }
 
+std::optional<LogDamage> Log::damage() const {
+    if (stat().in_doubt.value == 0) return std::nullopt;
+    const std::lock_guard lock(state_->mutex);
+    return state_->damage;
+}
+
 // The last record may be a held-back commit. A record after it proves that it is settled.
 Status Log::drop_damaged(Lsn needed) {
-    State& s = *state_;
-    const Lsn damaged = stat().damaged;
-    const auto next = std::ranges::upper_bound(s.segments, damaged, {}, &LiveSegment::first);
-    if (damaged.value == 0 || next == s.segments.end() || next->first() > end().position.lsn)
-        return ok_status();
-    if (needed > damaged && needed < next->first()) return ok_status();
-    TANIST_TRY(retain(next->first(), 0));
+    const std::vector<LiveSegment>& segments = state_->segments;
+    const LogStat now = stat();
+    const auto next = std::ranges::upper_bound(segments, now.in_doubt, {}, &LiveSegment::first);
+    if (next == segments.end() || next->first() > now.end.position.lsn) return ok_status();
+    TANIST_TRY(retain(std::min(needed, next->first()), 0));
     return ok_status();
 }
 

@@ -149,9 +149,9 @@ RecordForm Log::State::new_form() const {
     return options.seal ? RecordForm(options.cipher, group) : RecordForm();
 }
 
-// Makes the last segment plain or sealed, as the options request, and leaves a damaged one.
+// Makes the last segment plain or sealed, as the options request, and leaves one that is in doubt.
 Status Log::State::begin_form() {
-    if (damaged.load() >= segments.back().first()) return roll(options.segment_bytes);
+    if (in_doubt.load() >= segments.back().first()) return roll(options.segment_bytes);
     if (form().key_id() == new_form().key_id()) return ok_status();
     if (segments.back().end_offset > kRecordsAt) return roll(options.segment_bytes);
     // An empty segment is replaced under its name.
@@ -245,7 +245,8 @@ Status Log::State::retire(const LiveSegment& segment, bool is_lent) {
     const bool readable = options.seal && !segment.form.sealed();
     std::error_code failed;
     const bool is_linked = std::filesystem::hard_link_count(from, failed) != 1;  // as by `ln %p`
-    const bool reusable = !readable && !is_lent && !is_linked && damaged.load() < segment.first() &&
+    const bool reusable = !readable && !is_lent && !is_linked &&
+                          in_doubt.load() < segment.first() &&
                           segment.file_bytes == options.segment_bytes;
     if (reusable && spares.size() < kSparesMax) {
         const std::string spare = kSparePrefix + segment_name(segment.first());

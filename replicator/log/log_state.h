@@ -49,7 +49,8 @@ struct Log::State {
     // Counts dropped segments and resets. It rises under the mutex, before a file is removed or
     // reused. While the count is unchanged, a reader needs no lock to know that its segment exists.
     std::atomic<uint64_t> drops{0};
-    std::atomic<Lsn> damaged{};  // see LogStat; it may have been dropped; changes under the mutex
+    std::atomic<Lsn> in_doubt{};  // see LogStat, but may be dropped; changes under the mutex
+    LogDamage damage;             // guarded by mutex
 
     RecentWrites recent;
 

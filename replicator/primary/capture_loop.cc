@@ -162,18 +162,6 @@ void CaptureLoop::request_epoch_record() {
     wake();
 }
 
-// The EPOCH record begins the new segment, and says where the log stands in the WAL.
-void CaptureLoop::check_log(Lsn from, uint64_t bytes) {
-    const Lsn known = log_.stat().damaged;
-    const Status checked = log_.check(from, bytes);
-    if (checked || log_.stat().damaged == known) return;
-    note(NoteLevel::error, "the log is damaged", {{"reason", checked.error().message}});
-    control_.set_notice(
-        "the log was damaged at record " + std::to_string(log_.stat().damaged.value) +
-        ", so replicas that lacked it sync; check the disk, and remove no file of the log by hand");
-    request_epoch_record();
-}
-
 void CaptureLoop::wake() { control_.wake_engine(true); }
 
 void CaptureLoop::run() {
@@ -387,7 +375,7 @@ bool CaptureLoop::poll() {
 void CaptureLoop::publish_problem(const std::string& sentence) {
     if (sentence == problem_) return;
     problem_ = sentence;
-    control_.set_problem(sentence);
+    control_.set_problem(sentence, sentence.empty() ? Topic::other : Topic::capture);
     if (!sentence.empty()) note(NoteLevel::error, "capture is held up", {{"reason", sentence}});
 }
 
@@ -497,22 +485,37 @@ void CaptureLoop::maintain() {
     sync_now_and_then(now);
 }
 
-// Without the damaged segments the log cannot repair the WAL after a power cut, so the WAL is
-// synced first. At rest there is none.
+// After damage the log begins anew with an EPOCH record, which says where it stands in the WAL. The
+// log then cannot repair the WAL after a power cut, so the WAL is synced first. At rest there is
+// none.
 Status CaptureLoop::retain() {
     TANIST_TRY(log_.retain(needed(), options_.settings.log_segment_bytes * 4));
-    if (log_.stat().damaged.value == 0 || view_.lost_sync.load()) return ok_status();
+    const std::optional<LogDamage> damage = log_.damage();
+    if (!damage || view_.lost_sync.load()) return ok_status();
+    if (std::exchange(reported_damage_, damage->lsn) != damage->lsn) {
+        note(NoteLevel::error, "the log is damaged", {{"reason", damage->reason}});
+        control_.set_notice("the log was damaged at record " + std::to_string(damage->lsn.value) +
+                            ", so replicas that were behind sync; check the disk, and remove no "
+                            "file of the log by hand");
+        request_epoch_record();
+    }
+    const Lsn archives_need = needed_by_archives();
+    if (archives_need <= damage->lsn) return ok_status();
     if (handle_) TANIST_TRY(handle_->sync_wal());
-    return log_.drop_damaged(options_.archiver_needs());
+    return log_.drop_damaged(archives_need);
 }
 
 // The oldest record that a replica, the verifier, the archive or (after a power cut) this node
 // needs. Zero: unknown.
 Lsn CaptureLoop::needed() const {
-    Lsn here = std::min(
-        {Lsn{view_.needed_lsn.load()}, Lsn{view_.verifier_lsn.load()}, wal_floor_.needed()});
-    if (options_.settings.archive.location) here = std::min(here, options_.archiver_needs());
-    return options_.archive == nullptr ? here : std::min(here, options_.archive->needs());
+    return std::min({Lsn{view_.needed_lsn.load()}, Lsn{view_.verifier_lsn.load()},
+                     wal_floor_.needed(), needed_by_archives()});
+}
+
+Lsn CaptureLoop::needed_by_archives() const {
+    const Lsn none(UINT64_MAX);
+    return std::min(options_.settings.archive.location ? options_.archiver_needs() : none,
+                    options_.archive != nullptr ? options_.archive->needs() : none);
 }
 
 void CaptureLoop::notify_archive() {

@@ -79,9 +79,6 @@ class CaptureLoop {
     Status await_barrier(Nanos patience, const std::function<Status(Nanos)>& pause);
     // Appends an EPOCH record of the present epoch as soon as no commit is held back.
     void request_epoch_record();
-    // Call it if the log gave an error or wrong bytes within `bytes` from `from` on. If the log is
-    // damaged there, this is reported, and the log soon begins after the damage. Any thread.
-    void check_log(Lsn from, uint64_t bytes);
     bool barrier_passed(uint64_t number) const { return view_.barriers_done.load() >= number; }
     void wake();  // makes the thread look now
     // For commits that wait for replicas. poll_here() captures on the calling thread.
@@ -154,6 +151,7 @@ class CaptureLoop {
     void sync_waited_commits(Instant now);
     void sync_now_and_then(Instant now);
     Lsn needed() const;
+    Lsn needed_by_archives() const;
     void notify_archive();
 
     const SqliteApi& api_;
@@ -194,6 +192,7 @@ class CaptureLoop {
     std::atomic<bool> stopping_{false};
     std::atomic<uint64_t> barriers_asked_{0};
     std::atomic<bool> epoch_record_due_{false};
+    Lsn reported_damage_;
     std::atomic<int64_t> notified_ns_{0};  // boot clock; last notification
     uint32_t wake_word_seen_ = 0;          // the wake word before the last look
     bool commits_are_rare_ = false;

@@ -229,7 +229,7 @@ LogView ShipLoop::log_view() {
             .news_waits_until = news_waits_until_,
             .synced = Lsn(control_->durable_lsn.load()),
             .sends_synced = commits_wait() && control_->lease_deadline_ns.load() == 0,
-            .damaged = stat.damaged};
+            .in_doubt = stat.in_doubt};
 }
 
 void ShipLoop::receive_all() {
@@ -466,13 +466,17 @@ void ShipLoop::act(Peer& peer, replica_progress_action::LookUp& action) {
     replica_progress_event::HistoryLookedUp answer{action.lsn, std::nullopt};
     const Result<RecordHeader> header = peer.reader->header_of(action.lsn);
     if (header) answer.point = header->point();
-    if (!header && header.error().code == Errc::corrupt) capture_.check_log(action.lsn, 1);
+    if (!header) check_log(action.lsn, action.lsn);
     pending_.emplace_back(&peer, answer);
 }
 
-// The credit bounds the bytes that were sent and not acknowledged.
 void ShipLoop::act(Peer&, replica_progress_action::CheckLog& action) {
-    capture_.check_log(action.from, 2 * limits::kCreditWindowBytes);
+    check_log(action.from, action.last);
+}
+
+// The capture thread reports the damage, and drops it.
+void ShipLoop::check_log(Lsn from, Lsn last) {
+    if (!log_.check(from, last)) capture_.wake();
 }
 
 void ShipLoop::act(Peer& peer, replica_progress_action::StartSync&) {

@@ -135,6 +135,7 @@ class ShipLoop {
     void act(Peer& peer, replica_progress_action::Acknowledged& action);
     void act(Peer& peer, replica_progress_action::Report& action);
     void act(Peer& peer, replica_progress_action::CheckLog& action);
+    void check_log(Lsn from, Lsn last);
     void fail_link(Peer& peer);
     void send_sync_pages();
     void end_settled();

@@ -89,11 +89,9 @@ void ShipLoop::act(Peer& peer, replica_progress_action::SendRecords& action) {
         send_records(*peer.reader, action, send, peer.takes_deltas ? &peer.deltas : nullptr);
     if (sent) {
         pending_.emplace_back(&peer, *sent);
-    } else if (sent.error().code == Errc::unreachable) {
-        fail_link(peer);
     } else {
-        pending_.emplace_back(&peer,
-                              replica_progress_event::ReadFailed{action.lsn, sent.error().message});
+        if (sent.error().code != Errc::unreachable) check_log(action.lsn, action.last);
+        pending_.emplace_back(&peer, replica_progress_event::LinkFailed{sent.error().message});
     }
 }
 

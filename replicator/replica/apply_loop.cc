@@ -28,7 +28,6 @@ struct Pace {
 };
 constexpr Pace kPace{1500us, 4ms};
 constexpr Pace kPaceOfGroup{2ms, 6ms};
-constexpr uint64_t kCheckedBytes = 16u << 20;  // more than the records of one local commit
 constexpr int kQuickTurns = 3;
 constexpr uint64_t kWorthAPause = 2;  // records
 
@@ -363,7 +362,7 @@ void ApplyLoop::apply_what_is_due() {
         publish_applied();
         return shared_.held.load() == held;
     });
-    if (!outcome) return apply_failed(outcome.error());
+    if (!outcome) return apply_failed(outcome.error(), target);
     if (retry_) shared_.control.set_problem("");
     retry_ = false;
     publish_applied();
@@ -372,23 +371,27 @@ void ApplyLoop::apply_what_is_due() {
 
 // Only a sync leads past damage in the log. But it would end the lag that an operator has asked
 // for, so that operator decides.
-void ApplyLoop::apply_failed(const Error& error) {
-    reader_ = shared_.log->reader();  // the old reader may have cached a bad read
-    const Lsn next = applier_->applied().position.lsn.next();
-    const Status checked =
-        error.code == Errc::corrupt ? shared_.log->check(next, kCheckedBytes) : ok_status();
-    const bool syncs = !checked && !shared_.applies_late();
+void ApplyLoop::apply_failed(const Error& error, Lsn target) {
+    Log& log = *shared_.log;
+    reader_ = log.reader();  // the old reader may have cached a bad read
+    if (error.code == Errc::corrupt && log_checks_.allows(boot_now()))
+        static_cast<void>(log.check(applier_->applied().position.lsn.next(), target.next()));
+    const std::optional<LogDamage> damage = log.damage();
+    // If the primary is lost, the database should have all that can be read.
+    if (damage && applier_->apply(*reader_, std::min(Lsn(damage->lsn.value - 1), target)))
+        publish_applied();
+    const bool syncs = damage && !shared_.applies_late();
     std::string sentence = error.message;
-    if (!checked) {
+    if (damage) {
         sentence = syncs ? "the replica syncs, because its log is damaged; check the disk: "
                          : "the log is damaged; to sync this replica, which ends its lag, run "
                            "`tanist resync` on the primary: ";
-        sentence += checked.error().message;
+        sentence += damage->reason;
     }
     if (!retry_ || syncs) note(NoteLevel::error, "apply is held up", {{"reason", sentence}});
     shared_.control.set_problem(sentence);
     retry_ = !syncs;
-    if (syncs) need_sync("its log is damaged: " + checked.error().message);
+    if (syncs) need_sync("its log is damaged: " + damage->reason);
 }
 
 // From here on the database must not change, because the sync relies on pages that it finds in

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "replicator/apply/applier.h"
+#include "replicator/base/rate_limit.h"
 #include "replicator/group/unpacker.h"
 #include "replicator/process/progress.h"
 #include "replicator/replica/apply_delay.h"
@@ -45,7 +46,7 @@ class ApplyLoop {
     void handle(receiver_action::Compare& command);
     void maintain(bool idle);
     void apply_what_is_due();
-    void apply_failed(const Error& error);
+    void apply_failed(const Error& error, Lsn target);
     Lsn due();
     void ask_more();
     void try_install();
@@ -85,6 +86,7 @@ class ApplyLoop {
     SharedLock former_file_;  // was replaced, and has readers
     Instant maintained_at_;
     Instant polled_at_;
+    RateLimit log_checks_{5s};
     bool compares_all_ = false;  // at the next poll: another program has run a checkpoint
     bool syncing_ = false;
     bool stuck_ = false;            // the net thread was told that a sync is needed

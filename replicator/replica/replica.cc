@@ -133,12 +133,23 @@ Lsn Replica::State::settled_in_log(Lsn end) const {
     return last ? std::max(Lsn(last->lsn.value - 1), apply.applied().position.lsn) : end;
 }
 
+// Opening a log checks only some payloads, so the start may find damage in others.
 Result<std::unique_ptr<Replica>> Replica::start(const SqliteApi& api, ReplicaOptions options) {
-    const bool replace = options.replace;
-    auto state = std::make_unique<State>(api, std::move(options));
-    TANIST_TRY(state->open(replace));
-    TANIST_TRY(state->run());
-    return std::unique_ptr<Replica>(new Replica(std::move(state)));
+    auto state = std::make_unique<State>(api, options);
+    TANIST_TRY(state->open(options.replace));
+    const Status runs = state->run();
+    if (runs) return std::unique_ptr<Replica>(new Replica(std::move(state)));
+    Log* log = state->shared.log.get();
+    if (runs.error().code != Errc::corrupt || log == nullptr ||
+        log->check(log->stat().first, log->end().position.lsn))
+        return runs.error();
+    const Layout layout(options.db_path);
+    if (state->shared.applies_late())
+        return corrupt(log->damage()->reason + "; move " + layout.log() +
+                       " away to sync this replica, which ends its lag");
+    state.reset();
+    TANIST_TRY(set_log_aside(layout));
+    return start(api, std::move(options));
 }
 
 Replica::Replica(std::unique_ptr<State> state) : state_(std::move(state)) {}

@@ -205,7 +205,7 @@ struct ControlGroup {
 };
 
 // The subject of a problem or notice, for code that withdraws only its own.
-enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2 };
+enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2, capture = 3 };
 
 // See rules_in_force.h.
 struct alignas(4) DegradeOrder {

@@ -73,7 +73,9 @@ Json peer_json(const PeerReport& peer, bool late, uint64_t end, Instant now, boo
     return json;
 }
 
+// Null: capture is held up, so nobody has counted the newest commits.
 Json data_at_risk(const Control& control, Instant now) {
+    if (control->problem_topic == Topic::capture) return {};
     const AtRisk risk = control.at_risk({}, now);
     const LagBound bound = unpack_lag_bound(control->max_lag.load());
     return {{"at_max_lag", control->peers.load() != 0 && used_percent(bound, risk) >= 100},

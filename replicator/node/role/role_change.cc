@@ -302,11 +302,13 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     // From here on there is no way back to the engine, so the next steps must find room.
     if (TANIST_TRY(free_bytes(site_.layout.directory)) < kRoomForRole)
         return Error{Errc::no_space, "the disk of " + site_.layout.directory + " is full"};
+    LogPoint end = role_.engine()->log_end();
     role_.stop(Nanos(0));
     TANIST_TRY(hold->set_writable(false));
     TANIST_TRY(hold->sync());
-    std::unique_ptr<Log> log = TANIST_TRY(open_log());
-    const LogPoint end = std::exchange(log, nullptr)->end();
+    // Opening the log makes it durable. A damaged one is left to the replica.
+    if (auto log = open_log(); log || log.error().code != Errc::corrupt)
+        end = TANIST_TRY(std::move(log))->end();
     auto intent = TANIST_TRY(IntentFile::open(site_.layout.intent()));
     intent.set_database(site_.layout.db);
     TANIST_TRY(intent.write({.done = end, .target = end, .durable = end}, true));
@@ -424,7 +426,18 @@ Result<std::unique_ptr<Log>> RoleChange::open_log() const {
 // until the sync is installed: some may be confirmed commits, which this node's vote must protect.
 Status RoleChange::save_tail(const Divergence& found) {
     role_.stop(Nanos(0));
-    auto log = TANIST_TRY(open_log());
+    auto opened = open_log();
+    const Status read = opened ? (*opened)->check(found.common.position.lsn.next(), Lsn(UINT64_MAX))
+                               : opened.error();
+    // The next replica compares its database with the primary's history instead.
+    if (!read && read.error().code == Errc::corrupt) {
+        raise_alarm(site_.layout, "tanistd",
+                    "commits after " + to_string(found.common.position) + ", which " +
+                        found.primary + " lacks, are in a damaged log; it is kept in " +
+                        site_.layout.directory);
+        return set_log_aside(site_.layout);
+    }
+    auto log = TANIST_TRY(std::move(opened));
     // All logs share the point before the first record, so that point says nothing about later
     // ones.
     const bool cuts = found.proved && found.common != LogPoint{};

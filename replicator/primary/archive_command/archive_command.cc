@@ -64,6 +64,14 @@ void ArchiveCommand::on(const archive_event::Found& event, Instant, Actions& out
         // Each gap is reported and counted once.
         kept_ = event.next->previous;
     }
+    if (event.is_damaged) {
+        const Lsn last = event.next->last.position.lsn;
+        view_.lost += last.value - before.value;
+        out.emplace_back(
+            archive_action::Say{NoteLevel::error, "the archive has a gap",
+                                "the file of " + say_records(before.next(), last) + " is damaged"});
+        return keep(event.next->last, out);
+    }
     phase_ = Phase::running;
     handed_ = event.next->last;
     out.emplace_back(archive_action::Run{*event.next});

@@ -27,6 +27,7 @@ namespace archive_event {
 // The log's oldest closed segment after kept(), lent until Ended. Nothing: there is none.
 struct Found {
     std::optional<ClosedSegment> next;
+    bool is_damaged = false;
 };
 struct Ended {
     std::string failure;  // the command's failure in words; "": it took the segment

@@ -78,7 +78,10 @@ void ArchiveCommandLoop::step(const ArchiveEvent& event) {
 
 void ArchiveCommandLoop::perform(const archive_action::Find& action) {
     const Lsn durable(control_->durable_lsn.load(std::memory_order_acquire));
-    events_.push_back(archive_event::Found{log_.lend(action.after, durable)});
+    const std::optional<ClosedSegment> next = log_.lend(action.after, durable);
+    const bool is_damaged =
+        next && !log_.check(next->previous.position.lsn.next(), next->last.position.lsn);
+    events_.push_back(archive_event::Found{next, is_damaged});
 }
 
 void ArchiveCommandLoop::perform(const archive_action::Run& action) {

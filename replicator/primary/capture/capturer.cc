@@ -111,7 +111,11 @@ Status Capturer::State::resume() {
                        std::to_string(now->version) + ", this program knows " +
                        std::to_string(kWalIndexVersion));
     }
-    TANIST_TRY(resume_from_records(*now));
+    if (const Status resumed = resume_from_records(*now); !resumed) {
+        if (resumed.error().code != Errc::corrupt) return resumed;
+        static_cast<void>(log.check(log.end().position.lsn, log.end().position.lsn));
+        gap_due = "the log cannot be read where it ends: " + resumed.error().message;
+    }
     resume_from_change();
     file_checked_ns = file_clock_ns();
     see_file();

@@ -118,10 +118,6 @@ struct ReplicaProgress::State {
     void on(const input::LinkFailed& event) {
         if (phase != Phase::idle) fail(event.reason, false);
     }
-    void on(const input::ReadFailed& event) {
-        emit(output::CheckLog{event.from});
-        if (phase != Phase::idle) fail("this node's log cannot be read: " + event.reason, false);
-    }
     void on(const input::SyncOrdered& event) {
         if (phase == Phase::streaming) start_sync(event.reason);
     }
@@ -293,10 +289,7 @@ void ReplicaProgress::State::welcome(const Welcome& welcome) {
     if (lsn < log.base.position.lsn) {
         return start_sync("the log no longer has record " + std::to_string(lsn.value + 1));
     }
-    if (lsn < log.damaged) {
-        return start_sync("this node's log is damaged at record " +
-                          std::to_string(log.damaged.value));
-    }
+    if (lsn < log.in_doubt) return start_sync("this node's log is damaged");
     if (lsn == log.end.position.lsn) return check_history(log.end);
     if (lsn == log.base.position.lsn) return check_history(log.base);
     phase = Phase::checking;
@@ -365,9 +358,8 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
 // Records are sent unchecked, because the replica compares their hashes. So its refusal may be the
 // first sign of damage here.
 void ReplicaProgress::State::refuse(const Envelope& envelope, const Refuse& refuse) {
-    if (refuse.code == RefuseCode::protocol && up())
-        emit(output::CheckLog{
-            (phase == Phase::syncing ? std::max(received, sync_base) : received).next()});
+    const Lsn arrived = phase == Phase::syncing ? std::max(received, sync_base) : received;
+    if (refuse.code == RefuseCode::protocol && up()) emit(output::CheckLog{arrived.next(), next});
     switch (refuse.code) {
         case RefuseCode::unknown_session:
         case RefuseCode::shutting_down:

@@ -36,7 +36,7 @@ struct LogView {
     Instant news_waits_until{0};
     Lsn synced = {};            // each heartbeat tells it: see config/primary_synced.h
     bool sends_synced = false;  // commits wait for replicas, so these must hear of each sync soon
-    Lsn damaged = {};           // see LogStat
+    Lsn in_doubt = {};          // see LogStat
 };
 
 namespace replica_progress_event {
@@ -49,13 +49,8 @@ struct SyncReceived {
     Envelope envelope;
     Body body;
 };  // on the sync socket
-// Connect or send failed, on either socket. Ends the session.
+// Connect or send failed, on either socket, or a record could not be read. Ends the session.
 struct LinkFailed {
-    std::string reason;
-};
-// Answers SendRecords: a record could not be read. Ends the session.
-struct ReadFailed {
-    Lsn from;
     std::string reason;
 };
 // An operator orders a delta sync. Ignored unless the replica streams.
@@ -89,8 +84,7 @@ using ReplicaProgressEvent =
                  replica_progress_event::SyncReceived, replica_progress_event::LinkFailed,
                  replica_progress_event::SyncOrdered, replica_progress_event::HistoryLookedUp,
                  replica_progress_event::SyncSourceReady, replica_progress_event::SyncSourceFailed,
-                 replica_progress_event::SyncSourceEnded, replica_progress_event::Sent,
-                 replica_progress_event::ReadFailed>;
+                 replica_progress_event::SyncSourceEnded, replica_progress_event::Sent>;
 
 namespace replica_progress_action {
 struct Connect {};     // a fresh socket
@@ -132,9 +126,9 @@ struct Acknowledged {
     Lsn received, durable, applied;
     LateFiles late = {};
 };
-// One of the records on their way from here on may be damaged. A later LogView tells.
+// One of these records may be damaged. A later LogView tells.
 struct CheckLog {
-    Lsn from;
+    Lsn from, last;
 };
 struct Report {
     PeerState state;

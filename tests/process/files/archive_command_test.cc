@@ -194,6 +194,20 @@ TEST_CASE_FIXTURE(Archived,
     CHECK(verified()["base"] != "0:0");
 }
 
+TEST_CASE_FIXTURE(Archived, "archive: a removed segment is a gap, and all others arrive") {
+    start();
+    write();
+    REQUIRE(eventually([&] { return end() >= 150; }));
+    std::set<std::string> log = names_in(Layout(db).log());
+    const std::string removed = *std::next(log.begin(), 3);
+    fs::remove(Layout(db).log() + "/" + removed);
+    log.erase(removed);
+    open();
+    CHECK(eventually([&] { return std::ranges::includes(names_in(archive), log); }));
+    CHECK(engine.says("the archive has a gap"));
+    CHECK(eventually([&] { return shell(dir, kTanist + " log verify app.db").code == 0; }));
+}
+
 TEST_CASE_FIXTURE(Archived, "archive: a sealed log arrives sealed, and its key opens it") {
     more = {"--encrypt-at-rest", "true"};
     open();

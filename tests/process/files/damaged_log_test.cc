@@ -5,8 +5,9 @@
 #include <fstream>
 
 #include "replicator/log/log.h"
+#include "replicator/log/segment.h"
 #include "tests/support/application.h"
-#include "tests/support/daemons.h"
+#include "tests/support/trio.h"
 
 using namespace tanist;
 using namespace tanist::testing;
@@ -14,6 +15,25 @@ using namespace tanist::testing;
 namespace {
 
 using Words = std::vector<std::string>;
+
+void flip_byte(const std::string& path, uint64_t at) {
+    std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
+    const int byte = file.seekg(static_cast<std::streamoff>(at)).get();
+    file.seekp(static_cast<std::streamoff>(at)).put(static_cast<char>(byte ^ 0x40));
+}
+
+// The file and the offset of the record that is `back` before the log's end.
+std::pair<std::string, uint64_t> place_in(const std::string& db, size_t back = 20) {
+    std::vector<std::pair<std::string, uint64_t>> places;
+    REQUIRE(walk_log(Layout(db).log(), nullptr, false, [&](auto& segment, auto at, auto&) {
+        places.emplace_back(Layout(db).log() + "/" + segment, at);
+    }));
+    return places.at(places.size() - back);
+}
+void flip(const std::string& db, uint64_t in_record = kRecordHeaderBytes + 22) {
+    const auto [path, at] = place_in(db);
+    flip_byte(path, at + in_record);
+}
 
 struct Damaged : Pair {
     const std::string endpoint = replica_daemon.endpoint();
@@ -44,21 +64,6 @@ struct Damaged : Pair {
         write(40, bytes);
         restart_engine();
     }
-    // The file and the offset of the record that is 20 before the log's end.
-    std::pair<std::string, uint64_t> place_in(const std::string& db) const {
-        std::vector<std::pair<std::string, uint64_t>> places;
-        REQUIRE(walk_log(Layout(db).log(), nullptr, false, [&](auto& segment, auto at, auto&) {
-            places.emplace_back(Layout(db).log() + "/" + segment, at);
-        }));
-        return places.at(places.size() - 20);
-    }
-    void flip(const std::string& db, uint64_t in_record = kRecordHeaderBytes + 22) const {
-        const auto [path, at] = place_in(db);
-        std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
-        const auto offset = static_cast<std::streamoff>(at + in_record);
-        const int byte = file.seekg(offset).get();
-        file.seekp(offset).put(static_cast<char>(byte ^ 0x40));
-    }
     // The replica has applied none of its last 40 records, and its daemon has not written them.
     void damage_held_replica(const Words& more = {}) {
         REQUIRE(tanist("hold replica.db").code == 0);
@@ -72,6 +77,26 @@ struct Damaged : Pair {
     }
     bool is_whole_soon(const std::string& db) const {
         return eventually([&] { return tanist("log verify " + db).code == 0; });
+    }
+};
+
+struct DamagedTrio : Trio {
+    void write(int commits, const std::string& value = "'lost in a'") const {
+        Application app(a.db);
+        for (int i = 0; i < commits; ++i)
+            REQUIRE(app.run("INSERT INTO t VALUES(" + value + ")") == "ok");
+    }
+    // b takes over without the last commits of a, which is paused.
+    void lose_commits_of_a(int commits) {
+        b.daemon.stop();
+        c.daemon.stop();
+        write(commits);
+        REQUIRE(eventually([&] { return !path_exists(a.db + "-wal"); }));
+        a.pause();
+        b.start(dir);
+        c.start(dir);
+        must("promote b.db --yes --force --accept-loss --assert-fenced " + a.endpoint);
+        REQUIRE(b.writes());
     }
 };
 
@@ -95,17 +120,39 @@ TEST_CASE_FIXTURE(Damaged, "damaged log: the primary names it, and its replica s
     CHECK(!replica_daemon.says("its log failed"));
 }
 
-TEST_CASE_FIXTURE(Damaged, "damaged log: a removed segment stops neither replica nor next start") {
+TEST_CASE_FIXTURE(Damaged, "damaged log: removed segments stop neither replica nor next start") {
     options = {"--log-segment-bytes", "64KiB"};
     write_without_replica(3000);
-    std::filesystem::remove(place_in(primary).first);
+    const std::string first = place_in(primary).first, second = place_in(primary, 8).first;
+    REQUIRE(first != second);
+    REQUIRE((std::filesystem::remove(first) && std::filesystem::remove(second)));
     start_replica(endpoint);
     CHECK(equal_soon());
-    CHECK(engine.says(".log was removed"));
+    CHECK(eventually([&] { return engine.says(".log was removed"); }));
     CHECK(is_whole_soon(primary));
     restart_engine();
     write(1);
     CHECK(equal_soon());
+}
+
+TEST_CASE_FIXTURE(Damaged, "damaged log: a primary at rest captures again") {
+    write(40);
+    restart_engine();
+    REQUIRE(eventually([&] { return !path_exists(primary + "-wal"); }));
+    flip(primary, 44);
+    write(1);
+    CHECK(equal_soon());
+    CHECK(is_whole_soon(primary));
+}
+
+TEST_CASE_FIXTURE(Damaged, "damaged log: while capture is held up, the risk is unknown") {
+    options = {"--log-segment-bytes", "64KiB"};
+    restart_engine();
+    std::filesystem::create_directories(Layout(primary).log() + "/fresh.tmp/in the way");
+    write(5, 100'000);
+    CHECK(shows(primary, "at risk    unknown"));
+    std::filesystem::remove_all(Layout(primary).log() + "/fresh.tmp");
+    CHECK(shows(primary, "at risk    none"));
 }
 
 TEST_CASE_FIXTURE(Damaged, "damaged log: a commit that is held back behind it is confirmed") {
@@ -138,6 +185,7 @@ TEST_CASE_FIXTURE(Damaged, "damaged log: a replica that cannot apply it is not p
     const Outcome promoted = tanist("promote replica.db --yes");
     CHECK(promoted.code == 3);
     CHECK(promoted.says("needs a sync from a primary"));
+    CHECK(ask_replica("SELECT count(*) FROM t") == "20");
 }
 
 TEST_CASE_FIXTURE(Damaged, "damaged log: a replica that lags on purpose waits for its operator") {
@@ -147,4 +195,42 @@ TEST_CASE_FIXTURE(Damaged, "damaged log: a replica that lags on purpose waits fo
     CHECK(ask_replica("SELECT count(*) FROM t") != "40");
     CHECK(eventually([&] { return tanist("resync app.db " + endpoint).code == 0; }));
     CHECK(equal_soon());
+}
+
+TEST_CASE_FIXTURE(DamagedTrio, "damaged log: a replica that finds it at its start syncs") {
+    b.options = {"--log-segment-bytes", "64KiB"};
+    restart();
+    write(130, "randomblob(3000)");
+    REQUIRE(equal_soon(a, {&b}));
+    b.daemon.stop();
+    std::filesystem::remove(Layout(b.db).recent_pages());   // so the start reads the records
+    flip_byte(place_in(b.db, 8).first, kRecordsAt + 2000);  // not a closed segment's last record
+    b.start(dir);
+    REQUIRE(a.writes());
+    CHECK(equal_soon(a, {&b}));
+    CHECK(json("diverged list b.db")["diverged"].empty());
+}
+
+TEST_CASE_FIXTURE(DamagedTrio, "damaged log: a primary hands over, and follows") {
+    write(40);
+    REQUIRE(equal_soon(a, {&b, &c}));
+    flip(a.db);
+    CHECK(run("switchover a.db --to " + b.endpoint).code == 0);
+    REQUIRE(b.writes());
+    CHECK(equal_soon(b, {&a, &c}));
+    CHECK(json("diverged list a.db")["diverged"].empty());
+}
+
+TEST_CASE_FIXTURE(DamagedTrio, "damaged log: commits that only the database has are saved") {
+    a.options = {"--log-segment-bytes", "64KiB"};
+    restart();
+    SUBCASE("in the last segment") { lose_commits_of_a(30); }
+    SUBCASE("in a closed one") { lose_commits_of_a(120); }
+    flip(a.db);
+    a.go_on();
+    REQUIRE(equal_soon(b, {&a, &c}));
+    const auto saved = json("diverged list a.db")["diverged"];
+    REQUIRE(saved.size() == 1);
+    must("diverged export a.db " + saved[0]["name"].get<std::string>() + " lost.db");
+    CHECK(file_text(dir.path("lost.db")).find("lost in a") != std::string::npos);
 }

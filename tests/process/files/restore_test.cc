@@ -209,7 +209,7 @@ TEST_CASE_FIXTURE(Archived, "restore: damage in the primary's log is named, and 
     fs::remove(dir.path("disk"));
     fs::rename(dir.path("away"), dir.path("disk"));
     start(small);
-    CHECK(engine.says("the log is damaged"));
+    CHECK(eventually([&] { return engine.says("the log is damaged"); }));
     CHECK(eventually([&] { return rows() == "12"; }));
 }
 

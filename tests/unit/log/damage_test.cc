@@ -13,8 +13,8 @@ struct DamagedLog : LogFixture {
         flip_third();
     }
     void flip_third() { flip_byte(1, kRecordsAt + 2 * kSmallRecordBytes + 300); }
-    bool is_found() { return !log->check(Lsn(1), UINT64_MAX); }
-    uint64_t first_after_drop(uint64_t needed = 1) {
+    bool is_found() { return !log->check(Lsn(1), Lsn(UINT64_MAX)); }
+    uint64_t first_after_drop(uint64_t needed = UINT64_MAX) {
         REQUIRE(log->drop_damaged(Lsn(needed)));
         return log->stat().first.value;
     }
@@ -22,12 +22,15 @@ struct DamagedLog : LogFixture {
 
 }  // namespace
 
-TEST_CASE_FIXTURE(DamagedLog, "damage: a check finds it within its bytes, and names the record") {
-    CHECK(log->check(Lsn(1), 2 * kSmallRecordBytes));
-    CHECK(log->check(Lsn(4), UINT64_MAX));
-    CHECK(log->stat().damaged == Lsn(0));
-    CHECK(is_found());
-    CHECK(log->stat().damaged == Lsn(3));
+TEST_CASE_FIXTURE(DamagedLog, "damage: a check names the record, and doubts all so far") {
+    CHECK(log->check(Lsn(1), Lsn(2)));
+    CHECK(log->check(Lsn(4), Lsn(UINT64_MAX)));
+    CHECK(first_after_drop() == 1);
+    REQUIRE(is_found());
+    CHECK(log->damage()->lsn == Lsn(3));
+    append(1);
+    REQUIRE(is_found());
+    CHECK(log->stat().in_doubt == Lsn(10));
 }
 
 TEST_CASE_FIXTURE(DamagedLog, "damage: one bad read is none") {
@@ -46,7 +49,7 @@ TEST_CASE_FIXTURE(DamagedLog, "damage: its segment goes once the next one has a 
     CHECK(first_after_drop() == 1);
     append(1);
     CHECK(first_after_drop() == 11);
-    CHECK(log->stat().damaged == Lsn(0));
+    CHECK(!log->damage());
     CHECK(list_directory(log_dir())->size() == 1);  // a bad sector is not used again
     CHECK(reopen());
 }
