@@ -253,7 +253,8 @@ TEST_CASE_FIXTURE(Voters, "way on: a copy that cannot reach its original is not 
     REQUIRE(shell(dir, "sh -c 'mkdir copy; cp -r b.db* copy'").code == 0);
     must("init --keep copy/b.db");
     Voter copy{"b", dir.path("copy/b.db"), b.endpoint + "2"};
-    std::filesystem::remove(dir.path("b.sock"));  // existing connections stay
+    write_text(dir.path("no socket"), "");
+    std::filesystem::rename(dir.path("no socket"), dir.path("b.sock"));  // connections stay
     start(copy);
     CHECK(advice(*this, copy.db, "backup") == "backup " + copy.db + " new.db");
 }
