@@ -84,8 +84,9 @@ Status mark_read_only(const SqliteApi& api, const std::string& db, Nanos patienc
     return ok_status();
 }
 
+// A restored file may have taken the path just now. It must not get the former file's WAL.
 Result<bool> is_marked_read_only(const SqliteApi& api, const std::string& db) {
-    auto handle = TANIST_TRY(SqliteHandle::open(api, db, {}));
+    auto handle = TANIST_TRY(SqliteHandle::open(api, db, {.checkpoints_at_close = false}));
     return has_mark(*handle);
 }
 

@@ -84,6 +84,7 @@ FileChange Capturer::State::compare_file() {
     const bool may_differ =
         is_changed || before.changed_ns != now->changed_ns || file_change != FileChange::none;
     const bool differs = may_differ && options.overwrites->differs_from(file_seen->sample);
+    if (const auto end = wal_extent()) follow_first_commit(end->salt, end->frames);
     if (!file_is_as_of(file_seen->wal)) return FileChange::none;
     return differs ? FileChange::restored : is_changed ? FileChange::unknown : FileChange::none;
 }
@@ -124,15 +125,16 @@ void Capturer::State::forget_change() {
 
 FileChange Capturer::State::check_file(bool in_use) {
     const int64_t checked_ns = file_clock_ns();
-    const std::optional<WalExtent> end = wal_extent();
-    if (!end) return file_change;
-    follow_first_commit(end->salt, end->frames);
+    const std::optional<WalExtent> before = wal_extent();
+    if (!before) return file_change;
     const FileChange found = compare_file();
+    // A commit may have come before the change, and both after the first look.
+    const WalExtent end = wal_extent().value_or(*before);
     if (found == FileChange::restored) {
         const bool is_joined =
             end != file_checked_at && wal_is_newer(handle.path(), file_checked_ns, in_use);
-        record_change(found, is_joined ? WalExtent{} : *end);
-        if (end->frames > 0) control.set_notice(kRestoredInUse, Topic::restore);
+        record_change(found, is_joined ? WalExtent{} : end);
+        if (end.frames > 0) control.set_notice(kRestoredInUse, Topic::restore);
         file_seen.reset();
     } else if (found == FileChange::unknown && file_change == FileChange::none) {
         record_change(found, {});
@@ -142,7 +144,7 @@ FileChange Capturer::State::check_file(bool in_use) {
     file_checked_ns = checked_ns;
     if (file_change != FileChange::restored) return file_change;
     if (end != restored_at) file_change = FileChange::unknown;
-    const bool program_reads_it = in_use && end->frames == 0 && found != FileChange::none;
+    const bool program_reads_it = in_use && end.frames == 0 && found != FileChange::none;
     if (end != restored_at || program_reads_it) {
         gap_due = kFileChanged;
         caught_up = false;
