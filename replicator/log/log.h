@@ -177,7 +177,8 @@ class Log {
     // corrupt: a record is damaged, or its file is gone. All records so far are then in doubt. New
     // ones go to another segment, so that no delta builds on them.
     Status check(Lsn from, Lsn last);
-    // The damage that has put records in doubt; nothing once they are dropped. Any thread.
+    // The newest record in doubt that a check could not read; nothing once they are dropped. Any
+    // thread.
     std::optional<LogDamage> damage() const;
     // Drops the segments in doubt that end before `needed`, once a later one has a record.
     Status drop_damaged(Lsn needed);

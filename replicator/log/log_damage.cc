@@ -16,17 +16,16 @@ Status Log::check(Lsn from, Lsn last) {
         if (checked) continue;
         if (checked.error().code != Errc::corrupt) break;
         const std::lock_guard lock(s.mutex);
-        if (lsn > s.in_doubt.load()) {
-            s.in_doubt = s.published.position.lsn;
-            s.damage = {lsn, checked.error().message};
-        }
+        const bool is_new = lsn > s.in_doubt.load();
+        if (is_new) s.in_doubt = s.published.position.lsn;
+        if (is_new || lsn > s.damage.lsn) s.damage = {lsn, checked.error().message};
         return checked;
     }
     return ok_status();
 }
 
 std::optional<LogDamage> Log::damage() const {
-    if (stat().in_doubt.value == 0) return std::nullopt;
+    if (state_->in_doubt.load().value == 0 || stat().in_doubt.value == 0) return std::nullopt;
     const std::lock_guard lock(state_->mutex);
     return state_->damage;
 }

@@ -485,37 +485,34 @@ void CaptureLoop::maintain() {
     sync_now_and_then(now);
 }
 
-// After damage the log begins anew with an EPOCH record, which says where it stands in the WAL. The
+// After damage an EPOCH record begins a new segment, and says where the log stands in the WAL. The
+// earlier segments go as soon as no copy needs them, because the next start may refuse them. The
 // log then cannot repair the WAL after a power cut, so the WAL is synced first. At rest there is
 // none.
 Status CaptureLoop::retain() {
-    TANIST_TRY(log_.retain(needed(), options_.settings.log_segment_bytes * 4));
+    const Lsn needed = needed_by_copies();
+    TANIST_TRY(log_.retain(std::min(needed, wal_floor_.needed()),
+                           options_.settings.log_segment_bytes * 4));
     const std::optional<LogDamage> damage = log_.damage();
     if (!damage || view_.lost_sync.load()) return ok_status();
-    if (std::exchange(reported_damage_, damage->lsn) != damage->lsn) {
+    const Lsn in_doubt = log_.stat().in_doubt;
+    if (std::exchange(reported_doubt_, in_doubt) != in_doubt) {
         note(NoteLevel::error, "the log is damaged", {{"reason", damage->reason}});
         control_.set_notice("the log was damaged at record " + std::to_string(damage->lsn.value) +
-                            ", so replicas that were behind sync; check the disk, and remove no "
-                            "file of the log by hand");
+                            ", so replicas that lack it sync; check the disk, and remove no file "
+                            "of the log by hand");
         request_epoch_record();
     }
-    const Lsn archives_need = needed_by_archives();
-    if (archives_need <= damage->lsn) return ok_status();
+    if (needed <= in_doubt) return ok_status();
     if (handle_) TANIST_TRY(handle_->sync_wal());
-    return log_.drop_damaged(archives_need);
+    return log_.drop_damaged(needed);
 }
 
-// The oldest record that a replica, the verifier, the archive or (after a power cut) this node
-// needs. Zero: unknown.
-Lsn CaptureLoop::needed() const {
-    return std::min({Lsn{view_.needed_lsn.load()}, Lsn{view_.verifier_lsn.load()},
-                     wal_floor_.needed(), needed_by_archives()});
-}
-
-Lsn CaptureLoop::needed_by_archives() const {
-    const Lsn none(UINT64_MAX);
-    return std::min(options_.settings.archive.location ? options_.archiver_needs() : none,
-                    options_.archive != nullptr ? options_.archive->needs() : none);
+// The oldest record that a replica, the verifier or an archive needs. Zero: unknown.
+Lsn CaptureLoop::needed_by_copies() const {
+    Lsn here = std::min(Lsn{view_.needed_lsn.load()}, Lsn{view_.verifier_lsn.load()});
+    if (options_.settings.archive.location) here = std::min(here, options_.archiver_needs());
+    return options_.archive == nullptr ? here : std::min(here, options_.archive->needs());
 }
 
 void CaptureLoop::notify_archive() {

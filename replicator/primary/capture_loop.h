@@ -150,8 +150,7 @@ class CaptureLoop {
     Status retain();
     void sync_waited_commits(Instant now);
     void sync_now_and_then(Instant now);
-    Lsn needed() const;
-    Lsn needed_by_archives() const;
+    Lsn needed_by_copies() const;
     void notify_archive();
 
     const SqliteApi& api_;
@@ -192,7 +191,7 @@ class CaptureLoop {
     std::atomic<bool> stopping_{false};
     std::atomic<uint64_t> barriers_asked_{0};
     std::atomic<bool> epoch_record_due_{false};
-    Lsn reported_damage_;
+    Lsn reported_doubt_;
     std::atomic<int64_t> notified_ns_{0};  // boot clock; last notification
     uint32_t wake_word_seen_ = 0;          // the wake word before the last look
     bool commits_are_rare_ = false;

@@ -229,7 +229,7 @@ LogView ShipLoop::log_view() {
             .news_waits_until = news_waits_until_,
             .synced = Lsn(control_->durable_lsn.load()),
             .sends_synced = commits_wait() && control_->lease_deadline_ns.load() == 0,
-            .in_doubt = stat.in_doubt};
+            .damaged = log_.damage().value_or(LogDamage{}).lsn};
 }
 
 void ShipLoop::receive_all() {

@@ -286,7 +286,8 @@ void ReplicaLoop::act(receiver_action::DropSyncLog&) {
 
 void ReplicaLoop::check_tail() {
     const Lsn base = begins_.base.position.lsn;
-    if (tail_check_.begin(receiver_->view(), base, *shared_.log, shared_.database_beyond_log()))
+    if (tail_check_.begin(receiver_->view(), base, *shared_.log,
+                          database_beyond_log(shared_.layout, shared_.log->end())))
         go_on_with_sync();
 }
 
@@ -305,7 +306,8 @@ void ReplicaLoop::go_on_with_sync() {
                                 HistoryAsk{*asked}});
     }
     const std::optional<Divergence> found = tail_check_.divergence();
-    const LogPoint end = shared_.database_beyond_log().value_or(shared_.log->end());
+    const LogPoint end =
+        database_beyond_log(shared_.layout, shared_.log->end()).value_or(shared_.log->end());
     if (found && !is_database_saved(shared_.layout, end)) {
         note(NoteLevel::warning, "this node has commits that the primary does not have",
              {{"common", to_string(found->common.position)},

@@ -2,9 +2,7 @@
 
 #include <algorithm>
 
-#include "replicator/apply/intent.h"
 #include "replicator/os/notes.h"
-#include "replicator/peer/local/diverged_tail.h"
 #include "replicator/replica/replica.h"
 #include "replicator/replica/replica_archive.h"
 
@@ -50,14 +48,6 @@ void ReplicaShared::leave_database_version() {
 LogPoint ReplicaShared::log_end() const {
     const std::lock_guard lock(exchanging_);
     return log->end();
-}
-
-std::optional<LogPoint> ReplicaShared::database_beyond_log() const {
-    const Result<IntentFile> file = IntentFile::open(layout.intent());
-    const std::optional<Intent> last = file ? file->read() : std::nullopt;
-    const LogPoint end = log_end();
-    if (!last || last->syncing || last->done.position.lsn <= end.position.lsn) return std::nullopt;
-    return is_saved_after(layout, end) ? std::nullopt : std::optional(last->done);
 }
 
 // The chain proves that the asker has this log's history up to `point`.

@@ -65,8 +65,6 @@ struct ReplicaShared {
     Status open_log(GroupId group);
     LogPoint log_end() const;                            // any thread, once log_is_open
     Records records_after(const LogPoint& point) const;  // any thread
-    // The database's point, if the log has lost records up to it, and no copy of them is saved.
-    std::optional<LogPoint> database_beyond_log() const;
     // -- store thread, or the thread that has stopped it.
     // The log to which records are appended.
     Log& appended_to() { return sync_log ? *sync_log : *log; }

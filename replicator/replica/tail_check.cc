@@ -11,8 +11,8 @@ bool TailCheck::begin(const ReceiverView& view, Lsn sync_base, Log& log,
     if (waiting_) return false;
     // A log without records is compared, too: the database has the commits up to its base.
     base_ = database.value_or(stat.base);
-    search_.emplace(base_, database.value_or(stat.end),
-                    PrimaryLog{view.epoch, view.primary_base, sync_base});
+    end_ = database.value_or(stat.end);
+    search_.emplace(base_, end_, PrimaryLog{view.epoch, view.primary_base, sync_base});
     return true;
 }
 
@@ -21,6 +21,8 @@ bool TailCheck::answered(const History& theirs, Log& log) {
     std::optional<LogPoint> ours;
     if (theirs.asked == base_.position.lsn) {
         ours = base_;
+    } else if (theirs.asked == end_.position.lsn) {
+        ours = end_;
     } else if (auto header = log.reader()->header_of(theirs.asked)) {
         ours = header->point();
     }

@@ -31,7 +31,7 @@ class TailCheck {
   private:
     ReceiverView view_;
     bool waiting_ = false;
-    LogPoint base_;  // of the search
+    LogPoint base_, end_;  // of the search; known even if the log is damaged
     std::optional<HistorySearch> search_;
 };
 

@@ -438,6 +438,8 @@ Status RoleChange::save_tail(const Divergence& found) {
         return set_log_aside(site_.layout);
     }
     auto log = TANIST_TRY(std::move(opened));
+    // The log has lost its end since the comparison, so the next replica compares again.
+    if (found.proved && database_beyond_log(site_.layout, log->end())) return ok_status();
     // All logs share the point before the first record, so that point says nothing about later
     // ones.
     const bool cuts = found.proved && found.common != LogPoint{};

@@ -7,6 +7,7 @@
 // A directory without `facts` is incomplete and is written anew.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "replicator/config/settings.h"
@@ -42,6 +43,8 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
                                         const Divergence& found);
 // Whether the whole database was saved when its log ended at `end`.
 bool is_database_saved(const Layout& layout, const LogPoint& end);
+// The database's point, if it is after the log's `end`, and the records in between are not saved.
+std::optional<LogPoint> database_beyond_log(const Layout& layout, const LogPoint& end);
 // Whether `common` was proved to be a primary's last record of this log, and the rest was saved.
 bool is_saved_after(const Layout& layout, const LogPoint& common);
 

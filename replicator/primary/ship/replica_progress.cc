@@ -289,7 +289,7 @@ void ReplicaProgress::State::welcome(const Welcome& welcome) {
     if (lsn < log.base.position.lsn) {
         return start_sync("the log no longer has record " + std::to_string(lsn.value + 1));
     }
-    if (lsn < log.in_doubt) return start_sync("this node's log is damaged");
+    if (lsn < log.damaged) return start_sync("this node's log is damaged");
     if (lsn == log.end.position.lsn) return check_history(log.end);
     if (lsn == log.base.position.lsn) return check_history(log.base);
     phase = Phase::checking;

@@ -36,7 +36,7 @@ struct LogView {
     Instant news_waits_until{0};
     Lsn synced = {};            // each heartbeat tells it: see config/primary_synced.h
     bool sends_synced = false;  // commits wait for replicas, so these must hear of each sync soon
-    Lsn in_doubt = {};          // see LogStat
+    Lsn damaged = {};           // see Log::damage(); zero: none
 };
 
 namespace replica_progress_event {

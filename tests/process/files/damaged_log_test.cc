@@ -16,6 +16,9 @@ namespace {
 
 using Words = std::vector<std::string>;
 
+constexpr uint64_t kInDelta = kRecordHeaderBytes + 22;
+constexpr uint64_t kInHeader = 44;
+
 void flip_byte(const std::string& path, uint64_t at) {
     std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
     const int byte = file.seekg(static_cast<std::streamoff>(at)).get();
@@ -30,7 +33,7 @@ std::pair<std::string, uint64_t> place_in(const std::string& db, size_t back = 2
     }));
     return places.at(places.size() - back);
 }
-void flip(const std::string& db, uint64_t in_record = kRecordHeaderBytes + 22) {
+void flip(const std::string& db, uint64_t in_record = kInDelta) {
     const auto [path, at] = place_in(db);
     flip_byte(path, at + in_record);
 }
@@ -65,7 +68,7 @@ struct Damaged : Pair {
         restart_engine();
     }
     // The replica has applied none of its last 40 records, and its daemon has not written them.
-    void damage_held_replica(const Words& more = {}) {
+    void damage_held_replica(const Words& more = {}, uint64_t in_record = kInDelta) {
         REQUIRE(tanist("hold replica.db").code == 0);
         write(40);
         REQUIRE(shows(primary, "at risk    none"));
@@ -73,7 +76,7 @@ struct Damaged : Pair {
         Words words = more;
         words.insert(words.end(), {"--db", replica, "--listen", endpoint});
         replica_daemon = Daemon(dir, words);
-        flip(replica);
+        flip(replica, in_record);
     }
     bool is_whole_soon(const std::string& db) const {
         return eventually([&] { return tanist("log verify " + db).code == 0; });
@@ -107,7 +110,7 @@ TEST_CASE_FIXTURE(Damaged, "damaged log: the primary names it, and its replica s
     SUBCASE("the base of a delta") {
         write_without_replica(), flip(primary, kRecordHeaderBytes + 12);
     }
-    SUBCASE("a header") { write_without_replica(), flip(primary, 44); }
+    SUBCASE("a header") { write_without_replica(), flip(primary, kInHeader); }
     SUBCASE("a large record") { write_without_replica(300'000), flip(primary, 100'000); }
     start_replica(endpoint);
     CHECK(equal_soon());
@@ -135,11 +138,27 @@ TEST_CASE_FIXTURE(Damaged, "damaged log: removed segments stop neither replica n
     CHECK(equal_soon());
 }
 
+TEST_CASE_FIXTURE(Damaged, "damaged log: a replica that is past the damage needs no sync") {
+    write(40);
+    REQUIRE(equal_soon());
+    options = {"--archive-command", "test -e %p"};
+    replica_daemon.stop();
+    restart_engine();
+    flip(primary);
+    write(1, 17'000'000);  // closes the segment, so the archive checks it
+    REQUIRE(shows(primary, "the log was damaged"));
+    REQUIRE((engine_looks_again() && engine_looks_again()));
+    start_replica(endpoint);
+    CHECK(equal_soon());
+    CHECK(!replica_daemon.says("delta sync"));
+    CHECK(is_whole_soon(primary));
+}
+
 TEST_CASE_FIXTURE(Damaged, "damaged log: a primary at rest captures again") {
     write(40);
     restart_engine();
     REQUIRE(eventually([&] { return !path_exists(primary + "-wal"); }));
-    flip(primary, 44);
+    flip(primary, kInHeader);
     write(1);
     CHECK(equal_soon());
     CHECK(is_whole_soon(primary));
@@ -170,9 +189,11 @@ TEST_CASE_FIXTURE(Damaged, "damaged log: a commit that is held back behind it is
 }
 
 TEST_CASE_FIXTURE(Damaged, "damaged log: a replica that cannot apply its own log syncs") {
-    damage_held_replica();
+    SUBCASE("a delta") { damage_held_replica(); }
+    SUBCASE("a header") { damage_held_replica({}, kInHeader); }
     REQUIRE(tanist("hold --release replica.db").code == 0);
     CHECK(equal_soon());
+    CHECK(!replica_daemon.says("commits that the primary does not have"));
     CHECK(replica_daemon.says("because its log is damaged"));
     CHECK(is_whole_soon(replica));
 }
