@@ -171,7 +171,7 @@ Refuse Node::refusal_of(const Hello& hello, Epoch theirs, Epoch ours) {
     if (role_.role() == Role::witness)
         return Refuse{RefuseCode::not_a_replica,
                       layout_.db + " is a witness and holds no data; add it with --witness"};
-    if (hello.cluster != role_.file().cluster || hello.group != role_.file().group)
+    if (!role_.belongs_to(hello.cluster, hello.group))
         return {RefuseCode::other_cluster, "this node belongs to another cluster or group"};
     if (theirs == ours) return {RefuseCode::not_a_replica, layout_.db + " is a primary itself"};
     if (theirs < ours)

@@ -9,9 +9,14 @@ namespace tanist {
 
 Status RunningRole::write(NodeFile next) {
     TANIST_TRY(write_node_file(site_.layout.node(), next));
+    set_file(std::move(next));
+    return ok_status();
+}
+
+void RunningRole::set_file(NodeFile next) {
+    std::lock_guard lock(mutex_);
     file_ = std::move(next);
     epoch_.store(file_.epoch.value);
-    return ok_status();
 }
 
 void RunningRole::show(Role next) {
@@ -21,8 +26,7 @@ void RunningRole::show(Role next) {
 }
 
 Status RunningRole::read_again() {
-    file_ = TANIST_TRY(read_node_file(site_.layout.node()));
-    epoch_.store(file_.epoch.value);
+    set_file(TANIST_TRY(read_node_file(site_.layout.node())));
     role_.store(file_.role);
     return ok_status();
 }
@@ -54,8 +58,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     start.log = std::move(finished_log_);
     auto started = TANIST_TRY(Engine::start(site_.api, std::move(start)));
     // The engine begins a new epoch after a reboot.
-    if (auto now = read_node_file(site_.layout.node())) file_ = *now;
-    epoch_.store(file_.epoch.value);
+    if (auto now = read_node_file(site_.layout.node())) set_file(*now);
     if (file_.role == Role::primary && !file_.mark_pending) {
         keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
     }
@@ -162,6 +165,11 @@ bool RunningRole::finished(std::string* reason) const {
         return true;
     }
     return running_.engine && running_.engine->finished(reason);
+}
+
+bool RunningRole::belongs_to(const ClusterId& cluster, const GroupId& group) const {
+    std::lock_guard lock(mutex_);
+    return file_.cluster == cluster && file_.group == group;
 }
 
 bool RunningRole::lost_sync() const {

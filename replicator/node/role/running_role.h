@@ -65,6 +65,7 @@ class RunningRole {
     // -- any thread
     Role role() const { return role_.load(); }
     Epoch epoch() const { return Epoch{epoch_.load()}; }
+    bool belongs_to(const ClusterId& cluster, const GroupId& group) const;
     // Nothing: a role is ending or beginning.
     std::optional<failover::LogState> log_state() const;
     bool finished(std::string* reason) const;  // see Node
@@ -79,14 +80,15 @@ class RunningRole {
         std::unique_ptr<Witness> witness = {};
     };
     Running replace(Running next);
+    void set_file(NodeFile next);
 
     const Site& site_;
     HookRunner& hooks_;
-    NodeFile file_;                      // equal to the file on the disk
     std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
     std::atomic<uint64_t> epoch_{0};
     std::atomic<Role> role_{Role::unknown};
     mutable std::mutex mutex_;  // guards the fields below; only the node thread changes them
+    NodeFile file_;             // equal to the file on the disk
     Running running_;
     std::string broken_;  // why no role could be started
 };
