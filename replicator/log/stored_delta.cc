@@ -1,6 +1,7 @@
 #include "replicator/log/stored_delta.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "replicator/log/page_delta.h"
 
@@ -23,6 +24,21 @@ ByteView entry_of(const StoredHead& head, ByteView stored, uint32_t index) {
     for (uint32_t i = 0; i <= index; ++i)
         entry = in.raw(head.is_delta() ? in.u16() : head.header.page_bytes);
     return entry;
+}
+
+// The offset of the record that has the entry's base; 0: it has none.
+uint64_t base_of(ByteView entry) { return ByteReader(entry).u32(); }
+
+// Requires: `image` is the entry's base, if it has one.
+bool apply_entry(ByteView entry, MutableBytes image) {
+    ByteReader in(entry);
+    if (in.u32() != 0) return apply_delta(in, image);
+    if (in.left() == image.size()) {
+        copy_bytes(in.raw(image.size()), image.data());
+        return true;
+    }
+    std::memset(image.data(), 0, image.size());
+    return apply_delta(in, image);
 }
 
 }  // namespace
@@ -80,30 +96,33 @@ Result<ByteView> StoredDeltas::image(const StoredRead& read, uint64_t at, const 
     const ByteView entry = entry_of(head, stored, index);
     if (entry.empty()) return malformed_delta();
     Page& page = slot_of(ByteReader(stored.subspan(4 * index)).u32(), head.header.page_bytes);
-    if (page.at != at) TANIST_TRY(decode_entry(read, at, entry, page, 0));
+    if (page.at != at) TANIST_TRY(decode_entry(read, at, entry, page));
     return ByteView(page.image);
 }
 
-// Brings `page` to its image in the record at `at`. `depth` later deltas build on that image.
-Status StoredDeltas::decode_entry(const StoredRead& read, uint64_t at, ByteView entry, Page& page,
-                                  uint32_t depth) {
-    ByteReader in(entry);
-    const uint64_t base_at = in.u32();
-    if (base_at != 0 && (base_at >= at || depth >= kDeltaChainMax)) return malformed_delta();
-    if (base_at != 0 && page.at != base_at) TANIST_TRY(load(read, base_at, page, depth + 1));
-    page.at = 0;
-    if (base_at == 0 && in.left() == page_bytes_) {
-        copy_bytes(in.raw(page_bytes_), page.image.data());
-    } else {
-        if (base_at == 0) std::memset(page.image.data(), 0, page.image.size());
-        if (!apply_delta(in, page.image)) return malformed_delta();
+// Brings `page` to its image in the record at `at`. This must not recurse along the bases, because
+// apply_delta() takes 64 KiB of stack.
+Status StoredDeltas::decode_entry(const StoredRead& read, uint64_t at, ByteView entry,
+                                  Page& page) const {
+    std::vector<Bytes> bases;  // the entries between the cached image and this one, newest first
+    for (uint64_t later = at, base = base_of(entry); base != 0;) {
+        if (base >= later || bases.size() >= kDeltaChainMax) return malformed_delta();
+        if (base == page.at) break;
+        bases.push_back(TANIST_TRY(read_entry(read, base, page.pgno)));
+        later = std::exchange(base, base_of(bases.back()));
     }
+    page.at = 0;
+    for (; !bases.empty(); bases.pop_back()) {
+        if (!apply_entry(bases.back(), page.image)) return malformed_delta();
+    }
+    if (!apply_entry(entry, page.image)) return malformed_delta();
     page.at = at;
     return ok_status();
 }
 
-// Like decode_entry(), but reads the record from the segment first.
-Status StoredDeltas::load(const StoredRead& read, uint64_t at, Page& page, uint32_t depth) {
+// The entry of a page in the record at `at`. A page of a whole record becomes an entry without a
+// base.
+Result<Bytes> StoredDeltas::read_entry(const StoredRead& read, uint64_t at, uint32_t pgno) const {
     Bytes stored(kRecordHeaderBytes);
     TANIST_TRY(read_stored(read, at, stored));
     const Result<StoredHead> head = RecordForm().open_head(stored);
@@ -114,12 +133,10 @@ Status StoredDeltas::load(const StoredRead& read, uint64_t at, Page& page, uint3
     TANIST_TRY(read_stored(read, at + kRecordHeaderBytes, stored));
     ByteReader numbers(stored);
     for (uint32_t i = 0; i < head->header.page_count; ++i) {
-        if (numbers.u32() != page.pgno) continue;
-        const ByteView entry = entry_of(*head, stored, i);
-        if (head->is_delta()) return decode_entry(read, at, entry, page, depth);
-        copy_bytes(entry, page.image.data());
-        page.at = at;
-        return ok_status();
+        if (numbers.u32() != pgno) continue;
+        Bytes entry(head->is_delta() ? 0 : kBaseBytes);
+        ByteWriter(entry).raw(entry_of(*head, stored, i));
+        return entry;
     }
     return malformed_delta();
 }

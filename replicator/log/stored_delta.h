@@ -36,9 +36,8 @@ class StoredDeltas {
         Bytes image;
     };
     Page& slot_of(uint32_t pgno, uint32_t page_bytes);
-    Status load(const StoredRead& read, uint64_t at, Page& page, uint32_t depth);
-    Status decode_entry(const StoredRead& read, uint64_t at, ByteView entry, Page& page,
-                        uint32_t depth);
+    Result<Bytes> read_entry(const StoredRead& read, uint64_t at, uint32_t pgno) const;
+    Status decode_entry(const StoredRead& read, uint64_t at, ByteView entry, Page& page) const;
 
     uint32_t page_bytes_ = 0;
     std::unordered_map<uint32_t, Page> slots_;
