@@ -5,8 +5,8 @@
 
 namespace tanist {
 
-// A new reader has cached nothing, so one bad read is not taken for damage. Damage seldom comes
-// alone, and a search through the whole log would take too long.
+// A new reader has cached nothing, so one bad read is not taken for damage. Other records may be
+// damaged too, and a search for them would take too long. So all records are put in doubt.
 Status Log::check(Lsn from, Lsn last) {
     State& s = *state_;
     const std::unique_ptr<LogReader> fresh = reader();

@@ -75,7 +75,7 @@ class ShipLoop {
         Member member;
         size_t slot = 0;  // in ControlBlock::ack, as long as it is a member
         std::unique_ptr<ReplicaProgress> progress;
-        // These two are of the session on `main`, so no bad read outlives it in their caches.
+        // Each session has a new reader and new deltas, so their caches keep no bad read.
         std::unique_ptr<LogReader> reader;
         SessionDeltas deltas;
         bool takes_deltas = false;

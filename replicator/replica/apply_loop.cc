@@ -377,7 +377,7 @@ void ApplyLoop::apply_failed(const Error& error, Lsn target) {
     if (error.code == Errc::corrupt && log_checks_.allows(boot_now()))
         static_cast<void>(log.check(applier_->applied().position.lsn.next(), target.next()));
     const std::optional<LogDamage> damage = log.damage();
-    // If the primary is lost, the database should have all that can be read.
+    // If the primary is lost, the database should have every readable commit.
     if (damage && applier_->apply(*reader_, std::min(Lsn(damage->lsn.value - 1), target)))
         publish_applied();
     const bool syncs = damage && !shared_.applies_late();

@@ -286,9 +286,13 @@ void ReplicaLoop::act(receiver_action::DropSyncLog&) {
 
 void ReplicaLoop::check_tail() {
     const Lsn base = begins_.base.position.lsn;
-    if (tail_check_.begin(receiver_->view(), base, *shared_.log,
-                          database_beyond_log(shared_.layout, shared_.log->end())))
-        go_on_with_sync();
+    const auto database = database_beyond_log(shared_.layout, shared_.log->end());
+    // The sync must not replace unknown commits. The primary gives it up, and begins another one.
+    if (!database) {
+        tail_check_ = {};
+        return shared_.control.set_problem("no sync can begin: " + database.error().message);
+    }
+    if (tail_check_.begin(receiver_->view(), base, *shared_.log, *database)) go_on_with_sync();
 }
 
 void ReplicaLoop::record_primary() {
@@ -306,12 +310,10 @@ void ReplicaLoop::go_on_with_sync() {
                                 HistoryAsk{*asked}});
     }
     const std::optional<Divergence> found = tail_check_.divergence();
-    const LogPoint end =
-        database_beyond_log(shared_.layout, shared_.log->end()).value_or(shared_.log->end());
-    if (found && !is_database_saved(shared_.layout, end)) {
+    if (found && !is_database_saved(shared_.layout, tail_check_.end())) {
         note(NoteLevel::warning, "this node has commits that the primary does not have",
              {{"common", to_string(found->common.position)},
-              {"end", to_string(end.position)},
+              {"end", to_string(tail_check_.end().position)},
               {"primary", found->primary}});
         shared_.host->diverged(*found);
         return;

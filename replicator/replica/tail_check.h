@@ -21,6 +21,7 @@ class TailCheck {
     bool begin(const ReceiverView& view, Lsn sync_base, Log& log,
                const std::optional<LogPoint>& database);
     bool waiting() const { return waiting_; }
+    const LogPoint& end() const { return end_; }  // of this node's history
     // Takes an answer of the primary. False: it belongs to an earlier search.
     bool answered(const History& theirs, Log& log);
     // The LSN to ask the primary for; nothing if the search is over or none was needed.

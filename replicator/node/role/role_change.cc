@@ -306,7 +306,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     role_.stop(Nanos(0));
     TANIST_TRY(hold->set_writable(false));
     TANIST_TRY(hold->sync());
-    // Opening the log makes it durable. A damaged one is left to the replica.
+    // Opening the log makes it durable. The replica sets a damaged log aside.
     if (auto log = open_log(); log || log.error().code != Errc::corrupt)
         end = TANIST_TRY(std::move(log))->end();
     auto intent = TANIST_TRY(IntentFile::open(site_.layout.intent()));
@@ -429,7 +429,7 @@ Status RoleChange::save_tail(const Divergence& found) {
     auto opened = open_log();
     const Status read = opened ? (*opened)->check(found.common.position.lsn.next(), Lsn(UINT64_MAX))
                                : opened.error();
-    // The next replica compares its database with the primary's history instead.
+    // Without its log, the restarted replica compares its database with the primary's history.
     if (!read && read.error().code == Errc::corrupt) {
         raise_alarm(site_.layout, "tanistd",
                     "commits after " + to_string(found.common.position) + ", which " +
@@ -438,8 +438,9 @@ Status RoleChange::save_tail(const Divergence& found) {
         return set_log_aside(site_.layout);
     }
     auto log = TANIST_TRY(std::move(opened));
-    // The log has lost its end since the comparison, so the next replica compares again.
-    if (found.proved && database_beyond_log(site_.layout, log->end())) return ok_status();
+    // The log has lost its end since the comparison, so the restarted replica compares again.
+    if (found.proved && TANIST_TRY(database_beyond_log(site_.layout, log->end())))
+        return ok_status();
     // All logs share the point before the first record, so that point says nothing about later
     // ones.
     const bool cuts = found.proved && found.common != LogPoint{};

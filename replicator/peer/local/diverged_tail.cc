@@ -207,11 +207,10 @@ bool is_database_saved(const Layout& layout, const LogPoint& end) {
            any_facts_have(layout, common_lines({}, true) + end_lines(end));
 }
 
-std::optional<LogPoint> database_beyond_log(const Layout& layout, const LogPoint& end) {
-    const Result<IntentFile> file = IntentFile::open(layout.intent());
-    const std::optional<Intent> last = file ? file->read() : std::nullopt;
-    if (!last || last->syncing || last->done.position.lsn <= end.position.lsn) return std::nullopt;
-    return is_saved_after(layout, end) ? std::nullopt : std::optional(last->done);
+Result<std::optional<LogPoint>> database_beyond_log(const Layout& layout, const LogPoint& end) {
+    const std::optional<Intent> last = TANIST_TRY(IntentFile::open(layout.intent())).read();
+    const bool is_beyond = last && !last->syncing && last->done.position.lsn > end.position.lsn;
+    return is_beyond && !is_saved_after(layout, end) ? std::optional(last->done) : std::nullopt;
 }
 
 bool is_saved_after(const Layout& layout, const LogPoint& common) {

@@ -128,7 +128,7 @@ FileChange Capturer::State::check_file(bool in_use) {
     const std::optional<WalExtent> before = wal_extent();
     if (!before) return file_change;
     const FileChange found = compare_file();
-    // A commit may have come before the change, and both after the first look.
+    // A commit and then a restore may have come since `before`.
     const WalExtent end = wal_extent().value_or(*before);
     if (found == FileChange::restored) {
         const bool is_joined =

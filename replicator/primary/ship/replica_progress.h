@@ -126,7 +126,7 @@ struct Acknowledged {
     Lsn received, durable, applied;
     LateFiles late = {};
 };
-// One of these records may be damaged. A later LogView tells.
+// One of these records may be damaged. If so, a later LogView has `damaged`.
 struct CheckLog {
     Lsn from, last;
 };

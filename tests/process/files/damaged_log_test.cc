@@ -209,11 +209,24 @@ TEST_CASE_FIXTURE(Damaged, "damaged log: a replica that cannot apply it is not p
     CHECK(ask_replica("SELECT count(*) FROM t") == "20");
 }
 
+TEST_CASE_FIXTURE(Damaged, "damaged log: no sync begins while the intent cannot be read") {
+    damage_held_replica();
+    const std::string intent = Layout(replica).intent();
+    std::filesystem::rename(intent, intent + ".away");
+    std::filesystem::create_directory(intent);
+    REQUIRE(tanist("hold --release replica.db").code == 0);
+    CHECK(shows(replica, "no sync can begin"));
+    std::filesystem::remove(intent);
+    std::filesystem::rename(intent + ".away", intent);
+    CHECK(equal_soon());
+}
+
 TEST_CASE_FIXTURE(Damaged, "damaged log: a replica that lags on purpose waits for its operator") {
     damage_held_replica({"--apply-delay", "1ms"});
     REQUIRE(tanist("hold --release replica.db").code == 0);
     REQUIRE(shows(replica, "`tanist resync`"));
     CHECK(ask_replica("SELECT count(*) FROM t") != "40");
+    CHECK(tanist("backup replica.db kept.db").code == 0);
     CHECK(eventually([&] { return tanist("resync app.db " + endpoint).code == 0; }));
     CHECK(equal_soon());
 }
