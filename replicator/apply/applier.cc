@@ -100,13 +100,14 @@ Result<std::unique_ptr<Applier>> Applier::open(const SqliteApi& api, const std::
 Status Applier::recover(LogReader& log, const Intent& last) {
     page_bytes_ = TANIST_TRY(writer_.page_bytes());
     syncing_ = last.syncing;
-    durable_ = last.durable;
     synced_at_ = boot_now();
+    if (syncing_) return ok_status();
+    durable_ = last.durable;
     const bool same_boot = last.boot == boot_id();
     applied_ = same_boot ? last.done : last.durable;
     cover_ = same_boot ? last.target.position.lsn : last_appliable(log, applied_.position.lsn);
     if (last.bounded) cover_ = std::min(cover_, last.target.position.lsn);
-    if (syncing_ || applied_.position.lsn >= cover_) return ok_status();
+    if (applied_.position.lsn >= cover_) return ok_status();
     if (!same_boot) waits_for_ = unsettled(log, cover_, last);
     return waits_for_ ? ok_status() : replay(log);
 }

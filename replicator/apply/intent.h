@@ -29,14 +29,16 @@ struct Intent {
     LogPoint done = {};
     LogPoint target = {};   // equal to `done` if no commit is in progress
     LogPoint durable = {};  // the database is synced up to this point
-    // A delta sync is being installed. The database is whole but at no known point; only another
-    // sync can continue.
+    // The database is at no known point; only a delta sync can continue. Before its install,
+    // `done` is the last point that was known. Its install sets `target`, and clears `done`.
     bool syncing = false;
     // No later commit began without a durable intent. Set by IntentFile::write.
     bool bounded = false;
     uint64_t inode = 0;  // of the database file; set by IntentFile::write; 0: unknown
     BootId boot = {};    // set by IntentFile::write
     bool operator==(const Intent&) const = default;
+    // A sync may have written to the database.
+    bool is_installing() const { return syncing && target != LogPoint{}; }
     // No commit is in progress.
     static Intent at(const LogPoint& done, const LogPoint& durable) {
         return {done, done, durable};

@@ -66,6 +66,10 @@ Status ApplyLoop::open(std::string* sync_reason) {
     RecentPages recent(shared_.layout.recent_pages());
     if (!last->syncing) TANIST_TRY(compare_with_note(*last, &recent));
     if (!path_exists(shared_.layout.db)) return ok_status();
+    // A backup may have taken the file's place while the sync was due.
+    if (last->syncing)
+        static_cast<void>(
+            SqliteHandle::open(shared_.api, shared_.layout.db, {.switch_to_wal = true}));
     if (Status opened = open_applier(std::move(recent)); !opened) {
         const bool syncs = last->syncing || !not_ours_.empty();
         return syncs && means_damaged_file(opened.error()) ? ok_status() : opened;
@@ -113,13 +117,15 @@ Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
     return happened.empty() ? ok_status() : begin_anew(happened);
 }
 
-// From here on only a sync can continue, also after a restart.
+// From here on only a sync can continue, also after a restart. The file may be a copy with all its
+// commits, so the intent keeps their last point for TailCheck.
 Status ApplyLoop::begin_anew(const std::string& happened) {
     not_ours_ = shared_.layout.db + " " + happened;
     note(NoteLevel::warning, "a delta sync makes the replica anew", {{"reason", not_ours_}});
     shared_.control.set_problem(not_ours_);  // until the sync is installed
     intent_.set_database(shared_.layout.db);
-    Status noted = intent_.write({.syncing = true}, true);
+    const Intent last = intent_.read().value_or(Intent{});
+    Status noted = intent_.write({.done = last.done, .syncing = true}, true);
     shared_.leave_database_version();
     return noted;
 }

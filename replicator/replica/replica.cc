@@ -8,18 +8,29 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/os/random.h"
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/replica/apply_loop.h"
 #include "replicator/replica/log_writer.h"
 #include "replicator/replica/replica_loop.h"
 #include "replicator/replica/unfinished_sync.h"
+#include "replicator/sync/install_plan.h"
 
 namespace tanist {
 namespace {
 
 constexpr Nanos kHoldPatience = 5s;
 constexpr Nanos kHoldPoll = 1ms;
+
+// A replica creates the file before it joins a group. Only the first install writes its first slot,
+// which a power cut may tear.
+Result<bool> intent_is_lost(const Layout& layout) {
+    const Result<FileStat> file = stat_path(layout.intent());
+    if (!file) return file.error().code == Errc::not_found ? Result<bool>(true) : file.error();
+    if (file->bytes == 0 || read_install_plan(layout.base())) return false;
+    return !TANIST_TRY(IntentFile::open(layout.intent())).read();
+}
 
 }  // namespace
 
@@ -47,6 +58,7 @@ struct Replica::State {
     bool stopped = false;
 
     Status open(bool replace);
+    Status replace_lost_intent();
     Status check_log();
     Status run();
     Lsn settled_in_log(Lsn end) const;
@@ -73,14 +85,27 @@ Status Replica::State::open(bool replace) {
     TANIST_TRY(remove_path(shared.layout.archived()));
     TANIST_TRY(remove_path(shared.layout.verified()));  // valid only on a primary
     if (shared.node.group.is_zero()) return ok_status();
+    const bool has_lost_intent = TANIST_TRY(intent_is_lost(shared.layout));
     const bool settled = TANIST_TRY(
         settle_unfinished_sync(shared.api, shared.layout, shared.settings, shared.node.group));
     // The durable LSN of the earlier log says nothing about this one.
     if (settled) shared.control->durable_lsn.store(0);
     TANIST_TRY(shared.open_log(shared.node.group));
+    if (has_lost_intent && !settled) TANIST_TRY(replace_lost_intent());
     TANIST_TRY(check_log());
     shared.control->durable_lsn.store(shared.durable_lsn.load());
     return ok_status();
+}
+
+// The database has no commit beyond its log. If the log is lost, too, the database may have any
+// commit. It then gets a point that no history has, so it is saved before a sync replaces it.
+Status Replica::State::replace_lost_intent() {
+    note(NoteLevel::warning, "a delta sync makes the replica anew",
+         {{"reason", shared.layout.intent() + " is lost"}});
+    Intent next{.syncing = true};
+    if (shared.log->end() == LogPoint{} && path_exists(shared.layout.db))
+        next.done = {{Epoch(0), Lsn(1)}, random_id<Chain>()};
+    return TANIST_TRY(IntentFile::open(shared.layout.intent())).write(next, true);
 }
 
 // Tells the host if the log has lost synced records. Only such records are applied, and a node with

@@ -20,9 +20,9 @@ namespace {
 // A field that the file lacks keeps its value here. The others are not shown.
 Result<Json> read_facts(const std::string& path, const std::string& name) {
     const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(path));
-    Json facts{{"name", name},       {"common", ""},  {"common_proved", true},
-               {"end", ""},          {"commits", 0},  {"bytes", 0},
-               {"saved_unix_ns", 0}, {"primary", ""}, {"primary_epoch", 0}};
+    Json facts{{"name", name},       {"common", ""},  {"common_proved", true}, {"end", ""},
+               {"commits", 0},       {"bytes", 0},    {"saved_unix_ns", 0},    {"primary", ""},
+               {"primary_epoch", 0}, {"database", ""}};
     for (const TomlEntry& entry : entries) {
         const Json value = std::visit([](const auto& one) { return Json(one); }, entry.value);
         if (entry.key == "version" && value != 1)
@@ -56,6 +56,23 @@ std::string log_of(const Options& options) {
 
 std::string say_age(int64_t unix_ns) {
     return say_seconds(static_cast<double>(unix_now_ns() - unix_ns) / 1e9) + " ago";
+}
+
+std::string say_doubts(const Json& facts) {
+    std::string text;
+    if (!facts["common_proved"])
+        text +=
+            "\nThe two logs had no record in common, so the primary may have some or all of these "
+            "commits.";
+    if (facts["database"] == "own" || facts["database"] == "doubted")
+        text += "\nSome changes were in no record, so the whole database was saved.";
+    if (facts["database"] == "doubted")
+        text += " Its file had been copied, touched or replaced, so it may be another database.";
+    if (facts["database"] == "lost")
+        text +=
+            "\nSome changes were in no record, and the database was removed or damaged. They are "
+            "not saved.";
+    return text;
 }
 
 Result<Json> find(const Options& options) {
@@ -124,10 +141,7 @@ Exit run_diverged_show(const Options& options) {
         });
     if (!walk) return walk.error();
     facts["list"] = commits;
-    const char* doubt =
-        "\nThe two logs had no record in common, so the whole database was saved. The primary may "
-        "have some or all of its commits.";
-    return print_done(facts, table(rows) + (facts["common_proved"] ? "" : doubt), options.json);
+    return print_done(facts, table(rows) + say_doubts(facts), options.json);
 }
 
 // Only what the operator was shown is dropped, even if the daemon saves more meanwhile.

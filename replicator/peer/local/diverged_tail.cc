@@ -4,6 +4,7 @@
 #include <unordered_set>
 
 #include "replicator/apply/intent.h"
+#include "replicator/config/state/alarm.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
@@ -44,11 +45,12 @@ Result<std::unordered_set<uint32_t>> pages_in(Log& log) {
     return found;
 }
 
-// A removed or replaced file has none of this node's commits.
-Result<bool> has_own_database(const Layout& layout) {
-    auto intent = TANIST_TRY(IntentFile::open(layout.intent()));
-    const std::optional<Intent> last = intent.read();
-    return path_exists(layout.db) && last && !last->syncing;
+// A file that is in doubt may be a copy with all its commits. But an install may have replaced
+// them.
+Result<SavedDatabase> database_to_save(const Layout& layout) {
+    const std::optional<Intent> last = TANIST_TRY(IntentFile::open(layout.intent())).read();
+    if (!path_exists(layout.db) || !last || last->is_installing()) return SavedDatabase::lost;
+    return last->syncing ? SavedDatabase::doubted : SavedDatabase::own;
 }
 
 Status has_room_for_pages(const Layout& layout, uint64_t bytes) {
@@ -60,10 +62,8 @@ Status has_room_for_pages(const Layout& layout, uint64_t bytes) {
 
 // Appends the database as one commit. Pages that `to` has are left out: a replica's database may
 // have older images of them.
-Status append_database(const SqliteApi& api, const Layout& layout, Log& to) {
+Status append_database(PageReader& pages, const Layout& layout, Log& to) {
     auto logged = TANIST_TRY(pages_in(to));
-    auto handle = TANIST_TRY(SqliteHandle::open(api, layout.db, {}));
-    auto pages = TANIST_TRY(PageReader::open(*handle));
     std::vector<uint32_t> wanted;
     for (uint32_t pgno = 1; pgno <= pages.db_pages(); ++pgno) {
         if (!logged.contains(pgno)) wanted.push_back(pgno);
@@ -84,7 +84,7 @@ Status append_database(const SqliteApi& api, const Layout& layout, Log& to) {
         TANIST_TRY(to.write(part));
     }
     RecordHeader record;
-    record.epoch = to.last() ? to.last()->epoch : to.base().position.epoch;
+    record.epoch = std::max(to.end().position.epoch, Epoch(1));  // no record has epoch 0
     record.commit_time_ns = unix_now_ns();
     record.page_bytes = page_bytes;
     record.db_pages = pages.db_pages();
@@ -93,8 +93,20 @@ Status append_database(const SqliteApi& api, const Layout& layout, Log& to) {
     return to.publish();
 }
 
+// A damaged file must not keep its node from syncing.
+Result<SavedDatabase> save_database(const SqliteApi& api, const Layout& layout, Log& to) {
+    const SavedDatabase found = TANIST_TRY(database_to_save(layout));
+    if (found == SavedDatabase::lost) return found;
+    auto handle = SqliteHandle::open(api, layout.db, {.switch_to_wal = true});
+    if (!handle && handle.error().code == Errc::corrupt) return SavedDatabase::lost;
+    if (!handle) return std::move(handle).error();
+    auto pages = TANIST_TRY(PageReader::open(**handle));
+    TANIST_TRY(append_database(pages, layout, to));
+    return found;
+}
+
 // Writes the log of a tail that has no `facts` yet.
-Status write_tail(const SqliteApi& api, const Layout& layout, Log& log, const DivergedTail& tail,
+Status write_tail(const SqliteApi& api, const Layout& layout, Log& log, DivergedTail& tail,
                   Log& to) {
     TANIST_TRY(to.reset(tail.common));
     const std::unique_ptr<LogReader> reader = log.reader();
@@ -106,8 +118,7 @@ Status write_tail(const SqliteApi& api, const Layout& layout, Log& log, const Di
         TANIST_TRY(copy_record(*reader, record, to));
     }
     TANIST_TRY(to.publish());
-    auto own = TANIST_TRY(has_own_database(layout));
-    if (!complete && own) TANIST_TRY(append_database(api, layout, to));
+    if (!complete) tail.database = TANIST_TRY(save_database(api, layout, to));
     TANIST_TRY(to.sync());
     return ok_status();
 }
@@ -160,6 +171,8 @@ std::string facts_text(const DivergedTail& tail) {
         "# Commits of this node that its cluster does not have. See `tanist diverged`.\n";
     text += "version = 1\n";
     text += range_lines(tail);
+    constexpr const char* kDatabase[] = {"not needed", "own", "doubted", "lost"};
+    text += "database = " + toml_quote(kDatabase[static_cast<int>(tail.database)]) + "\n";
     text += "commits = " + std::to_string(tail.commits) + "\n";
     text += "bytes = " + std::to_string(tail.bytes) + "\n";
     text += "saved_unix_ns = " + std::to_string(tail.saved_unix_ns) + "\n";
@@ -197,6 +210,14 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
         tail.bytes += record.record_bytes();
     }
     if (saved_before) return tail;
+    // Only a tail with commits is a question to the operator. The alarm precedes `facts`, so that
+    // no crash hides it.
+    if (tail.database == SavedDatabase::lost && tail.commits == 0) {
+        raise_alarm(layout, "tanistd",
+                    tail.primary + " may lack commits that this node had up to " +
+                        to_string(tail.end.position) +
+                        ", and its log and its database have lost them; look in your backups");
+    }
     TANIST_TRY(replace_file(facts, view_of(facts_text(tail))));
     TANIST_TRY(sync_directory(layout.diverged()));
     return tail;
@@ -209,7 +230,7 @@ bool is_database_saved(const Layout& layout, const LogPoint& end) {
 
 Result<std::optional<LogPoint>> database_beyond_log(const Layout& layout, const LogPoint& end) {
     const std::optional<Intent> last = TANIST_TRY(IntentFile::open(layout.intent())).read();
-    const bool is_beyond = last && !last->syncing && last->done.position.lsn > end.position.lsn;
+    const bool is_beyond = last && last->done.position.lsn > end.position.lsn;
     return is_beyond && !is_saved_after(layout, end) ? std::optional(last->done) : std::nullopt;
 }
 

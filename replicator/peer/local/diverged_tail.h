@@ -26,12 +26,21 @@ struct Divergence {
     std::string primary;
 };
 
+// What a tail's last COMMIT has of the database.
+enum class SavedDatabase {
+    not_needed,  // the records have all commits
+    own,
+    doubted,  // the file was copied, touched or replaced, so it may be another database
+    lost,     // nothing: the file was removed or damaged
+};
+
 struct DivergedTail : Divergence {
     explicit DivergedTail(const Divergence& found) : Divergence(found) {}
     std::string name;  // of the directory
     LogPoint end;
     uint64_t commits = 0;
     bool has_all_commits = true;  // `common` is proved, and no GAP follows it
+    SavedDatabase database = SavedDatabase::not_needed;  // set only by the call that saves it
     uint64_t bytes = 0;
     int64_t saved_unix_ns = 0;
 };
@@ -43,8 +52,8 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
                                         const Divergence& found);
 // Whether the whole database was saved when its log ended at `end`.
 bool is_database_saved(const Layout& layout, const LogPoint& end);
-// Returns the database's point if that is after the log's `end`, and the records between the two
-// are not saved. Errors: those of IntentFile::open().
+// Returns the database's last known point if that is after the log's `end`, and the records between
+// the two are not saved. Errors: those of IntentFile::open().
 Result<std::optional<LogPoint>> database_beyond_log(const Layout& layout, const LogPoint& end);
 // Whether `common` was proved to be a primary's last record of this log, and the rest was saved.
 bool is_saved_after(const Layout& layout, const LogPoint& common);

@@ -101,7 +101,35 @@ struct DamagedTrio : Trio {
         must("promote b.db --yes --force --accept-loss --assert-fenced " + a.endpoint);
         REQUIRE(b.writes());
     }
+    // b takes over without the commits that the replica c has. c is stopped, and `mishap` happens.
+    void lose_commits_of_c(const std::string& mishap) {
+        b.daemon.stop();
+        write(5, "'lost in c'");
+        REQUIRE(equal_soon(a, {&c}));
+        a.daemon.stop();
+        c.daemon.stop();
+        b.start(dir);
+        must("promote b.db --yes --force --accept-loss --degrade --assert-fenced " + a.endpoint);
+        REQUIRE(b.writes());
+        befall_c(mishap);
+    }
+    void befall_c(const std::string& mishap) const {
+        REQUIRE(shell(dir, "sh -c '" + mishap + "'").code == 0);
+    }
+    // Everything that c has saved, once it follows b.
+    std::string saved_by_c() {
+        c.start(dir);
+        REQUIRE_MESSAGE(equal_soon(b, {&c}), c.daemon.said());
+        const auto saved = json("diverged list c.db")["diverged"];
+        REQUIRE_MESSAGE(saved.size() == 1, c.daemon.said());
+        const std::string name = saved[0]["name"];
+        must("diverged export c.db " + name + " lost.db");
+        return run("diverged show c.db " + name).text + file_text(dir.path("lost.db"));
+    }
 };
+
+const std::string kLoseLog = "rm -r c.db-tanist/log; ";
+const std::string kCopyFile = "cp c.db copy; mv copy c.db; ";
 
 }  // namespace
 
@@ -267,4 +295,57 @@ TEST_CASE_FIXTURE(DamagedTrio, "damaged log: commits that only the database has 
     REQUIRE(saved.size() == 1);
     must("diverged export a.db " + saved[0]["name"].get<std::string>() + " lost.db");
     CHECK(file_text(dir.path("lost.db")).find("lost in a") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(DamagedTrio, "lost log: diverged commits are saved from a file in doubt") {
+    SUBCASE("copied") { lose_commits_of_c(kLoseLog + kCopyFile); }
+    SUBCASE("touched") { lose_commits_of_c(kLoseLog + "touch c.db"); }
+    SUBCASE("without intent") { lose_commits_of_c(kLoseLog + "rm c.db-tanist/intent"); }
+    SUBCASE("with a damaged intent") { lose_commits_of_c(kLoseLog + "echo x >c.db-tanist/intent"); }
+    const std::string saved = saved_by_c();
+    CHECK(saved.find("lost in c") != std::string::npos);
+    CHECK(saved.find("may be another database") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(DamagedTrio, "lost log: the doubt about a file outlasts restarts") {
+    SUBCASE("copied") { lose_commits_of_c(kLoseLog + kCopyFile); }
+    SUBCASE("without intent") { lose_commits_of_c(kLoseLog + "rm c.db-tanist/intent"); }
+    b.pause();
+    for (int i = 0; i < 2; ++i) c.start(dir), c.daemon.kill();
+    b.go_on();
+    CHECK(saved_by_c().find("lost in c") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(DamagedTrio, "lost log: diverged commits that no file has raise an alarm") {
+    SUBCASE("removed") { lose_commits_of_c(kLoseLog + "rm c.db"); }
+    SUBCASE("damaged") { lose_commits_of_c(kLoseLog + "yes | head -c 8192 >c.db"); }
+    CHECK(saved_by_c().find("They are not saved") != std::string::npos);
+    CHECK(run("status c.db").says("its log and its database have lost them"));
+}
+
+TEST_CASE_FIXTURE(DamagedTrio, "lost log: a file in doubt is not saved if the primary has all") {
+    c.daemon.stop();
+    must("switchover a.db --to " + b.endpoint);
+    SUBCASE("copied") { befall_c(kLoseLog + kCopyFile); }
+    SUBCASE("removed") { befall_c(kLoseLog + "rm c.db"); }
+    SUBCASE("with its log, without intent") { befall_c("rm c.db-tanist/intent"); }
+    c.start(dir);
+    REQUIRE(b.writes());
+    CHECK(equal_soon(b, {&c}));
+    CHECK(json("diverged list c.db")["diverged"].empty());
+    CHECK(!path_exists(Layout(c.db).alarm()));
+}
+
+TEST_CASE_FIXTURE(DamagedTrio, "lost log: a replica whose sync is due starts on any backup") {
+    a.daemon.stop();
+    c.daemon.stop();
+    befall_c(kLoseLog);
+    befall_c(kCopyFile);
+    c.start(dir);
+    c.daemon.stop();
+    befall_c("rm -f c.db c.db-wal c.db-shm");
+    StockSqlite(c.db).must("CREATE TABLE in_rollback_mode(x)");
+    c.start(dir);
+    a.start(dir);
+    CHECK(equal_soon(a, {&c}));
 }
