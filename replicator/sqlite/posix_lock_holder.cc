@@ -19,10 +19,11 @@ LockHolder::LockHolder(const std::string& db) {
     if (descriptors == nullptr) return;
     const bool exists = ::stat((db + "-shm").c_str(), &wanted) == 0;
     while (const dirent* entry = exists && fd_ < 0 ? ::readdir(descriptors) : nullptr) {
-        const int fd = std::atoi(entry->d_name);
+        // By name, because the other descriptors belong to threads that may close them.
         struct stat found {};
-        if (entry->d_name[0] == '.' || ::fstat(fd, &found) != 0) continue;
-        if (found.st_dev == wanted.st_dev && found.st_ino == wanted.st_ino) fd_ = fd;
+        if (::fstatat(::dirfd(descriptors), entry->d_name, &found, 0) != 0) continue;
+        if (found.st_dev == wanted.st_dev && found.st_ino == wanted.st_ino)
+            fd_ = std::atoi(entry->d_name);
     }
     ::closedir(descriptors);
 }
