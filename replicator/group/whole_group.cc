@@ -239,6 +239,11 @@ Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t t
     return sync_file_system(layout.diverged_files());
 }
 
+Status doubt_files(const Layout& layout) {
+    const std::vector<std::string> names = TANIST_TRY(list_files(layout));
+    return write_names(layout.doubted(), {names.begin(), names.end()});
+}
+
 Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
                                     const std::string& only) {
     const auto pack = TANIST_TRY(open_to_read(api, layout.db));

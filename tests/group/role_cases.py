@@ -109,6 +109,23 @@ def a_fenced_file_that_cannot_be_saved_is_not_overwritten_after_a_restart(lab):
 
 
 @case
+def a_replica_that_has_lost_its_pack_saves_the_diverged_commits_of_its_files(lab):
+    create('a/x.db', 1)
+    create('a/y.db', 7)
+    lab.cluster('abc')
+    lab.kill('b')
+    run('a/x.db', 'INSERT INTO t VALUES(2)')
+    shows('c/x.db', 1, 2)
+    lab.kill('a', 'c')
+    lab.start('b')
+    lab.must('promote', 'b', '--yes', '--force', '--accept-loss', '--degrade', '--assert-fenced', 'a')
+    os.remove('c/.group')
+    lab.start('c')
+    shows('c/x.db', 1)
+    assert lab.saved('c') == [[1, 2]]
+
+
+@case
 def the_primary_asks_about_saved_databases_until_they_are_dropped(lab):
     create('a/x.db', 1)
     lab.cluster()

@@ -445,6 +445,7 @@ Status RoleChange::save_tail(const Divergence& found) {
     // ones.
     const bool cuts = found.proved && found.common != LogPoint{};
     const bool has_files = site_.layout.is_group() && check_pack(site_.api, site_.layout.db);
+    if (site_.layout.is_group() && !has_files) TANIST_TRY(doubt_files(site_.layout));
     // Without a cut, the saved tail alone marks the end of this work. So the files come first.
     if (has_files && !cuts) TANIST_TRY(save_changed_files(site_.api, site_.layout, INT64_MAX));
     auto saved =
