@@ -19,8 +19,9 @@ struct PrimaryLog {
 
 class HistorySearch {
   public:
-    // Requires: base.position.lsn <= end.position.lsn.
-    HistorySearch(const LogPoint& base, const LogPoint& end, const PrimaryLog& primary);
+    // `led`: see config/state/led.h. Requires: base.position.lsn <= end.position.lsn.
+    HistorySearch(const LogPoint& base, const LogPoint& end, const PrimaryLog& primary,
+                  Epoch led = {});
     // The LSN to ask for; nothing if the search is over. It stays the same until answer() is
     // called.
     std::optional<Lsn> next() const;
@@ -41,6 +42,7 @@ class HistorySearch {
     LogPoint common_;
     LogPoint end_;
     PrimaryLog primary_;
+    Epoch led_;
     Step step_ = Step::end;
     Lsn open_;       // lowest LSN that is still in question
     Lsn different_;  // lowest LSN known not to be common

@@ -5,6 +5,7 @@
 #include "replicator/config/primary_synced.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/diverged.h"
+#include "replicator/config/state/led.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/notes.h"
@@ -292,7 +293,9 @@ void ReplicaLoop::check_tail() {
         tail_check_ = {};
         return shared_.control.set_problem("no sync can begin: " + database.error().message);
     }
-    if (tail_check_.begin(receiver_->view(), base, *shared_.log, *database)) go_on_with_sync();
+    if (tail_check_.begin(receiver_->view(), base, *shared_.log, *database,
+                          read_led(shared_.layout)))
+        go_on_with_sync();
 }
 
 void ReplicaLoop::record_primary() {

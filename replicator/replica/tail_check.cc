@@ -3,7 +3,7 @@
 namespace tanist {
 
 bool TailCheck::begin(const ReceiverView& view, Lsn sync_base, Log& log,
-                      const std::optional<LogPoint>& database) {
+                      const std::optional<LogPoint>& database, Epoch led) {
     view_ = view;
     search_.reset();
     const LogStat stat = log.stat();
@@ -12,7 +12,7 @@ bool TailCheck::begin(const ReceiverView& view, Lsn sync_base, Log& log,
     // A log without records is compared, too: the database has the commits up to its base.
     base_ = database.value_or(stat.base);
     end_ = database.value_or(stat.end);
-    search_.emplace(base_, end_, PrimaryLog{view.epoch, view.primary_base, sync_base});
+    search_.emplace(base_, end_, PrimaryLog{view.epoch, view.primary_base, sync_base}, led);
     return true;
 }
 

@@ -17,9 +17,9 @@ class TailCheck {
     // Call it when a sync wants to begin. True: continue with question(), divergence(), or the
     // sync. False: the log is still storing earlier records (waiting()); call begin() again when it
     // has stored them. `sync_base`: where the sync begins in the primary's log. `database`: the
-    // database's point, if the log has lost the records up to it.
+    // database's point, if the log has lost the records up to it. `led`: see config/state/led.h.
     bool begin(const ReceiverView& view, Lsn sync_base, Log& log,
-               const std::optional<LogPoint>& database);
+               const std::optional<LogPoint>& database, Epoch led);
     bool waiting() const { return waiting_; }
     const LogPoint& end() const { return end_; }  // of this node's history
     // Takes an answer of the primary. False: it belongs to an earlier search.

@@ -4,6 +4,7 @@
 #include "replicator/apply/intent.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
+#include "replicator/config/state/led.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/event.h"
@@ -285,7 +286,8 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
         }
         TANIST_TRY(role_.start_engine(untouched, false));
     }
-    if (!hold) {
+    const bool hands_over = hold.has_value();
+    if (!hands_over) {
         // The replica saves every file of a group that has more than the pack.
         static_cast<void>(role_.engine()->drain_files(kCapturePatience));
         hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
@@ -303,6 +305,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     if (TANIST_TRY(free_bytes(site_.layout.directory)) < kRoomForRole)
         return Error{Errc::no_space, "the disk of " + site_.layout.directory + " is full"};
     LogPoint end = role_.engine()->log_end();
+    if (!hands_over) TANIST_TRY(keep_led(site_.layout, end.position.epoch));
     role_.stop(Nanos(0));
     TANIST_TRY(hold->set_writable(false));
     TANIST_TRY(hold->sync());

@@ -37,10 +37,10 @@ struct Searched {
 };
 
 Searched search(const Chains& ours, const Chains& theirs, uint64_t our_base = 0,
-                uint64_t their_first = 1) {
+                uint64_t their_first = 1, Epoch led = {}) {
     HistorySearch search(
         ours.at(our_base), ours.at(ours.count),
-        {theirs.at(theirs.count).position.epoch, Lsn(their_first), Lsn(theirs.count)});
+        {theirs.at(theirs.count).position.epoch, Lsn(their_first), Lsn(theirs.count)}, led);
     Searched result;
     while (auto asked = search.next()) {
         ++result.questions;
@@ -91,6 +91,12 @@ TEST_CASE("history_search: records that the primary has dropped hide no later co
 TEST_CASE("history_search: a later record of the same epoch stands for a dropped one") {
     CHECK(search({100}, {500}, 10, 300).nothing_diverged);
     CHECK(search({100}, {.count = 500, .forked = 400}, 10, 300).nothing_diverged);
+}
+
+TEST_CASE("history_search: a later record proves nothing to the writer of that epoch") {
+    CHECK_FALSE(search({100}, {500}, 10, 300, Epoch(1)).proved);
+    CHECK_FALSE(search({100}, {.count = 500, .forked = 400}, 10, 300, Epoch(1)).proved);
+    CHECK(search({100}, {500}, 10, 50, Epoch(1)).nothing_diverged);
 }
 
 TEST_CASE("history_search: a primary whose log is shorter has a part of ours") {
