@@ -67,9 +67,10 @@ Status ApplyLoop::open(std::string* sync_reason) {
     if (!last->syncing) TANIST_TRY(compare_with_note(*last, &recent));
     if (!path_exists(shared_.layout.db)) return ok_status();
     // A backup may have taken the file's place while the sync was due.
-    if (last->syncing)
-        static_cast<void>(
-            SqliteHandle::open(shared_.api, shared_.layout.db, {.switch_to_wal = true}));
+    if (last->syncing) {
+        auto file = SqliteHandle::open(shared_.api, shared_.layout.db, {.switch_to_wal = true});
+        if (!file) return means_damaged_file(file.error()) ? ok_status() : file.error();
+    }
     if (Status opened = open_applier(std::move(recent)); !opened) {
         const bool syncs = last->syncing || !not_ours_.empty();
         return syncs && means_damaged_file(opened.error()) ? ok_status() : opened;

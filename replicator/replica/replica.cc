@@ -24,11 +24,12 @@ constexpr Nanos kHoldPatience = 5s;
 constexpr Nanos kHoldPoll = 1ms;
 
 // A replica creates the file before it joins a group. Only the first install writes its first slot,
-// which a power cut may tear.
+// which a power cut may tear. The recent pages are saved after that.
 Result<bool> intent_is_lost(const Layout& layout) {
     const Result<FileStat> file = stat_path(layout.intent());
     if (!file) return file.error().code == Errc::not_found ? Result<bool>(true) : file.error();
-    if (file->bytes == 0 || read_install_plan(layout.base())) return false;
+    const bool was_written = file->bytes != 0 || path_exists(layout.recent_pages());
+    if (!was_written || read_install_plan(layout.base())) return false;
     return !TANIST_TRY(IntentFile::open(layout.intent())).read();
 }
 
@@ -102,8 +103,8 @@ Status Replica::State::open(bool replace) {
 Status Replica::State::replace_lost_intent() {
     note(NoteLevel::warning, "a delta sync makes the replica anew",
          {{"reason", shared.layout.intent() + " is lost"}});
-    Intent next{.syncing = true};
-    if (shared.log->end() == LogPoint{} && path_exists(shared.layout.db))
+    Intent next{.done = shared.log->end(), .syncing = true};
+    if (next.done == LogPoint{} && (path_exists(shared.layout.db) || shared.layout.is_group()))
         next.done = {{Epoch(0), Lsn(1)}, random_id<Chain>()};
     return TANIST_TRY(IntentFile::open(shared.layout.intent())).write(next, true);
 }

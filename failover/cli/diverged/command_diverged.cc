@@ -67,11 +67,11 @@ std::string say_doubts(const Json& facts) {
     if (facts["database"] == "own" || facts["database"] == "doubted")
         text += "\nSome changes were in no record, so the whole database was saved.";
     if (facts["database"] == "doubted")
-        text += " Its file had been copied, touched or replaced, so it may be another database.";
+        text += " The node could not recognise that file, so it may be another database.";
     if (facts["database"] == "lost")
         text +=
-            "\nSome changes were in no record, and the database was removed or damaged. They are "
-            "not saved.";
+            "\nThe database was removed or damaged, so changes that are in no record are not "
+            "saved.";
     return text;
 }
 

@@ -43,6 +43,8 @@ std::optional<Position> noted_position(const IntentFile& intent) {
 
 // If the replica commits between the two reads of its intent, takes another snapshot.
 Status begin_on_replica(const Layout& layout, Moment& moment) {
+    // An empty intent would hide from the daemon that it was lost.
+    if (!path_exists(layout.intent())) return moment.begin();
     IntentFile intent = TANIST_TRY(IntentFile::open(layout.intent()));
     for (const Instant give_up = boot_now() + kPositionPatience;;) {
         const std::optional<Position> before = noted_position(intent);

@@ -101,6 +101,7 @@ Result<SavedDatabase> save_database(const SqliteApi& api, const Layout& layout, 
     if (!handle && handle.error().code == Errc::corrupt) return SavedDatabase::lost;
     if (!handle) return std::move(handle).error();
     auto pages = TANIST_TRY(PageReader::open(**handle));
+    if (pages.db_pages() <= 1) return SavedDatabase::lost;  // emptied: a table needs a page
     TANIST_TRY(append_database(pages, layout, to));
     return found;
 }
@@ -214,9 +215,9 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
     // no crash hides it.
     if (tail.database == SavedDatabase::lost && tail.commits == 0) {
         raise_alarm(layout, "tanistd",
-                    tail.primary + " may lack commits that this node had up to " +
-                        to_string(tail.end.position) +
-                        ", and its log and its database have lost them; look in your backups");
+                    tail.primary +
+                        " may lack commits that this node had, and neither its log nor " +
+                        layout.db + " has them; look in your backups");
     }
     TANIST_TRY(replace_file(facts, view_of(facts_text(tail))));
     TANIST_TRY(sync_directory(layout.diverged()));

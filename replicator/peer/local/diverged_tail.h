@@ -30,8 +30,8 @@ struct Divergence {
 enum class SavedDatabase {
     not_needed,  // the records have all commits
     own,
-    doubted,  // the file was copied, touched or replaced, so it may be another database
-    lost,     // nothing: the file was removed or damaged
+    doubted,  // the file was copied or touched, or its intent was lost
+    lost,     // nothing: the file was removed, emptied or damaged
 };
 
 struct DivergedTail : Divergence {

@@ -116,15 +116,15 @@ struct DamagedTrio : Trio {
     void befall_c(const std::string& mishap) const {
         REQUIRE(shell(dir, "sh -c '" + mishap + "'").code == 0);
     }
-    // Everything that c has saved, once it follows b.
-    std::string saved_by_c() {
-        c.start(dir);
-        REQUIRE_MESSAGE(equal_soon(b, {&c}), c.daemon.said());
-        const auto saved = json("diverged list c.db")["diverged"];
-        REQUIRE_MESSAGE(saved.size() == 1, c.daemon.said());
-        const std::string name = saved[0]["name"];
-        must("diverged export c.db " + name + " lost.db");
-        return run("diverged show c.db " + name).text + file_text(dir.path("lost.db"));
+    // Starts the node. Returns everything that it has saved, once it follows b.
+    std::string saved_by(TrioNode& node) {
+        node.start(dir);
+        REQUIRE_MESSAGE(equal_soon(b, {&node}), node.daemon.said());
+        const auto saved = json("diverged list " + node.db)["diverged"];
+        REQUIRE_MESSAGE(saved.size() == 1, node.daemon.said());
+        const std::string tail = node.db + " " + saved[0]["name"].get<std::string>();
+        must("diverged export " + tail + " lost.db");
+        return run("diverged show " + tail).text + file_text(dir.path("lost.db"));
     }
 };
 
@@ -302,7 +302,11 @@ TEST_CASE_FIXTURE(DamagedTrio, "lost log: diverged commits are saved from a file
     SUBCASE("touched") { lose_commits_of_c(kLoseLog + "touch c.db"); }
     SUBCASE("without intent") { lose_commits_of_c(kLoseLog + "rm c.db-tanist/intent"); }
     SUBCASE("with a damaged intent") { lose_commits_of_c(kLoseLog + "echo x >c.db-tanist/intent"); }
-    const std::string saved = saved_by_c();
+    SUBCASE("with an emptied intent") { lose_commits_of_c(kLoseLog + ": >c.db-tanist/intent"); }
+    SUBCASE("without intent, after a backup") {
+        lose_commits_of_c(kLoseLog + "rm c.db-tanist/intent; " + kTanist + " backup c.db kept.db");
+    }
+    const std::string saved = saved_by(c);
     CHECK(saved.find("lost in c") != std::string::npos);
     CHECK(saved.find("may be another database") != std::string::npos);
 }
@@ -313,14 +317,37 @@ TEST_CASE_FIXTURE(DamagedTrio, "lost log: the doubt about a file outlasts restar
     b.pause();
     for (int i = 0; i < 2; ++i) c.start(dir), c.daemon.kill();
     b.go_on();
-    CHECK(saved_by_c().find("lost in c") != std::string::npos);
+    CHECK(saved_by(c).find("lost in c") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(DamagedTrio, "lost log: a lost intent is made anew from the log") {
+    lose_commits_of_c("rm c.db-tanist/intent");
+    b.pause();
+    c.start(dir);
+    c.daemon.stop();
+    befall_c(kLoseLog);
+    b.go_on();
+    CHECK(saved_by(c).find("lost in c") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(DamagedTrio, "lost log: a former primary's new log proves nothing") {
+    write(10, "'common'");
+    REQUIRE(equal_soon(a, {&b}));
+    std::filesystem::remove(b.db);  // after its sync, the log of b begins later
+    REQUIRE(eventually([&] { return b.daemon.says("was removed") && all_stream(a); }));
+    REQUIRE(equal_soon(a, {&b}));
+    lose_commits_of_a(5);
+    a.daemon.kill();
+    std::filesystem::remove_all(Layout(a.db).log());
+    CHECK(saved_by(a).find("lost in a") != std::string::npos);
 }
 
 TEST_CASE_FIXTURE(DamagedTrio, "lost log: diverged commits that no file has raise an alarm") {
     SUBCASE("removed") { lose_commits_of_c(kLoseLog + "rm c.db"); }
+    SUBCASE("emptied") { lose_commits_of_c(kLoseLog + ": >c.db"); }
     SUBCASE("damaged") { lose_commits_of_c(kLoseLog + "yes | head -c 8192 >c.db"); }
-    CHECK(saved_by_c().find("They are not saved") != std::string::npos);
-    CHECK(run("status c.db").says("its log and its database have lost them"));
+    CHECK(saved_by(c).find("are not saved") != std::string::npos);
+    CHECK(run("status c.db").says("may lack commits that this node had"));
 }
 
 TEST_CASE_FIXTURE(DamagedTrio, "lost log: a file in doubt is not saved if the primary has all") {
