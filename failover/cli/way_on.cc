@@ -240,10 +240,10 @@ Json find_way_on(const Layout& layout, const Json& status) {
     const Result<NodeFile> node = read_node_file(layout.node());
     if (node && node->behind) return way_without_primary(layout, status, *keys, self);
     if (self.said.role == "fenced") return way_of_primary(self);
-    const bool leaderless = self.said.votes
-                                ? self.said.leaderless
-                                : text(status, "link") == "waiting" &&
-                                      text(status, "data") == "whole" && !has_voters(layout);
+    const bool has_data = text(status, "data") == "whole" || text(status, "data") == "damaged";
+    const bool leaderless =
+        self.said.votes ? self.said.leaderless
+                        : text(status, "link") == "waiting" && has_data && !has_voters(layout);
     return (leaderless ? way_without_primary : way_of_replica)(layout, status, *keys, self);
 }
 

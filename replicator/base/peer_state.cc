@@ -15,14 +15,14 @@ const char* to_string(ReplicaCondition::Link link) {
 }
 
 const char* to_string(ReplicaCondition::Data data) {
-    constexpr const char* kNames[] = {"whole", "empty", "syncing"};
+    constexpr const char* kNames[] = {"whole", "empty", "syncing", "damaged"};
     return name_in(kNames, data);
 }
 
 std::string describe(ReplicaCondition condition) {
     constexpr const char* kLinks[] = {"unknown", "waiting for its primary", "connected",
                                       "at rest, as its primary is", "elected"};
-    constexpr const char* kData[] = {"", ", empty", ", delta sync"};
+    constexpr const char* kData[] = {"", ", empty", ", delta sync", ", damaged log"};
     return std::string(name_in(kLinks, condition.link)) + name_in(kData, condition.data);
 }
 

@@ -21,7 +21,8 @@ const char* to_string(PeerState state);
 struct alignas(2) ReplicaCondition {
     // unknown: no daemon of this version has set it.
     enum class Link : uint8_t { unknown, waiting, connected, at_rest, elected };
-    enum class Data : uint8_t { whole, empty, syncing };
+    // damaged: its log cannot be applied, and its operator must ask for the sync.
+    enum class Data : uint8_t { whole, empty, syncing, damaged };
     Link link = Link::unknown;
     Data data = Data::whole;
 };

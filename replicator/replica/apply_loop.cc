@@ -371,6 +371,7 @@ void ApplyLoop::apply_what_is_due() {
     });
     if (!outcome) return apply_failed(outcome.error(), target);
     if (retry_) shared_.control.set_problem("");
+    shared_.damaged.store(false);
     retry_ = false;
     publish_applied();
     if (outcome->needs_sync) need_sync(outcome->sync_reason);
@@ -397,6 +398,7 @@ void ApplyLoop::apply_failed(const Error& error, Lsn target) {
     }
     if (!retry_ || syncs) note(NoteLevel::error, "apply is held up", {{"reason", sentence}});
     shared_.control.set_problem(sentence);
+    shared_.damaged.store(damage && !syncs);
     retry_ = !syncs;
     if (syncs) need_sync("its log is damaged: " + damage->reason);
 }
@@ -517,6 +519,7 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     const LogPoint at = *std::exchange(installed_, std::nullopt);
     syncing_ = false;
     stuck_ = false;
+    shared_.damaged.store(false);
     shared_.control->sync_total_bytes.store(0);
     if (!applier_) {
         if (auto opened = open_applier(); !opened) {

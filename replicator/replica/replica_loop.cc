@@ -357,7 +357,8 @@ void ReplicaLoop::publish_view() {
     const Lag lag = history_.behind(shared_.applies_late() ? view.durable : view.applied, now);
     block.lag_bytes.store(lag.bytes, std::memory_order_relaxed);
     block.lag_ns.store(static_cast<uint64_t>(lag.age.count()), std::memory_order_relaxed);
-    shared_.whole.store(view.whole);
+    const bool damaged = shared_.damaged.load();
+    shared_.whole.store(view.whole && !damaged);
     const Position& goal = view.primary_end;
     if (view.connected && view.whole && goal.epoch == view.epoch &&
         view.end.position.epoch == goal.epoch && view.durable >= goal.lsn) {
@@ -369,6 +370,7 @@ void ReplicaLoop::publish_view() {
     published_refusal_ = view.refusal;
     using enum ReplicaCondition::Link;
     ReplicaCondition condition{view.connected ? connected : view.primary_rests ? at_rest : waiting};
+    if (damaged) condition.data = ReplicaCondition::Data::damaged;
     if (view.state == ReplicaState::empty) condition.data = ReplicaCondition::Data::empty;
     if (view.state == ReplicaState::needs_sync) condition.data = ReplicaCondition::Data::syncing;
     block.replica_condition.store(condition, std::memory_order_relaxed);

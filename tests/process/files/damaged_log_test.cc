@@ -257,6 +257,16 @@ TEST_CASE_FIXTURE(Damaged, "damaged log: a replica that lags on purpose waits fo
     CHECK(tanist("backup replica.db kept.db").code == 0);
     CHECK(eventually([&] { return tanist("resync app.db " + endpoint).code == 0; }));
     CHECK(equal_soon());
+    CHECK(eventually([&] { return !tanist("status replica.db").says("damaged log"); }));
+}
+
+TEST_CASE_FIXTURE(Damaged, "damaged log: the way on promotes no replica that cannot apply it") {
+    damage_held_replica({"--apply-delay", "1ms"});
+    REQUIRE(tanist("hold --release replica.db").code == 0);
+    REQUIRE(shows(replica, "`tanist resync`"));
+    engine.kill();
+    CHECK(shows(replica, "tanist backup"));
+    CHECK(!tanist("status replica.db").says("tanist promote"));
 }
 
 TEST_CASE_FIXTURE(DamagedTrio, "damaged log: a replica that finds it at its start syncs") {
