@@ -35,7 +35,8 @@ Status extract_restored(const SqliteApi& api, const std::string& pack, const Lay
 // Copies at least the databases that the pack's last `transactions` have changed to
 // Layout::diverged_files().
 Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions);
-// For a replica that has lost its pack: the unpacker saves each database before it changes it.
+// For a replica that has lost its pack: the unpacker saves each database whose state the next pack
+// does not know.
 Status doubt_files(const Layout& layout);
 
 // Compares the files of this machine with its pack, while both may change. `only`: as above.

@@ -109,7 +109,7 @@ def a_fenced_file_that_cannot_be_saved_is_not_overwritten_after_a_restart(lab):
 
 
 @case
-def a_replica_that_has_lost_its_pack_saves_the_diverged_commits_of_its_files(lab):
+def a_replica_without_pack_and_log_saves_the_diverged_commits_of_its_files(lab):
     create('a/x.db', 1)
     create('a/y.db', 7)
     lab.cluster('abc')
@@ -120,9 +120,10 @@ def a_replica_that_has_lost_its_pack_saves_the_diverged_commits_of_its_files(lab
     lab.start('b')
     lab.must('promote', 'b', '--yes', '--force', '--accept-loss', '--degrade', '--assert-fenced', 'a')
     os.remove('c/.group')
+    os.rename('c/.group-tanist/log', 'lost')
     lab.start('c')
     shows('c/x.db', 1)
-    assert lab.saved('c') == [[1, 2]]
+    assert lab.saved('c') == [[1, 2]] and not os.path.exists('c/.group-tanist/alarm')
 
 
 @case

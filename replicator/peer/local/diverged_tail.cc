@@ -211,9 +211,9 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
         tail.bytes += record.record_bytes();
     }
     if (saved_before) return tail;
-    // Only a tail with commits is a question to the operator. The alarm precedes `facts`, so that
-    // no crash hides it.
-    if (tail.database == SavedDatabase::lost && tail.commits == 0) {
+    // Only a tail with commits is a question to the operator. A group has its commits in its files,
+    // too. The alarm precedes `facts`, so that no crash hides it.
+    if (tail.database == SavedDatabase::lost && tail.commits == 0 && !layout.is_group()) {
         raise_alarm(layout, "tanistd",
                     tail.primary +
                         " may lack commits that this node had, and neither its log nor " +
