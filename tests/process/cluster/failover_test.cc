@@ -167,7 +167,7 @@ TEST_CASE("promote: the old primary comes back as a replica, its lost commits sa
     trio.a.daemon.kill();
     trio.b.start(trio.dir);
     trio.c.start(trio.dir);
-    REQUIRE(trio.run("promote b.db --yes").code == 0);
+    trio.must("promote b.db --yes");
     StockSqlite(trio.b.db).must("INSERT INTO t VALUES('kept')");
     trio.a.start(trio.dir);
     CHECK(Trio::equal_soon(trio.b, {&trio.a, &trio.c}));
