@@ -23,8 +23,8 @@ namespace {
 constexpr Nanos kHoldPatience = 5s;
 constexpr Nanos kHoldPoll = 1ms;
 
-// A replica creates the file before it joins a group. Only the first install writes its first slot,
-// which a power cut may tear. The recent pages are saved after that.
+// A replica creates its intent before it joins a group. Only the first install writes its first
+// slot, which a power cut may tear. The recent pages are saved after that.
 Result<bool> intent_is_lost(const Layout& layout) {
     const Result<FileStat> file = stat_path(layout.intent());
     if (!file) return file.error().code == Errc::not_found ? Result<bool>(true) : file.error();
@@ -99,7 +99,7 @@ Status Replica::State::open(bool replace) {
 }
 
 // The database has no commit beyond its log. If the log is lost, too, the database may have any
-// commit. It then gets a point that no history has, so it is saved before a sync replaces it.
+// commit. The intent then gets a point that no history has, so TailCheck saves the database.
 Status Replica::State::replace_lost_intent() {
     note(NoteLevel::warning, "a delta sync makes the replica anew",
          {{"reason", shared.layout.intent() + " is lost"}});

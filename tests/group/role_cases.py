@@ -108,8 +108,7 @@ def a_fenced_file_that_cannot_be_saved_is_not_overwritten_after_a_restart(lab):
     assert [2] in lab.saved('a')
 
 
-@case
-def a_replica_without_pack_and_log_saves_the_diverged_commits_of_its_files(lab):
+def diverge_without(lab, *lost):
     create('a/x.db', 1)
     create('a/y.db', 7)
     lab.cluster('abc')
@@ -119,11 +118,21 @@ def a_replica_without_pack_and_log_saves_the_diverged_commits_of_its_files(lab):
     lab.kill('a', 'c')
     lab.start('b')
     lab.must('promote', 'b', '--yes', '--force', '--accept-loss', '--degrade', '--assert-fenced', 'a')
-    os.remove('c/.group')
-    os.rename('c/.group-tanist/log', 'lost')
+    for path in lost:
+        os.rename(path, 'lost-' + os.path.basename(path))
     lab.start('c')
     shows('c/x.db', 1)
     assert lab.saved('c') == [[1, 2]] and not os.path.exists('c/.group-tanist/alarm')
+
+
+@case
+def a_replica_without_pack_saves_the_diverged_commits_of_its_files(lab):
+    diverge_without(lab, 'c/.group')
+
+
+@case
+def a_replica_without_pack_and_log_saves_them_too(lab):
+    diverge_without(lab, 'c/.group', 'c/.group-tanist/log')
 
 
 @case

@@ -70,8 +70,8 @@ std::string say_doubts(const Json& facts) {
         text += " The node could not recognise that file, so it may be another database.";
     if (facts["database"] == "lost")
         text +=
-            "\nThe database was removed or damaged, so changes that are in no record are not "
-            "saved.";
+            "\nThe database was removed, damaged or overwritten, so changes that are in no record "
+            "are not saved.";
     return text;
 }
 

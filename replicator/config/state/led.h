@@ -1,5 +1,5 @@
-// The last epoch in which this node was the primary, if it did not hand over. The node's log may
-// have been lost or restored in that epoch. Its records then share their positions with others.
+// The last epoch in which this node was the primary, unless the node handed over. The node's log
+// may have been lost or restored in that epoch. Two records may then have the same position.
 #pragma once
 
 #include "replicator/base/ids.h"

@@ -31,7 +31,7 @@ enum class SavedDatabase {
     not_needed,  // the records have all commits
     own,
     doubted,  // the file was copied or touched, or its intent was lost
-    lost,     // nothing: the file was removed, emptied or damaged
+    lost,     // nothing: the file was removed, emptied, damaged, or overwritten by a sync
 };
 
 struct DivergedTail : Divergence {

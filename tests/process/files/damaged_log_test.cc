@@ -373,7 +373,7 @@ TEST_CASE_FIXTURE(DamagedTrio, "lost log: a file in doubt is not saved if the pr
     CHECK(!path_exists(Layout(c.db).alarm()));
 }
 
-TEST_CASE_FIXTURE(DamagedTrio, "lost log: a replica whose sync is due starts on any backup") {
+TEST_CASE_FIXTURE(DamagedTrio, "lost log: a due sync replaces a backup in rollback mode") {
     a.daemon.stop();
     c.daemon.stop();
     befall_c(kLoseLog);
