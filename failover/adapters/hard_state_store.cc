@@ -1,15 +1,6 @@
 #include "failover/adapters/hard_state_store.h"
 
 namespace tanist::failover {
-namespace {
-
-Result<Bytes> read_if_there(const std::string& path, uint64_t bytes_max) {
-    Result<Bytes> bytes = read_file(path, bytes_max);
-    if (!bytes.ok() && bytes.error().code == Errc::not_found) return Bytes{};
-    return bytes;
-}
-
-}  // namespace
 
 Result<HardStateStore> HardStateStore::open(const std::string& directory, const NodeKey& self,
                                             bool member_before, Epoch log_epoch) {

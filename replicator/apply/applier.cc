@@ -86,7 +86,7 @@ std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end) {
 Result<std::unique_ptr<Applier>> Applier::open(const SqliteApi& api, const std::string& db_path,
                                                IntentFile& intent, LogReader& log,
                                                RecentPages recent) {
-    const std::optional<Intent> last = intent.read();
+    const std::optional<Intent> last = TANIST_TRY(intent.read());
     if (!last) return Error{Errc::not_found, db_path + " was never synced by this node"};
     auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
     auto checkpoints = TANIST_TRY(SqliteHandle::open(api, db_path, {}));

@@ -40,9 +40,7 @@ Bytes encode_slot(const Slot& slot) {
     return bytes;
 }
 
-std::optional<Slot> read_slot(const File& file, int index) {
-    Bytes bytes(kSlotBytes);
-    if (!file.read_exactly_at(uint64_t(index) * kSlotStride, bytes)) return std::nullopt;
+std::optional<Slot> decode_slot(ByteView bytes, int index) {
     ByteReader in(bytes);
     if (in.u32() != kIntentMagic || in.u16() != kIntentVersion) return std::nullopt;
     const uint16_t flags = in.u16();
@@ -55,10 +53,12 @@ std::optional<Slot> read_slot(const File& file, int index) {
 }
 
 // The newest valid slot of [first, first + count).
-std::optional<Slot> newest_slot(const File& file, int first, int count) {
+Result<std::optional<Slot>> newest_slot(const File& file, int first, int count) {
     std::optional<Slot> newest;
     for (int index = first; index < first + count; ++index) {
-        const std::optional<Slot> slot = read_slot(file, index);
+        Bytes bytes(kSlotBytes);
+        const size_t got = TANIST_TRY(file.read_at(uint64_t(index) * kSlotStride, bytes));
+        const std::optional<Slot> slot = decode_slot(ByteView(bytes).first(got), index);
         if (slot && (!newest || slot->generation > newest->generation)) newest = slot;
     }
     return newest;
@@ -72,21 +72,25 @@ Result<IntentFile> IntentFile::open(const std::string& path) {
     IntentFile intent(std::move(file));
     intent.boot_ = boot_id();
     for (int kind = 0; kind < 2; ++kind) {
-        std::optional<Slot> newest = newest_slot(intent.file_, 2 * kind, 2);
+        std::optional<Slot> newest = TANIST_TRY(newest_slot(intent.file_, 2 * kind, 2));
         if (!newest) continue;
         intent.generation_ = std::max(intent.generation_, newest->generation);
         // The next write goes to the other slot, so a torn write cannot destroy the newest one.
         intent.writes_[kind] = uint64_t(newest->index % 2) + 1;
     }
-    const std::optional<Intent> last = intent.read();
+    const std::optional<Intent> last = TANIST_TRY(intent.read());
     intent.bounded_ = last && last->bounded;
     return intent;
 }
 
-std::optional<Intent> IntentFile::read() const {
-    std::optional<Slot> newest = newest_slot(file_, 0, kSlots);
-    if (!newest) return std::nullopt;
-    return newest->intent;
+Result<std::optional<Intent>> IntentFile::read() const {
+    const std::optional<Slot> newest = TANIST_TRY(newest_slot(file_, 0, kSlots));
+    return newest ? std::optional(newest->intent) : std::nullopt;
+}
+
+Result<std::optional<Intent>> read_intent(const std::string& path) {
+    const IntentFile file = TANIST_TRY(IntentFile::open(path));
+    return file.read();
 }
 
 void IntentFile::set_database(const std::string& db_path) {

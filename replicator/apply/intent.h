@@ -50,7 +50,8 @@ class IntentFile {
     IntentFile() = default;  // not open
     // Creates the file if it is absent. Syncs the content that it finds.
     static Result<IntentFile> open(const std::string& path);
-    std::optional<Intent> read() const;  // nothing: never written
+    // Nothing: never written. A slot that cannot be read is an error: it may be the newest one.
+    Result<std::optional<Intent>> read() const;
     // Applies to later writes. The present value comes from the file.
     bool bounded() const { return bounded_; }
     void set_bounded(bool bounded) { bounded_ = bounded; }
@@ -72,5 +73,8 @@ class IntentFile {
     uint64_t generation_ = 0;
     uint64_t writes_[2] = {0, 0};  // without and with fsync; select the next slot of each pair
 };
+
+// IntentFile::open() and read().
+Result<std::optional<Intent>> read_intent(const std::string& path);
 
 }  // namespace tanist

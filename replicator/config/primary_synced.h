@@ -9,11 +9,11 @@
 
 namespace tanist {
 
-inline Position read_primary_synced(const Layout& layout) {
-    const Result<Bytes> bytes = read_file(layout.primary_synced(), 16);
-    if (!bytes || bytes->size() != 16) return {};
-    ByteReader in(*bytes);
-    return {Epoch(in.u64()), Lsn(in.u64())};
+inline Result<Position> read_primary_synced(const Layout& layout) {
+    const Bytes bytes = TANIST_TRY(read_if_there(layout.primary_synced(), 4096));
+    if (bytes.size() != 16) return Position();
+    ByteReader in(bytes);
+    return Position{Epoch(in.u64()), Lsn(in.u64())};
 }
 
 inline Status keep_primary_synced(const Layout& layout, Position synced) {

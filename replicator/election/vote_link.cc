@@ -37,8 +37,9 @@ Status VoteLink::open(const VoterList& list) {
         const failover::Member* member = list.config.find(address.key);
         peer.witness = member != nullptr && member->witness;
     }
-    const Result<Bytes> logs = read_file(peer_auth_.layout().voter_logs(), kMemberListBytesMax);
-    for (ByteReader in(logs ? ByteView(*logs) : ByteView()); in.ok() && in.left() > 0;) {
+    const Bytes logs =
+        TANIST_TRY(read_if_there(peer_auth_.layout().voter_logs(), kMemberListBytesMax));
+    for (ByteReader in(logs); in.ok() && in.left() > 0;) {
         NodeKey voter;
         Position synced;
         in.fields(voter, synced);

@@ -130,6 +130,8 @@ Status remove_path(const std::string& path);   // may be absent
 Status make_private(const std::string& path);  // mode 0600
 Result<uint64_t> free_bytes(const std::string& path);
 Result<Bytes> read_file(const std::string& path, uint64_t bytes_max);  // by open_trusted()
+// The same, but an absent file has no bytes. A file that cannot be read never counts as absent.
+Result<Bytes> read_if_there(const std::string& path, uint64_t bytes_max);
 Result<Bytes> read_unchecked_file(const std::string& path, uint64_t bytes_max);
 Result<std::vector<std::string>> read_lines(const std::string& path);  // of a file in /proc
 Result<Bytes> read_all(const File& file, uint64_t bytes_max);

@@ -407,6 +407,11 @@ Result<Bytes> read_file(const std::string& path, uint64_t bytes_max) {
     return read_all(file, bytes_max);
 }
 
+Result<Bytes> read_if_there(const std::string& path, uint64_t bytes_max) {
+    Result<Bytes> bytes = read_file(path, bytes_max);
+    return bytes || bytes.error().code != Errc::not_found ? bytes : Bytes();
+}
+
 Result<Bytes> read_unchecked_file(const std::string& path, uint64_t bytes_max) {
     const Result<File> file = File::open_unchecked(path, File::Mode::read);
     return file ? read_all(*file, bytes_max) : file.error();

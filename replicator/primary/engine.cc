@@ -91,7 +91,7 @@ struct Engine::State {
     void open_archive_command();
     Status open_archiver(const SqliteApi& api);
     bool may_lack_own_commits() const;
-    bool was_left_at_log_end() const;
+    Result<bool> was_left_at_log_end() const;
     Result<bool> catch_up_with_own_log(const SqliteApi& api);
     bool idle_long_enough();
     bool makes_way();
@@ -204,8 +204,10 @@ Status Engine::State::open(const SqliteApi& api) {
 // Runs once in each boot, before anybody may write. After a power cut the database must have the
 // commits that waited for replicas. True: the database was behind, and is at the log's end now.
 Result<bool> Engine::State::catch_up_with_own_log(const SqliteApi& api) {
-    if (!may_lack_own_commits() || !log->last() || was_left_at_log_end()) return false;
-    auto replayed = replay_local_log(api, layout.db, *log, read_wal_begun(layout));
+    if (!may_lack_own_commits() || !log->last()) return false;
+    if (TANIST_TRY(was_left_at_log_end())) return false;
+    const std::optional<WalBegun> begun = TANIST_TRY(read_wal_begun(layout));
+    auto replayed = replay_local_log(api, layout.db, *log, begun);
     if (replayed) return *replayed > 0;
     if (path_exists(layout.waited())) {
         Error error = std::move(replayed).error();
@@ -232,13 +234,12 @@ bool Engine::State::may_lack_own_commits() const {
 // True: a clean stop or this node's replica has synced the database at the log's end. Capture finds
 // out what others changed since. A replica's records name the WAL of another node, so no search
 // could find the database among them.
-bool Engine::State::was_left_at_log_end() const {
-    const Result<Bytes> bytes = read_file(layout.clean_stop(), 4096);
-    const auto stop = bytes ? decode_clean_stop(*bytes) : std::nullopt;
+Result<bool> Engine::State::was_left_at_log_end() const {
+    const Bytes bytes = TANIST_TRY(read_if_there(layout.clean_stop(), 4096));
+    const auto stop = decode_clean_stop(bytes);
     if (stop && stop->log_end == log->end()) return true;
     if (!path_exists(layout.intent())) return false;
-    const Result<IntentFile> file = IntentFile::open(layout.intent());
-    const std::optional<Intent> intent = file ? file->read() : std::nullopt;
+    const std::optional<Intent> intent = TANIST_TRY(read_intent(layout.intent()));
     return intent && !intent->syncing && intent->durable == log->end();
 }
 

@@ -52,7 +52,7 @@ Status ApplyLoop::open(std::string* sync_reason) {
         TANIST_TRY(left.keep_own_form());
     }
     intent_ = TANIST_TRY(IntentFile::open(shared_.layout.intent()));
-    const std::optional<Intent> last = intent_.read();
+    const std::optional<Intent> last = TANIST_TRY(intent_.read());
     if (!last) return ok_status();  // no database yet
     // The first sync was interrupted just before its copy became the database.
     if (last->syncing && !path_exists(shared_.layout.db)) return ok_status();
@@ -125,8 +125,10 @@ Status ApplyLoop::begin_anew(const std::string& happened) {
     note(NoteLevel::warning, "a delta sync makes the replica anew", {{"reason", not_ours_}});
     shared_.control.set_problem(not_ours_);  // until the sync is installed
     intent_.set_database(shared_.layout.db);
-    const Intent last = intent_.read().value_or(Intent{});
-    Status noted = intent_.write({.done = last.done, .syncing = true}, true);
+    const Result<std::optional<Intent>> last = intent_.read();
+    Status noted =
+        last ? intent_.write({.done = last->value_or(Intent{}).done, .syncing = true}, true)
+             : last.error();
     shared_.leave_database_version();
     return noted;
 }
@@ -504,8 +506,8 @@ void ApplyLoop::try_install() {
 }
 
 void ApplyLoop::install_failed(const Error& error) {
-    const std::optional<Intent> intent = intent_.read();
-    shared_.installing.store(intent && intent->syncing);
+    const Result<std::optional<Intent>> intent = intent_.read();
+    shared_.installing.store(!intent || (*intent && (*intent)->syncing));
     if (applier_ && !shared_.installing.load()) open_files();
     if (error.code != Errc::busy && error.code != Errc::no_space) return sync_failed(error);
     shared_.control.set_problem(error.message);

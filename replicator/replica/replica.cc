@@ -30,7 +30,8 @@ Result<bool> intent_is_lost(const Layout& layout) {
     if (!file) return file.error().code == Errc::not_found ? Result<bool>(true) : file.error();
     const bool was_written = file->bytes != 0 || path_exists(layout.recent_pages());
     if (!was_written || read_install_plan(layout.base())) return false;
-    return !TANIST_TRY(IntentFile::open(layout.intent())).read();
+    const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
+    return !last;
 }
 
 }  // namespace
@@ -112,8 +113,7 @@ Status Replica::State::replace_lost_intent() {
 // Tells the host if the log has lost synced records. Only such records are applied, and a node with
 // an intent has had a log. Records that a later primary lacks were never confirmed.
 Status Replica::State::check_log() {
-    const IntentFile intent = TANIST_TRY(IntentFile::open(shared.layout.intent()));
-    const std::optional<Intent> last = intent.read();
+    const std::optional<Intent> last = TANIST_TRY(read_intent(shared.layout.intent()));
     const LogPoint end = shared.log->end();
     const Lsn lsn = end.position.lsn;
     const bool is_short = Lsn(shared.control->durable_lsn.load()) > lsn ||
@@ -125,6 +125,7 @@ Status Replica::State::check_log() {
 Status Replica::State::run() {
     shared.gives_way = replica_gives_way(shared.layout, shared.settings);
     std::string sync_reason;
+    TANIST_TRY(net.open());
     TANIST_TRY(apply.open(&sync_reason));
     LogPoint end = shared.log ? shared.log->end() : LogPoint{};
     ReceiverStart start{.cluster = shared.node.cluster,

@@ -48,8 +48,7 @@ class ReplicaDatabase final : public LiveDatabase {
 
     Result<Intent> read_intent() const {
         if (!follows()) return not_now();
-        const IntentFile file = TANIST_TRY(IntentFile::open(shared_.layout.intent()));
-        const std::optional<Intent> intent = file.read();
+        const auto intent = TANIST_TRY(tanist::read_intent(shared_.layout.intent()));
         if (!intent || intent->syncing || intent->boot != boot_id()) return not_now();
         return *intent;
     }

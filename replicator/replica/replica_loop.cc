@@ -22,14 +22,17 @@ constexpr size_t kCommandsTogether = 96;
 
 }  // namespace
 
+Status ReplicaLoop::open() {
+    copies_ = TANIST_TRY(read_if_there(shared_.layout.copies(), kCopiesBytesMax));
+    synced_ = TANIST_TRY(read_primary_synced(shared_.layout));
+    return ok_status();
+}
+
 void ReplicaLoop::start(ReceiverStart start) {
     peer_auth_ = &shared_.host->peer_auth();
     link_ = &peer_auth_->link();
-    if (const Result<Bytes> kept = read_file(shared_.layout.copies(), kCopiesBytesMax))
-        copies_ = *kept;
     for (ByteReader in(copies_); in.left() >= sizeof(uint32_t);) start.copies.push_back(in.u32());
     receiver_ = std::make_unique<Receiver>(std::move(start));
-    synced_ = read_primary_synced(shared_.layout);
     publish_view();  // a killed daemon may have left an older position
     thread_ = std::thread([this] { run(); });
 }
@@ -288,13 +291,14 @@ void ReplicaLoop::act(receiver_action::DropSyncLog&) {
 void ReplicaLoop::check_tail() {
     const Lsn base = begins_.base.position.lsn;
     const auto database = database_beyond_log(shared_.layout, shared_.log->end());
+    const Result<Epoch> led = read_led(shared_.layout);
     // The sync must not replace unknown commits. The primary gives it up, and begins another one.
-    if (!database) {
+    if (!database || !led) {
         tail_check_ = {};
-        return shared_.control.set_problem("no sync can begin: " + database.error().message);
+        const Error& error = database ? led.error() : database.error();
+        return shared_.control.set_problem("no sync can begin: " + error.message);
     }
-    if (tail_check_.begin(receiver_->view(), base, *shared_.log, *database,
-                          read_led(shared_.layout)))
+    if (tail_check_.begin(receiver_->view(), base, *shared_.log, *database, *led))
         go_on_with_sync();
 }
 

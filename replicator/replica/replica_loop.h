@@ -18,6 +18,7 @@ class ReplicaLoop {
   public:
     ReplicaLoop(ReplicaShared& shared, LogWriter& store) : shared_(shared), store_(store) {}
     ~ReplicaLoop() { stop(); }
+    Status open();  // before start()
     void start(ReceiverStart start);
     void stop();
 

@@ -40,7 +40,7 @@ Result<bool> settle_unfinished_sync(const SqliteApi& api, const Layout& layout,
     if (!plan && may_pass(plan.error().code)) return std::move(plan).error();
     if (!plan) return drop();
     auto intent = TANIST_TRY(IntentFile::open(layout.intent()));
-    const std::optional<Intent> last = intent.read();
+    const std::optional<Intent> last = TANIST_TRY(intent.read());
     const bool there = last && !last->syncing && last->done == plan->end;
     if (!there && !(last && last->syncing)) return drop();  // the install had not begun
     if (!there) {

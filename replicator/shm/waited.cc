@@ -55,10 +55,9 @@ Status record_wal_begun(const Layout& layout, const WalBegun& begun) {
     return write(layout, File::Mode::write, begun);
 }
 
-std::optional<WalBegun> read_wal_begun(const Layout& layout) {
-    Result<Bytes> bytes = read_file(layout.waited(), kBytesMax);
-    if (!bytes.ok()) return std::nullopt;
-    return decode_wal_begun(*bytes);
+Result<std::optional<WalBegun>> read_wal_begun(const Layout& layout) {
+    const Bytes bytes = TANIST_TRY(read_if_there(layout.waited(), kBytesMax));
+    return decode_wal_begun(bytes);
 }
 
 }  // namespace tanist

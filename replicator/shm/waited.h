@@ -26,6 +26,6 @@ Status make_waited(const Layout& layout, const Control& control);
 // Durable on return. Does nothing if no commit has waited. Requires: SQLite's WRITE lock, and that
 // the control block already has `begun`.
 Status record_wal_begun(const Layout& layout, const WalBegun& begun);
-std::optional<WalBegun> read_wal_begun(const Layout& layout);
+Result<std::optional<WalBegun>> read_wal_begun(const Layout& layout);
 
 }  // namespace tanist

@@ -21,7 +21,8 @@ int keep_intent(const std::string& directory, uint64_t n) {
         return kTrouble;
     }
     const auto intent = file->read();
-    return intent ? static_cast<int>(intent->done.position.lsn.value) : 0;
+    if (!intent) return kTrouble;
+    return *intent ? static_cast<int>((*intent)->done.position.lsn.value) : 0;
 }
 
 failover::Config group_of(const NodeKey& node) {

@@ -8,10 +8,12 @@
 
 namespace tanist {
 
-// Zero: none, or the file cannot be read.
-inline Epoch read_led(const Layout& layout) {
-    const Result<Bytes> bytes = read_file(layout.led(), sizeof(uint64_t));
-    return bytes ? Epoch(ByteReader(*bytes).u64()) : Epoch();
+// Zero: none. Errors: corrupt, and those of read_file().
+inline Result<Epoch> read_led(const Layout& layout) {
+    const Bytes bytes = TANIST_TRY(read_if_there(layout.led(), 4096));
+    if (!bytes.empty() && bytes.size() != sizeof(uint64_t))
+        return corrupt(layout.led() + " is damaged; back the database up, and remove that file");
+    return Epoch(ByteReader(bytes).u64());
 }
 
 // Durable on return.

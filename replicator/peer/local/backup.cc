@@ -35,10 +35,11 @@ struct Moment {
 };
 
 // Nothing: a commit is in progress, or the intent is from an earlier boot.
-std::optional<Position> noted_position(const IntentFile& intent) {
-    const std::optional<Intent> last = intent.read();
-    if (!last || last->syncing || last->done != last->target || last->boot != boot_id()) return {};
-    return last->done.position;
+Result<std::optional<Position>> noted_position(const IntentFile& intent) {
+    const std::optional<Intent> last = TANIST_TRY(intent.read());
+    const bool is_known =
+        last && !last->syncing && last->done == last->target && last->boot == boot_id();
+    return is_known ? std::optional(last->done.position) : std::nullopt;
 }
 
 // If the replica commits between the two reads of its intent, takes another snapshot.
@@ -47,9 +48,10 @@ Status begin_on_replica(const Layout& layout, Moment& moment) {
     if (!path_exists(layout.intent())) return moment.begin();
     IntentFile intent = TANIST_TRY(IntentFile::open(layout.intent()));
     for (const Instant give_up = boot_now() + kPositionPatience;;) {
-        const std::optional<Position> before = noted_position(intent);
+        const std::optional<Position> before = TANIST_TRY(noted_position(intent));
         TANIST_TRY(moment.begin());
-        if (before && before == noted_position(intent)) moment.position = before;
+        const std::optional<Position> after = TANIST_TRY(noted_position(intent));
+        if (before == after) moment.position = before;
         if (moment.position || boot_now() >= give_up) return ok_status();
         TANIST_TRY(moment.database->run("ROLLBACK"));
     }

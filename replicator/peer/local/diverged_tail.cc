@@ -48,7 +48,7 @@ Result<std::unordered_set<uint32_t>> pages_in(Log& log) {
 // A file that is in doubt may be a copy with all its commits. But an install may have replaced
 // them.
 Result<SavedDatabase> database_to_save(const Layout& layout) {
-    const std::optional<Intent> last = TANIST_TRY(IntentFile::open(layout.intent())).read();
+    const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
     if (!path_exists(layout.db) || !last || last->is_installing()) return SavedDatabase::lost;
     return last->syncing ? SavedDatabase::doubted : SavedDatabase::own;
 }
@@ -230,7 +230,7 @@ bool is_database_saved(const Layout& layout, const LogPoint& end) {
 }
 
 Result<std::optional<LogPoint>> database_beyond_log(const Layout& layout, const LogPoint& end) {
-    const std::optional<Intent> last = TANIST_TRY(IntentFile::open(layout.intent())).read();
+    const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
     const bool is_beyond = last && last->done.position.lsn > end.position.lsn;
     return is_beyond && !is_saved_after(layout, end) ? std::optional(last->done) : std::nullopt;
 }

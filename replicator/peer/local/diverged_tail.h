@@ -53,7 +53,7 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
 // Whether the whole database was saved when its log ended at `end`.
 bool is_database_saved(const Layout& layout, const LogPoint& end);
 // Returns the database's last known point if that is after the log's `end`, and the records between
-// the two are not saved. Errors: those of IntentFile::open().
+// the two are not saved. Errors: those of read_intent().
 Result<std::optional<LogPoint>> database_beyond_log(const Layout& layout, const LogPoint& end);
 // Whether `common` was proved to be a primary's last record of this log, and the rest was saved.
 bool is_saved_after(const Layout& layout, const LogPoint& common);

@@ -335,7 +335,7 @@ TEST_CASE_FIXTURE(Voters, "way on: a lagging voter does not elect a primary that
     }
     REQUIRE(writes_soon(a, "confirmed"));
     REQUIRE(eventually([&] {
-        return read_primary_synced(Layout(b.db)).lsn.value ==
+        return read_primary_synced(Layout(b.db))->lsn.value ==
                status(a)["log"]["end"].get<uint64_t>();
     }));
     a.daemon.kill();

@@ -24,7 +24,7 @@ struct Fixture {
         intent.done = intent.target = intent.durable = point(lsn);
         REQUIRE(file.write(intent, durable).ok());
     }
-    uint64_t read() { return IntentFile::open(path)->read()->done.position.lsn.value; }
+    uint64_t read() { return (*read_intent(path))->done.position.lsn.value; }
     void damage(uint64_t offset) {
         File raw = File::open(path, File::Mode::write).value();
         REQUIRE(raw.write_at(offset, Bytes(8, 0xee)).ok());
@@ -35,7 +35,7 @@ struct Fixture {
 
 TEST_CASE("intent: a file never written says nothing") {
     Fixture fixture;
-    CHECK_FALSE(fixture.file.read().has_value());
+    CHECK_FALSE(fixture.file.read()->has_value());
 }
 
 TEST_CASE("intent: what was written last is read, with the boot it was written in") {
@@ -46,8 +46,8 @@ TEST_CASE("intent: what was written last is read, with the boot it was written i
     intent.durable = point(2);
     REQUIRE(fixture.file.write(intent, false).ok());
     intent.boot = boot_id();
-    CHECK(fixture.file.read() == intent);
-    CHECK(IntentFile::open(fixture.path)->read() == intent);
+    CHECK(*fixture.file.read() == intent);
+    CHECK(*read_intent(fixture.path) == intent);
 }
 
 TEST_CASE("intent: the newest slot wins across reopening") {

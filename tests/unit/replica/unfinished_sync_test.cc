@@ -166,6 +166,6 @@ TEST_CASE("unfinished_sync: an install whose pages are gone is given up, and the
     replica.crash_at(Step::begun);
     std::filesystem::remove(replica.layout.base() + "/pages");
     CHECK_FALSE(replica.finished());
-    CHECK(replica.intent.read()->syncing);
+    CHECK((*replica.intent.read())->syncing);
     CHECK(replica.log_end() == replica.before);
 }

@@ -26,9 +26,9 @@ struct Primary {
 
 TEST_CASE("waited: it says of its first moment which WAL was begun") {
     Primary primary;
-    CHECK_FALSE(read_wal_begun(primary.layout));
+    CHECK_FALSE(*read_wal_begun(primary.layout));
     REQUIRE(make_waited(primary.layout, primary.control).ok());
-    CHECK(read_wal_begun(primary.layout) == kFirst);
+    CHECK(*read_wal_begun(primary.layout) == kFirst);
 }
 
 TEST_CASE("waited: a WAL is noted only where a commit has waited") {
@@ -37,7 +37,7 @@ TEST_CASE("waited: a WAL is noted only where a commit has waited") {
     CHECK_FALSE(path_exists(primary.layout.waited()));
     REQUIRE(make_waited(primary.layout, primary.control).ok());
     REQUIRE(record_wal_begun(primary.layout, kSecond).ok());
-    CHECK(read_wal_begun(primary.layout) == kSecond);
+    CHECK(*read_wal_begun(primary.layout) == kSecond);
 }
 
 TEST_CASE("waited: a note that is damaged, cut or of a former version says nothing") {
