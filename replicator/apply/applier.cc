@@ -83,6 +83,12 @@ std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end) {
     return std::nullopt;
 }
 
+// If the intent cannot be written now, its next write has the flag.
+Status watch_fsync(SqliteHandle& database, IntentFile& intent, Status outcome) {
+    if (database.take_failed_sync()) static_cast<void>(intent.set_torn(true));
+    return outcome;
+}
+
 Result<std::unique_ptr<Applier>> Applier::open(const SqliteApi& api, const std::string& db_path,
                                                IntentFile& intent, LogReader& log,
                                                RecentPages recent) {
@@ -187,8 +193,9 @@ Status Applier::write(PageSource& pages, bool sync) {
 // A checkpoint changes the file's time, which hides a restore. It also writes over some of the
 // restored pages. The comparison must come before the WAL restarts, which tells what these were.
 Status Applier::checkpoint_if_longer_than(uint32_t frames) {
+    if (intent_.torn()) return ok_status();  // it might copy a frame that is lost
     const uint32_t before = TANIST_TRY(handle_->checkpoint_info()).backfilled;
-    TANIST_TRY(writer_.checkpoint_if_longer_than(frames));
+    TANIST_TRY(check_sync(*checkpoints_, writer_.checkpoint_if_longer_than(frames)));
     if (TANIST_TRY(handle_->checkpoint_info()).backfilled == before) return ok_status();
     const RecentPages::Verdict pages =
         TANIST_TRY(recent_.compare(*handle_, page_bytes_, RecentPages::Extent::sample));
@@ -249,14 +256,14 @@ Status Applier::install(PageSource& pages, const LogPoint& point) {
     TANIST_TRY(recent_.hash_anew(*handle_, page_bytes_));
     const bool was_syncing = std::exchange(syncing_, true);
     TANIST_TRY(intent_.write({.target = point, .syncing = true}, true));
-    if (Status written = write(pages, true); !written.ok()) {
+    if (Status written = watch_fsync(*handle_, intent_, write(pages, true)); !written.ok()) {
         const bool nothing_written = written.error().code == Errc::busy;
         if (nothing_written && !was_syncing) TANIST_TRY(take_install_back());
         return written;
     }
     // Pages that the sync found in place may never have been synced to the disk: see
     // make_durable().
-    TANIST_TRY(handle_->sync_db());
+    TANIST_TRY(watch_fsync(*handle_, intent_, handle_->sync_db()));
     TANIST_TRY(intent_.write_at_rest(Intent::at(point, point), true));
     recent_.save(point);
     syncing_ = false;
@@ -276,12 +283,25 @@ Status Applier::take_install_back() {
     return ok_status();
 }
 
+// Writes again at once, because the kernel drops no page that it has yet to write. If that fails,
+// make_durable() finds out.
+Status Applier::check_sync(SqliteHandle& database, Status outcome) {
+    if (watch_fsync(database, intent_, outcome) || !intent_.torn()) return outcome;
+    settled_ = {};
+    if (!syncing_) static_cast<void>(writer_.write_again(kLockPatience));
+    return std::move(outcome).error().in(
+        "the disk may have lost pages, which the replica writes again; check that disk");
+}
+
 Status Applier::make_durable() {
     synced_at_ = boot_now();
-    if (syncing_ || durable_ == applied_) return ok_status();
-    TANIST_TRY(handle_->sync_wal());
+    if (syncing_ || (durable_ == applied_ && !intent_.torn())) return ok_status();
+    if (intent_.torn()) TANIST_TRY(writer_.write_again(kLockPatience));
+    TANIST_TRY(check_sync(*handle_, handle_->sync_wal()));
     // Checkpointed pages are in the file. A checkpointer with synchronous=OFF did not sync them.
-    TANIST_TRY(handle_->sync_db());
+    TANIST_TRY(check_sync(*handle_, handle_->sync_db()));
+    TANIST_TRY(intent_.set_torn(false));
+    if (durable_ == applied_) return ok_status();
     TANIST_TRY(intent_.write(Intent::at(applied_, applied_), true));
     durable_ = applied_;
     recent_.save(applied_);
@@ -289,7 +309,7 @@ Status Applier::make_durable() {
 }
 
 Status Applier::maintain(bool briefly) {
-    if (boot_now() - synced_at_ >= kSyncEvery) {
+    if (boot_now() - synced_at_ >= kSyncEvery || intent_.torn()) {
         if (kept_.size() > kKeptIdleBytesMax) Bytes().swap(kept_);
         TANIST_TRY(make_durable());
     }
@@ -300,6 +320,7 @@ Status Applier::maintain(bool briefly) {
 // says.
 Status Applier::settle() {
     if (syncing_ || settled_ == applied_) return make_durable();
+    if (intent_.torn()) TANIST_TRY(make_durable());
     TANIST_TRY(checkpoint_if_longer_than(1));
     TANIST_TRY(make_durable());
     const Status emptied = writer_.empty_wal(Nanos(0));

@@ -31,6 +31,9 @@ struct ApplyOutcome {
 // (primary/barrier_shipper.h).
 std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end);
 
+// Returns `outcome`. If a sync of `database` has failed, first marks the intent as torn.
+Status watch_fsync(SqliteHandle& database, IntentFile& intent, Status outcome);
+
 class Applier {
   public:
     // Opens the database (WAL mode) and completes an interrupted commit from the log. not_found:
@@ -74,7 +77,10 @@ class Applier {
     // For an idle replica and for an orderly stop. Moves everything into the database file, unless
     // a reader uses the WAL, and makes it durable.
     Status settle();
-    Status make_durable();  // syncs what is applied, and leaves the WAL as it is
+    // Syncs what is applied, and leaves the WAL as it is. If the intent is torn, first writes the
+    // WAL again, and clears that flag at the end. maintain() and settle() then begin with this.
+    // corrupt: the kernel has dropped a frame, so only a sync can continue.
+    Status make_durable();
 
   private:
     struct Batch;
@@ -93,6 +99,7 @@ class Applier {
     Status write(PageSource& pages, bool sync);
     Status checkpoint_if_longer_than(uint32_t frames);
     Status take_install_back();
+    Status check_sync(SqliteHandle& database, Status outcome);
 
     IntentFile& intent_;
     std::unique_ptr<SqliteHandle> handle_;

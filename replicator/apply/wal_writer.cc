@@ -240,6 +240,31 @@ Status WalWriter::checkpoint_if_longer_than(uint32_t frames) {
     return ok_status();
 }
 
+Status WalWriter::write_again(Nanos patience) {
+    const WalIndexHeader header = TANIST_TRY(lock_for_write(boot_now() + patience));
+    const Held write(handle_, kLockWrite, 1);
+    if (header.max_frame == 0) return handle_.truncate_wal();
+    const Error lost = corrupt(handle_.path() + "-wal has lost frames");
+    std::array<uint8_t, kWalHeaderBytes> head;
+    const Result<WalHeader> wal = handle_.read_wal(0, head) ? decode_wal_header(head) : lost;
+    if (!wal || wal->salt != header.salt) return lost;
+    TANIST_TRY(handle_.write_wal(0, head));
+    WalChecksum running = wal->checksum;
+    Bytes frame(kWalFrameHeaderBytes + header.page_bytes);
+    for (uint32_t number = 1; number <= header.max_frame; ++number) {
+        const uint64_t offset = wal_frame_offset(number, header.page_bytes);
+        if (!handle_.read_wal(offset, frame)) return lost;
+        const WalFrameHeader stored = decode_wal_frame_header(frame);
+        encode_wal_frame_header(stored.pgno, stored.db_pages, header.salt,
+                                wal->big_endian_checksums,
+                                ByteView(frame).subspan(kWalFrameHeaderBytes), running,
+                                MutableBytes(frame).first(kWalFrameHeaderBytes));
+        if (running != stored.checksum) return lost;
+        TANIST_TRY(handle_.write_wal(offset, frame));
+    }
+    return running == header.frame_checksum ? handle_.forget_backfill() : lost;
+}
+
 Status WalWriter::empty_wal(Nanos patience) {
     const WalIndexHeader header = TANIST_TRY(lock_for_write(boot_now() + patience));
     const Held write(handle_, kLockWrite, 1);

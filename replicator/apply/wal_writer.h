@@ -69,6 +69,9 @@ class WalWriter {
     // If all of the WAL is written back and no reader uses it, truncates it to zero bytes. The
     // database file alone is then the database.
     Status empty_wal(Nanos patience);
+    // After a failed sync of the WAL or the file. Writes the WAL again as it is, and has the next
+    // checkpoint copy all of it. Syncs nothing, and waits for no reader. corrupt: a frame is lost.
+    Status write_again(Nanos patience);
     // The page size of the database, from the wal-index; from the file's header if the WAL is
     // empty.
     Result<uint32_t> page_bytes();

@@ -48,7 +48,7 @@ std::string why_no_replica(const Json& status, std::optional<double> lag_most) {
     const std::optional<double> heard = real(status, "primary_heard_seconds_ago");
     if (text(status, "link") != "connected" || !heard || *heard > kHeardLately)
         return "it does not hear its primary";
-    if (text(status, "data") == "damaged") return "its log is damaged";
+    if (text(status, "data") == "damaged") return "its log or its database is damaged";
     if (text(status, "data") != "whole")
         return "it is being brought up to date: " + text(status, "state");
     if (!lag_most) return "";

@@ -388,7 +388,9 @@ Result<Member> Elections::successor(const std::string& name) {
     Result<Member> later = refused("no replica that may lead follows just now");
     for (const auto& [rank, member] : ranked) {
         const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
-        if (!said.reached || said.late || said.suspect || (manual() && said.key.empty())) continue;
+        if (!said.reached || !said.whole || said.late || said.suspect ||
+            (manual() && said.key.empty()))
+            continue;
         if (said.withholds <= Nanos(0)) return member;
         if (!later) later = member;
     }

@@ -13,9 +13,10 @@ constexpr Nanos kPollAgain = 250ms;
 // member that does not vote for itself loses the election to another candidate.
 std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elected,
                                           const MemberList& list) {
+    if (list.voters.empty() && member.key.empty())
+        return {"runs an earlier version of Tanist; upgrade it first", Nanos(0)};
+    if (!member.whole) return {"cannot lead with its data as it is; see its status", Nanos(0)};
     if (list.voters.empty()) {
-        if (member.key.empty())
-            return {"runs an earlier version of Tanist; upgrade it first", Nanos(0)};
         if (member.held) return {"is held; first: tanist hold --release", Nanos(0)};
         const bool knows = member.list == std::pair(list.epoch, list.version);
         return {knows ? "" : "lacks the newest member list; it is told soon", kPollAgain};

@@ -107,6 +107,7 @@ class File {
 };
 
 Result<FileStat> stat_path(const std::string& path);
+Result<FileStat> stat_if_there(const std::string& path);  // an absent file has inode 0
 // The identity that the kernel chose when it created this file, directory or link: no copy has it,
 // and no archive can set it. "": the file is absent.
 std::string birth_of(const std::string& path);

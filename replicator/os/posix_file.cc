@@ -284,6 +284,11 @@ std::string birth_of(const std::string& path) {
     return inode + "." + std::to_string(generation);
 }
 
+Result<FileStat> stat_if_there(const std::string& path) {
+    Result<FileStat> found = stat_path(path);
+    return found || found.error().code != Errc::not_found ? found : FileStat();
+}
+
 // If permission is missing, returns true. Opening the file then fails with the reason.
 bool path_exists(const std::string& path) {
     // access() would check the real user, which differs in a set-user-ID program.

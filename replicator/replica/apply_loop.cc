@@ -7,7 +7,6 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/sync/own_database.h"
-#include "replicator/sync/page_hashes.h"
 #include "replicator/sync/record_check.h"
 #include "replicator/sync/staging.h"
 
@@ -31,15 +30,18 @@ constexpr Pace kPaceOfGroup{2ms, 6ms};
 constexpr int kQuickTurns = 3;
 constexpr uint64_t kWorthAPause = 2;  // records
 
+constexpr int kTriesWithLoss = 4;  // a failed read may pass
+constexpr const char* kLostPages = "has lost pages that its disk did not take";
+
 // A sync replaces a damaged file, such as a partial copy. It must not replace a file that only
 // lacks permissions.
 bool means_damaged_file(const Error& error) { return error.code == Errc::corrupt; }
 
 // Of -wal and -shm; 0: missing.
-std::array<uint64_t, 2> wal_inodes(const std::string& db) {
-    const Result<FileStat> wal = stat_path(db + "-wal");
-    const Result<FileStat> index = stat_path(db + "-shm");
-    return {wal ? wal->inode : 0, index ? index->inode : 0};
+Result<std::array<uint64_t, 2>> wal_inodes(const std::string& db) {
+    const FileStat wal = TANIST_TRY(stat_if_there(db + "-wal"));
+    const FileStat index = TANIST_TRY(stat_if_there(db + "-shm"));
+    return std::array{wal.inode, index.inode};
 }
 
 }  // namespace
@@ -64,8 +66,10 @@ Status ApplyLoop::open(std::string* sync_reason) {
     reader_ = shared_.log->reader();
     intent_.set_database(shared_.layout.db);
     RecentPages recent(shared_.layout.recent_pages());
-    if (!last->syncing) TANIST_TRY(compare_with_note(*last, &recent));
+    if (Status same = last->syncing ? ok_status() : compare_with_note(*last, &recent); !same)
+        TANIST_TRY(intent_.torn() && same.error().code == Errc::io ? begin_anew(kLostPages) : same);
     if (!path_exists(shared_.layout.db)) return ok_status();
+    if (intent_.torn() && (last->syncing || !not_ours_.empty())) return ok_status();
     // A backup may have taken the file's place while the sync was due.
     if (last->syncing) {
         auto file = SqliteHandle::open(shared_.api, shared_.layout.db, {.switch_to_wal = true});
@@ -98,9 +102,7 @@ int64_t ApplyLoop::intent_written_ns() const {
 Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
     if (!path_exists(shared_.layout.db)) return begin_anew("was removed");
     auto database = SqliteHandle::open(shared_.api, shared_.layout.db, {.switch_to_wal = true});
-    if (!database && means_damaged_file(database.error())) {
-        return begin_anew("is damaged");
-    }
+    if (!database && means_damaged_file(database.error())) return begin_anew("is damaged");
     if (!database) return std::move(database).error();
     if (!(*database)->switched_from().empty()) return begin_anew(kNotOurs);  // maybe a backup
     const bool was_written = outside_.found_at_start(**database, last.done.position.lsn);
@@ -118,9 +120,20 @@ Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
     return happened.empty() ? ok_status() : begin_anew(happened);
 }
 
+// A sync would end the lag that an operator has asked for. After a boot, the log replaces the
+// frames that the disk lacks.
+Status ApplyLoop::may_replace_torn() const {
+    if (!intent_.torn() || !shared_.applies_late() || !path_exists(shared_.layout.db))
+        return ok_status();
+    return corrupt(
+        shared_.layout.db + " " + kLostPages +
+        "; reboot to repair it, or to end its lag, stop tanistd and move that file away");
+}
+
 // From here on only a sync can continue, also after a restart. The file may be a copy with all its
 // commits, so the intent keeps their last point for TailCheck.
 Status ApplyLoop::begin_anew(const std::string& happened) {
+    TANIST_TRY(may_replace_torn());
     not_ours_ = shared_.layout.db + " " + happened;
     note(NoteLevel::warning, "a delta sync makes the replica anew", {{"reason", not_ours_}});
     shared_.control.set_problem(not_ours_);  // until the sync is installed
@@ -152,7 +165,8 @@ void ApplyLoop::maintain_database(bool idle) {
     }
     if (happened.ok() && happened->empty()) {
         if (found) database_ = *found;
-        wal_is_lost_ = wal_inodes(shared_.layout.db) != wal_inodes_;
+        const auto inodes = wal_inodes(shared_.layout.db);
+        wal_is_lost_ = inodes && *inodes != wal_inodes_;
         if (wal_is_lost_) happened = std::string("has lost its -wal or -shm");
     }
     if (happened.ok() && !happened->empty()) give_up_database(*happened);
@@ -170,6 +184,7 @@ void ApplyLoop::begin_turn() {
 }
 
 void ApplyLoop::end_turn() {
+    shared_.torn.store(intent_.torn());
     if (applier_ && applier_->file_differs() && !stuck_ && !syncing_) give_up_database(kNotOurs);
     if (!applier_) return;
     const bool follows = !syncing_ && !stuck_ && !shared_.promoted.load();
@@ -185,7 +200,7 @@ void ApplyLoop::give_up_database(const std::string& happened) {
     if (!exists) follow_file();
     if (Status anew = begin_anew(happened); !anew) {
         shared_.control.set_problem(anew.error().message);
-    } else if (exists && !wal_is_lost_) {
+    } else if (exists && !wal_is_lost_ && !intent_.torn()) {
         static_cast<void>(open_applier());  // the sync replaces what cannot be opened
     }
     need_sync(not_ours_);
@@ -227,11 +242,12 @@ std::string ApplyLoop::why_log_does_not_fit(const LogPoint& at) {
 
 Status ApplyLoop::open_applier(std::optional<RecentPages> recent) {
     if (!recent) recent.emplace(shared_.layout.recent_pages());
-    applier_ = TANIST_TRY(
+    auto opened = TANIST_TRY(
         Applier::open(shared_.api, shared_.layout.db, intent_, *reader_, std::move(*recent)));
+    database_ = TANIST_TRY(stat_path(shared_.layout.db));
+    wal_inodes_ = TANIST_TRY(wal_inodes(shared_.layout.db));
+    applier_ = std::move(opened);
     has_database_.store(true);
-    if (auto file = stat_path(shared_.layout.db)) database_ = *file;
-    wal_inodes_ = wal_inodes(shared_.layout.db);
     if (file_.inode() != database_.inode) follow_file();
     outside_.follow(file_);
     if (const std::optional<RecordHeader> last = applier_->waits_for()) {
@@ -295,6 +311,7 @@ void ApplyLoop::run() {
     const Status settled = !applier_                 ? ok_status()
                            : shared_.promoted.load() ? applier_->make_durable()
                                                      : applier_->settle();
+    shared_.torn.store(intent_.torn());
     if (settled) return end_turn();
     note(NoteLevel::warning, "the replica's stop is not durable",
          {{"reason", settled.error().message}});
@@ -305,14 +322,24 @@ void ApplyLoop::maintain(bool idle) {
     const Instant now = boot_now();
     const bool disk_is_busy = now - shared_.slow_sync_at.load() < kDiskBusyFor;
     if (!idle && disk_is_busy && now - maintained_at_ < kMaintainWithin) return;
+    if (intent_.torn() && !repairs_.allows(now)) return;
     maintained_at_ = now;
     if (auto maintained = idle ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
         !maintained) {
         if (maintained.error().code == Errc::busy) return;
+        const bool is_lost = maintained.error().code == Errc::corrupt && intent_.torn();
+        tries_with_loss_ = is_lost ? tries_with_loss_ + 1 : 0;
+        if (tries_with_loss_ >= kTriesWithLoss) {
+            maintained = may_replace_torn();
+            if (maintained) return give_up_database(kLostPages);
+        }
         shared_.control.set_problem(maintained.error().message);
-        maintain_failed_ = true;
+        if (!std::exchange(maintain_failed_, true))
+            note(NoteLevel::error, "apply is not durable",
+                 {{"reason", maintained.error().message}});
         return;
     }
+    tries_with_loss_ = 0;
     if (std::exchange(maintain_failed_, false)) shared_.control.set_problem("");
     shared_.keep_from_lsn.store(applier_->durable().position.lsn.value);
 }
@@ -403,173 +430,6 @@ void ApplyLoop::apply_failed(const Error& error, Lsn target) {
     shared_.damaged.store(damage && !syncs);
     retry_ = !syncs;
     if (syncs) need_sync("its log is damaged: " + damage->reason);
-}
-
-// From here on the database must not change, because the sync relies on pages that it finds in
-// place.
-void ApplyLoop::handle(receiver_action::SyncBegan& command) {
-    if (!syncing_) apply_what_is_due();
-    // Readers that have the lost files open would mix them with the new ones.
-    if (wal_is_lost_ && file_.others())
-        return sync_failed(
-            {Errc::refused, not_ours_ + "; close its readers until the sync is done"});
-    if (std::exchange(wal_is_lost_, false)) static_cast<void>(open_applier());
-    syncing_ = true;
-    asks_in_flight_ = 0;
-    end_.reset();
-    sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
-                                       shared_.staged_form);
-    Status begun = sink_->begin(command.begin, applier_ ? &applier_->handle() : nullptr);
-    if (!begun) return sync_failed(begun.error());
-    progress_.begin("delta sync of " + shared_.layout.db);
-    ask_more();
-}
-
-void ApplyLoop::ask_more() {
-    while (asks_in_flight_ < limits::kSyncAsksInFlight) {
-        auto ask = sink_->next_ask();
-        if (!ask) return sync_failed(ask.error());
-        if (!*ask) break;
-        ++asks_in_flight_;
-        shared_.to_net.put(receiver_event::SyncWantsRange{std::move(**ask)});
-    }
-    if (asks_in_flight_ == 0 && sink_->complete())
-        shared_.to_net.put(receiver_event::SyncAskedAll{});
-    SyncProgress now = sink_->progress();
-    shared_.control->sync_done_bytes.store(now.bytes_done, std::memory_order_relaxed);
-    shared_.control->sync_total_bytes.store(now.bytes_total, std::memory_order_relaxed);
-    progress_.update(now.bytes_done, now.bytes_total, now.bytes_received);
-}
-
-void ApplyLoop::handle(receiver_action::SyncGotPages& command) {
-    if (!syncing_ || !sink_) return;
-    if (auto got = sink_->got(command.pages); !got) return sync_failed(got.error());
-    if (!command.pages.last) return;
-    --asks_in_flight_;
-    ask_more();
-}
-
-void ApplyLoop::handle(receiver_action::SyncComplete& command) {
-    if (!sink_) return;
-    end_ = command.end;
-    sync_reader_ = shared_.sync_log->reader();
-}
-
-void ApplyLoop::handle(receiver_action::SyncAborted&) {
-    if (!syncing_) return;
-    syncing_ = false;
-    sink_.reset();
-    shared_.control->sync_total_bytes.store(0);
-    progress_.end("broken off; what has come is kept");
-}
-
-void ApplyLoop::sync_failed(const Error& error) {
-    sink_.reset();
-    sync_reader_.reset();
-    syncing_ = false;
-    end_.reset();
-    shared_.control.set_problem("delta sync failed: " + error.message);
-    shared_.control->sync_total_bytes.store(0);
-    progress_.end("failed: " + error.message);
-    if (shared_.installing.load()) need_sync(error.message);
-    shared_.to_net.put(receiver_event::SyncFailed{error.message});
-}
-
-// The sync's log must be durable up to the end of the copy before the database may reach that
-// point.
-void ApplyLoop::try_install() {
-    if (!sink_) return;
-    // A sync would show readers the primary's present state.
-    if (applier_ && shared_.held.load() && !shared_.installing.load()) {
-        return sync_failed({Errc::refused, "an operator holds this replica (tanist hold)"});
-    }
-    if (!end_) return;
-    Lsn durable{shared_.sync_durable_lsn.load()};
-    if (durable < end_->end.lsn) return;
-    unpacker_.reset();
-    shared_.control.set_shown(Lsn(0));
-    shared_.installing.store(true);
-    shared_.leave_database_version();
-    auto installed = sink_->install(*sync_reader_, end_->end.lsn, intent_, applier_.get());
-    if (!installed) return install_failed(installed.error());
-    if (sink_->replaced_database()) applier_.reset();
-    sink_.reset();
-    sync_reader_.reset();
-    reader_.reset();
-    end_.reset();
-    retry_ = false;
-    installed_ = *installed;
-    open_files();
-    // The status reports a file that stays behind, and the unpacker goes on trying.
-    if (unpacker_) static_cast<void>(unpacker_->finish(installed->position.lsn));
-    shared_.to_net.put(receiver_event::SyncInstalled{*installed});
-}
-
-void ApplyLoop::install_failed(const Error& error) {
-    const Result<std::optional<Intent>> intent = intent_.read();
-    shared_.installing.store(!intent || (*intent && (*intent)->syncing));
-    if (applier_ && !shared_.installing.load()) open_files();
-    if (error.code != Errc::busy && error.code != Errc::no_space) return sync_failed(error);
-    shared_.control.set_problem(error.message);
-    retry_ = true;
-}
-
-void ApplyLoop::handle(apply_command::SyncLogKept&) {
-    if (!installed_) return;
-    reader_ = shared_.log->reader();
-    delay_ = ApplyDelay(shared_.settings.apply_delay);
-    const LogPoint at = *std::exchange(installed_, std::nullopt);
-    syncing_ = false;
-    stuck_ = false;
-    shared_.damaged.store(false);
-    shared_.control->sync_total_bytes.store(0);
-    if (!applier_) {
-        if (auto opened = open_applier(); !opened) {
-            shared_.control.set_problem(opened.error().message);
-            return need_sync(opened.error().message);
-        }
-    }
-    shared_.installing.store(false);
-    shared_.control.set_problem("");
-    // Checkpoint now. After a kill a reader would do it, which the next start takes for a restore.
-    maintain(true);
-    applied_to(at);
-    progress_.end("done at " + to_string(at.position));
-}
-
-// Nothing is applied meanwhile, so all pages are of one moment.
-void ApplyLoop::handle(receiver_action::Compare& command) {
-    receiver_event::Compared answer{command.session, applied().position.lsn, {}};
-    if (!applier_ || syncing_ || stuck_) return shared_.to_net.put(std::move(answer));
-    auto pages = PageReader::open(applier_->handle());
-    auto differing =
-        pages ? find_differing(*pages, command.ask) : Result<std::vector<uint32_t>>(pages.error());
-    if (differing) {
-        answer.differing = SyncPages{
-            .ask = command.ask.ask, .last = true, .pages = std::move(*differing), .images = {}};
-    } else {
-        note(NoteLevel::warning, "the primary cannot compare this database with its own",
-             {{"reason", differing.error().message}});
-    }
-    shared_.to_net.put(std::move(answer));
-}
-
-// Called when the thread ends. Staged pages stay on the disk, and the database continues with its
-// own log.
-void ApplyLoop::end_sync() {
-    if (installed_) {
-        if (auto kept = shared_.keep_sync_log(); !kept) {
-            note(NoteLevel::warning, "the next start finishes a sync",
-                 {{"reason", kept.error().message}});
-            stuck_ = true;
-            return;
-        }
-        apply_command::SyncLogKept kept;
-        handle(kept);
-    }
-    sink_.reset();
-    sync_reader_.reset();
-    syncing_ = false;
 }
 
 }  // namespace tanist

@@ -75,7 +75,8 @@ Status Replica::State::open(bool replace) {
     shared.control->engine_beat_ns.store(boot_now().ns);
     shared.control->epoch.store(shared.node.epoch.value);
     shared.control->role.store(static_cast<uint32_t>(Role::replica));
-    shared.held.store(is_held(shared.layout));
+    const FileStat hold = TANIST_TRY(stat_if_there(shared.layout.hold()));
+    shared.held.store(hold.inode != 0);
     shared.control->held.store(shared.held.load() ? 1 : 0);
     shared.control->apply_delay_ns.store(
         static_cast<uint64_t>(Nanos(shared.settings.apply_delay).count()));
@@ -223,6 +224,8 @@ Result<std::unique_ptr<Log>> Replica::finish() {
         return Error{Errc::refused, "the databases of " + shared.layout.root() +
                                         " were never made from its pack; see: tanist status"};
     }
+    if (at == end && shared.torn.load())
+        return refused(shared.layout.db + " cannot be synced to its disk; check that disk");
     if (at == end) return std::move(shared.log);
     return Error{Errc::refused, shared.layout.db + " is at " + to_string(at.position) +
                                     " and its log at " + to_string(end.position) +

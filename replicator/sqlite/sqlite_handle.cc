@@ -218,8 +218,20 @@ Result<SqliteHandle::Checkpointed> SqliteHandle::checkpoint_passive() {
     }
     const int rc = api_->wal_checkpoint_v2(db_, "main", SQLITE_CHECKPOINT_PASSIVE, &done.wal_frames,
                                            &done.backfilled);
-    if (rc != SQLITE_OK) return error_of(rc, path_ + ": checkpoint: " + api_->errmsg(db_));
-    return done;
+    if (rc == SQLITE_OK) return done;
+    if (api_->extended_errcode(db_) == SQLITE_IOERR_FSYNC) {
+        sync_failed_ = true;
+        static_cast<void>(forget_backfill());
+    }
+    return error_of(rc, path_ + ": checkpoint: " + api_->errmsg(db_));
+}
+
+Status SqliteHandle::forget_backfill() {
+    volatile void* index = TANIST_TRY(region(0, true));
+    TANIST_TRY(lock(kLockCheckpoint, 1, true));
+    store_backfilled(index, 0);
+    unlock(kLockCheckpoint, 1, true);
+    return ok_status();
 }
 
 Status SqliteHandle::lock(int first, int count, bool exclusive) {
@@ -315,12 +327,14 @@ Status SqliteHandle::truncate_wal() {
 
 Status SqliteHandle::sync_wal() {
     const int rc = wal_file_->pMethods->xSync(wal_file_, SQLITE_SYNC_NORMAL);
+    if (rc != SQLITE_OK) sync_failed_ = true;
     if (rc != SQLITE_OK) return error_of(rc, path_ + "-wal: sync");
     return ok_status();
 }
 
 Status SqliteHandle::sync_db() {
     const int rc = db_file_->pMethods->xSync(db_file_, SQLITE_SYNC_NORMAL);
+    if (rc != SQLITE_OK) sync_failed_ = true;
     if (rc != SQLITE_OK) return error_of(rc, path_ + ": sync");
     return ok_status();
 }

@@ -52,12 +52,17 @@ class SqliteHandle {
     void leave_no_wal();
     // Opens and closes a read transaction. This recovers the WAL if needed.
     Status touch();
-    // Runs a passive checkpoint. busy: another checkpoint runs.
+    // Runs a passive checkpoint. busy: another checkpoint runs. A failed sync calls
+    // forget_backfill().
     struct Checkpointed {
         int wal_frames = 0;
         int backfilled = 0;
     };
     Result<Checkpointed> checkpoint_passive();
+    // The next checkpoint copies the WAL from its first frame. SQLite does not sync the file after
+    // a partial checkpoint, so a failed sync may have lost the pages of earlier ones, too
+    // (findings/partial-checkpoint-is-never-repeated.sh). busy: as above.
+    Status forget_backfill();
     // True if the last checkpoint ended because the database file had become shorter: another file
     // was being copied over it.
     // Reports each cut once.
@@ -89,6 +94,8 @@ class SqliteHandle {
     Status truncate_wal();
     Status sync_wal();
     Status sync_db();
+    // True if one of these two, or the sync of a checkpoint, has failed since the last call.
+    bool take_failed_sync() { return sync_failed_.exchange(false); }
 
   private:
     struct SharedLocks;
@@ -105,6 +112,7 @@ class SqliteHandle {
     sqlite3_file* wal_file_ = nullptr;
     std::string path_;
     std::string switched_from_;
+    std::atomic<bool> sync_failed_ = false;
     uint32_t held_shared_ = 0;
     std::atomic<uint32_t> held_exclusive_ = 0;
     std::unique_ptr<SharedLocks> shared_locks_;

@@ -9,6 +9,7 @@ namespace tanist {
 Result<std::string> why_not_ours(SqliteHandle& database, RecentPages& recent,
                                  const DatabaseNote& note) {
     const Result<FileStat> file = stat_path(database.path());
+    if (!file && file.error().code != Errc::not_found) return file.error();
     if (!file) return std::string("was removed");
     if (note.inode != 0 && file->inode != note.inode) {
         return std::string("was replaced by another file");

@@ -61,9 +61,9 @@ bool Staging::is_whole(uint32_t page_bytes) const {
 }
 
 Status Staging::sync() {
-    TANIST_TRY(pages_.sync_data());
-    TANIST_TRY(have_.sync_data());
-    return sync_directory(directory_);
+    Status synced = pages_.sync_data();
+    if (synced) synced = have_.sync_data();
+    return synced ? sync_directory(directory_) : Error{Errc::io, synced.error().message};
 }
 
 Status Staging::keep_own_form() {
@@ -166,13 +166,20 @@ Status Staging::read(uint32_t first, MutableBytes images) const {
                    " does not fit");
 }
 
-Status Staging::read_or_forget(uint32_t first, MutableBytes images) {
+Status Staging::resume(uint32_t first, MutableBytes images) {
     std::vector<uint32_t> damaged;
     TANIST_TRY(read_pages(first, images, damaged));
     for (const uint32_t pgno : damaged) {
         bits_[(pgno - 1) / 8] &= static_cast<uint8_t>(~(1u << ((pgno - 1) % 8)));
         staged_ -= 1;
         TANIST_TRY(save_bits(pgno, pgno));
+    }
+    const size_t count = images.size() / page_bytes_;
+    for (size_t begin = 0, end = 0; begin < count; begin = ++end) {
+        std::vector<uint32_t> run;
+        for (; end < count && has(first + static_cast<uint32_t>(end)); ++end)
+            run.push_back(first + static_cast<uint32_t>(end));
+        TANIST_TRY(put(run, images.subspan(begin * page_bytes_, run.size() * page_bytes_)));
     }
     return ok_status();
 }

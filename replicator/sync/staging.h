@@ -26,7 +26,7 @@ class Staging {
     Status keep_own_form();
     // Whether begin() would find staged pages with this page size, in this form.
     bool is_whole(uint32_t page_bytes) const;
-    // Makes the staged pages durable.
+    // Makes the staged pages durable. io: another call would prove nothing, so begin() again.
     Status sync();
     bool has(uint32_t pgno) const;
     bool has_any(uint32_t first, uint32_t count) const;
@@ -36,8 +36,9 @@ class Staging {
     // Reads whole pages from `first` on. Pages that are not staged are zeros. corrupt: the seal of
     // a page does not match.
     Status read(uint32_t first, MutableBytes images) const;
-    // The same, but a page whose seal does not match is no longer staged.
-    Status read_or_forget(uint32_t first, MutableBytes images);
+    // The same for pages that an earlier sync left. A page whose seal does not match is no longer
+    // staged. The others are written again: after a failed sync() they may be only in memory.
+    Status resume(uint32_t first, MutableBytes images);
     // Staged pages up to `last`, ascending.
     std::vector<uint32_t> list(uint32_t last) const;
     // Turns the staged pages into the database; afterwards nothing is staged. Plain pages are

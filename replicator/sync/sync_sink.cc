@@ -96,7 +96,7 @@ Status SyncSink::reopen_old_copy() {
     return old_copy_ ? ok_status() : Status(Error{Errc::io, "cannot open " + db_path_});
 }
 
-Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current) {
+Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool is_torn) {
     began_ = begin;
     current_.reset();
     old_copy_.reset();
@@ -107,7 +107,7 @@ Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current) {
         begin.page_bytes > limits::kPageBytesMax) {
         return invalid("a sync of a database without pages");
     }
-    if (current == nullptr) open_old_copy();
+    if (current == nullptr && !is_torn) open_old_copy();
     SqliteHandle* readable = current != nullptr ? current : old_copy_.get();
     if (readable != nullptr) {
         Result<PageReader> reader = PageReader::open(*readable);
@@ -144,8 +144,7 @@ Status SyncSink::hash_range(SyncAsk& ask) {
             continue;
         }
         if (any_staged) {
-            TANIST_TRY(
-                staging_.read_or_forget(first, MutableBytes(staged).first(part * page_bytes)));
+            TANIST_TRY(staging_.resume(first, MutableBytes(staged).first(part * page_bytes)));
         }
         for (uint32_t i = 0; i < part; ++i) {
             const bool is_staged = staging_.has(first + i);
@@ -229,7 +228,7 @@ Result<LogPoint> SyncSink::install(LogReader& log, Lsn up_to, IntentFile& intent
     if (replaces_) TANIST_TRY(stage_rest(records));
     if (!replaces_ && applier == nullptr) TANIST_TRY(reopen_old_copy());
     SqliteHandle* database = applier != nullptr ? &applier->handle() : old_copy_.get();
-    TANIST_TRY(write_plan(end, db_pages, replaces_ ? nullptr : database));
+    TANIST_TRY(write_plan(end, db_pages, replaces_ ? nullptr : database, intent));
     if (replaces_) {
         TANIST_TRY(replace_database(db_pages, end, intent));
     } else {
@@ -243,11 +242,12 @@ Result<LogPoint> SyncSink::install(LogReader& log, Lsn up_to, IntentFile& intent
 // From here on a crash does not undo the install: the next start finishes it. Everything that the
 // install builds on must therefore be durable, also database pages that the sync found in place.
 // None of it may be written again, because a power failure could tear it.
-Status SyncSink::write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database) {
+Status SyncSink::write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database,
+                            IntentFile& intent) {
     TANIST_TRY(staging_.sync());
     if (database != nullptr) {
-        TANIST_TRY(database->sync_wal());
-        TANIST_TRY(database->sync_db());
+        TANIST_TRY(watch_fsync(*database, intent, database->sync_wal()));
+        TANIST_TRY(watch_fsync(*database, intent, database->sync_db()));
     }
     return write_install_plan(directory_, {.base = {began_.base, began_.base_chain},
                                            .end = end,
@@ -296,9 +296,9 @@ Status SyncSink::update_database(PageSource& pages, const LogPoint& end, IntentF
     std::unique_ptr<SqliteHandle> checkpoints = TANIST_TRY(SqliteHandle::open(api_, db_path_, {}));
     WalWriter writer(*old_copy_, *checkpoints);
     TANIST_TRY(intent.write({.target = end, .syncing = true}, true));
-    TANIST_TRY(writer.commit(pages, true, kInstallLockPatience));
+    TANIST_TRY(watch_fsync(*old_copy_, intent, writer.commit(pages, true, kInstallLockPatience)));
     // Pages that the sync found in place may never have been synced to the disk.
-    TANIST_TRY(old_copy_->sync_db());
+    TANIST_TRY(watch_fsync(*old_copy_, intent, old_copy_->sync_db()));
     // The last close writes the WAL back. The intent must be newer than that change of the file.
     current_.reset();
     old_copy_.reset();

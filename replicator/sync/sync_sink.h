@@ -50,8 +50,9 @@ class SyncSink {
           staging_(staging_directory, db_path, std::move(form)) {}
     // Begins a sync. `current` reads the present database and must outlive the sync. It is null if
     // no applier has the database open. An old copy of the database may exist all the same; it is
-    // then compared and updated like any other, or replaced if it cannot be opened.
-    Status begin(const SyncBegin& begin, SqliteHandle* current);
+    // then compared and updated like any other, or replaced if it cannot be opened or
+    // `is_torn` (see Intent).
+    Status begin(const SyncBegin& begin, SqliteHandle* current, bool is_torn = false);
     // The next range to request, with hashes. Nothing if all ranges have been requested.
     Result<std::optional<SyncAsk>> next_ask();
     Status got(const SyncPages& pages);
@@ -81,7 +82,8 @@ class SyncSink {
     Status hash_range(SyncAsk& ask);
     Result<LogPoint> gather(LogReader& log, Lsn up_to, LogPages& records) const;
     Status stage_rest(LogPages& records);
-    Status write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database);
+    Status write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database,
+                      IntentFile& intent);
     Status end_install();
     Status update_database(PageSource& pages, const LogPoint& end, IntentFile& intent,
                            Applier* applier);

@@ -190,6 +190,25 @@ class Groups(Lab):
         self.mount(node, '-o', 'loop,commit=600,noauto_da_alloc', node + '.disk')
         pathlib.Path(node + '.boot').write_text(str(uuid.uuid4()))
 
+    def own_thin_machine(self, node):
+        """The same, on a thin volume: see failing_writes()."""
+        self.mount('pool', '-t', 'tmpfs', '-o', 'size=400m', 'tmpfs')
+        subprocess.run(['/sbin/mkfs.ext4', '-q', '-b', '4096', '-E', 'lazy_itable_init=0,lazy_journal_init=0', 'pool/disk', '256M'],
+                       stdout=subprocess.DEVNULL)
+        subprocess.run(['fallocate', '-l', '256M', 'pool/disk'], check=True)
+        os.symlink('pool/disk', node + '.disk')
+        self.mount(node, '-o', 'loop,commit=600,noauto_da_alloc', node + '.disk')
+        subprocess.run(['/sbin/fstrim', node], check=True)
+        pathlib.Path(node + '.boot').write_text(str(uuid.uuid4()))
+
+    @contextlib.contextmanager
+    def failing_writes(self, node, after_bytes=0):
+        """The thin volume's pool is full. The file system has room, but cannot write its new blocks back."""
+        subprocess.run(['sync', '-f', node], check=True)
+        with full_disk('pool'):
+            os.truncate('pool/filler', os.path.getsize('pool/filler') - after_bytes)
+            yield
+
     def cut_power(self, *nodes):
         """Ends the machines' processes, and boots them. The kernel drops what their disks lack."""
         processes = [one for one in self.processes if getattr(one, 'node', None) in nodes]
@@ -220,7 +239,7 @@ class Groups(Lab):
         assert process.stdout.readline(), open('program.log').read()
 
     def tanist(self, *words):
-        node = next((word for word in words if word in self.disks), None)
+        node = next((word.split('/')[0] for word in words if word.split('/')[0] in self.disks), None)
         if node is None:
             return super().tanist(*words)
         return json.loads(subprocess.run([self.build + '/tanist', *words, '--json'], capture_output=True,

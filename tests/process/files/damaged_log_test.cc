@@ -249,6 +249,17 @@ TEST_CASE_FIXTURE(Damaged, "damaged log: no sync begins while the intent cannot 
     CHECK(equal_soon());
 }
 
+TEST_CASE_FIXTURE(Damaged, "damaged log: no sync begins while `led` cannot be read") {
+    damage_held_replica();
+    const std::string led = Layout(replica).led();
+    SUBCASE("no file") { std::filesystem::create_directory(led); }
+    SUBCASE("cut short") { std::ofstream(led) << "x"; }
+    REQUIRE(tanist("hold --release replica.db").code == 0);
+    CHECK(shows(replica, "no sync can begin"));
+    std::filesystem::remove(led);
+    CHECK(equal_soon());
+}
+
 TEST_CASE_FIXTURE(Damaged, "damaged log: a replica that lags on purpose waits for its operator") {
     damage_held_replica({"--apply-delay", "1ms"});
     REQUIRE(tanist("hold --release replica.db").code == 0);

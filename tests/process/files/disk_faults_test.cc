@@ -14,7 +14,7 @@ using namespace tanist::testing;
 
 namespace {
 
-const std::string kLayer = TANIST_BUILD_DIR "/tests/process/failing_sync.so";
+const std::string kLayer = TANIST_BUILD_DIR "/tests/process/failing_disk.so";
 
 // Daemons that are started while it lives meet a failed fdatasync of their log after each fail().
 class FailingSyncs {

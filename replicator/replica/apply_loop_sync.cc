@@ -1,0 +1,185 @@
+// The apply thread's part of a delta sync, and of a comparison with the primary.
+#include <utility>
+
+#include "replicator/os/notes.h"
+#include "replicator/replica/apply_loop.h"
+#include "replicator/sync/page_hashes.h"
+
+namespace tanist {
+
+// From here on the database must not change, because the sync relies on pages that it finds in
+// place.
+void ApplyLoop::handle(receiver_action::SyncBegan& command) {
+    if (!syncing_) apply_what_is_due();
+    // Readers that have the lost files open would mix them with the new ones.
+    if (wal_is_lost_ && file_.others())
+        return sync_failed(
+            {Errc::refused, not_ours_ + "; close its readers until the sync is done"});
+    if (std::exchange(wal_is_lost_, false)) static_cast<void>(open_applier());
+    // It finds pages in the kernel's cache, so the disk must have the same ones.
+    if (const Status synced = applier_ ? applier_->make_durable() : ok_status(); !synced)
+        return sync_failed(synced.error());
+    if (intent_.torn()) {
+        unpacker_.reset();
+        applier_.reset();
+    }
+    syncing_ = true;
+    asks_in_flight_ = 0;
+    end_.reset();
+    sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
+                                       shared_.staged_form);
+    Status begun =
+        sink_->begin(command.begin, applier_ ? &applier_->handle() : nullptr, intent_.torn());
+    if (!begun) return sync_failed(begun.error());
+    progress_.begin("delta sync of " + shared_.layout.db);
+    ask_more();
+}
+
+void ApplyLoop::ask_more() {
+    while (asks_in_flight_ < limits::kSyncAsksInFlight) {
+        auto ask = sink_->next_ask();
+        if (!ask) return sync_failed(ask.error());
+        if (!*ask) break;
+        ++asks_in_flight_;
+        shared_.to_net.put(receiver_event::SyncWantsRange{std::move(**ask)});
+    }
+    if (asks_in_flight_ == 0 && sink_->complete())
+        shared_.to_net.put(receiver_event::SyncAskedAll{});
+    SyncProgress now = sink_->progress();
+    shared_.control->sync_done_bytes.store(now.bytes_done, std::memory_order_relaxed);
+    shared_.control->sync_total_bytes.store(now.bytes_total, std::memory_order_relaxed);
+    progress_.update(now.bytes_done, now.bytes_total, now.bytes_received);
+}
+
+void ApplyLoop::handle(receiver_action::SyncGotPages& command) {
+    if (!syncing_ || !sink_) return;
+    if (auto got = sink_->got(command.pages); !got) return sync_failed(got.error());
+    if (!command.pages.last) return;
+    --asks_in_flight_;
+    ask_more();
+}
+
+void ApplyLoop::handle(receiver_action::SyncComplete& command) {
+    if (!sink_) return;
+    end_ = command.end;
+    sync_reader_ = shared_.sync_log->reader();
+}
+
+void ApplyLoop::handle(receiver_action::SyncAborted&) {
+    if (!syncing_) return;
+    syncing_ = false;
+    sink_.reset();
+    shared_.control->sync_total_bytes.store(0);
+    progress_.end("broken off; what has come is kept");
+}
+
+void ApplyLoop::sync_failed(const Error& error) {
+    sink_.reset();
+    sync_reader_.reset();
+    syncing_ = false;
+    end_.reset();
+    shared_.control.set_problem("delta sync failed: " + error.message);
+    shared_.control->sync_total_bytes.store(0);
+    progress_.end("failed: " + error.message);
+    if (shared_.installing.load()) need_sync(error.message);
+    shared_.to_net.put(receiver_event::SyncFailed{error.message});
+}
+
+// The sync's log must be durable up to the end of the copy before the database may reach that
+// point.
+void ApplyLoop::try_install() {
+    if (!sink_) return;
+    // A sync would show readers the primary's present state.
+    if ((applier_ || intent_.torn()) && shared_.held.load() && !shared_.installing.load()) {
+        return sync_failed({Errc::refused, "an operator holds this replica (tanist hold)"});
+    }
+    if (!end_) return;
+    Lsn durable{shared_.sync_durable_lsn.load()};
+    if (durable < end_->end.lsn) return;
+    unpacker_.reset();
+    shared_.control.set_shown(Lsn(0));
+    shared_.installing.store(true);
+    shared_.leave_database_version();
+    auto installed = sink_->install(*sync_reader_, end_->end.lsn, intent_, applier_.get());
+    if (!installed) return install_failed(installed.error());
+    if (sink_->replaced_database()) applier_.reset();
+    sink_.reset();
+    sync_reader_.reset();
+    reader_.reset();
+    end_.reset();
+    retry_ = false;
+    installed_ = *installed;
+    open_files();
+    // The status reports a file that stays behind, and the unpacker goes on trying.
+    if (unpacker_) static_cast<void>(unpacker_->finish(installed->position.lsn));
+    shared_.to_net.put(receiver_event::SyncInstalled{*installed});
+}
+
+void ApplyLoop::install_failed(const Error& error) {
+    const Result<std::optional<Intent>> intent = intent_.read();
+    shared_.installing.store(!intent || (*intent && (*intent)->syncing));
+    if (applier_ && !shared_.installing.load()) open_files();
+    if (error.code != Errc::busy && error.code != Errc::no_space) return sync_failed(error);
+    shared_.control.set_problem(error.message);
+    retry_ = true;
+}
+
+void ApplyLoop::handle(apply_command::SyncLogKept&) {
+    if (!installed_) return;
+    reader_ = shared_.log->reader();
+    delay_ = ApplyDelay(shared_.settings.apply_delay);
+    const LogPoint at = *std::exchange(installed_, std::nullopt);
+    syncing_ = false;
+    stuck_ = false;
+    shared_.damaged.store(false);
+    shared_.control->sync_total_bytes.store(0);
+    if (!applier_) {
+        if (auto opened = open_applier(); !opened) {
+            shared_.control.set_problem(opened.error().message);
+            return need_sync(opened.error().message);
+        }
+    }
+    shared_.installing.store(false);
+    shared_.control.set_problem("");
+    // Checkpoint now. After a kill a reader would do it, which the next start takes for a restore.
+    maintain(true);
+    applied_to(at);
+    progress_.end("done at " + to_string(at.position));
+}
+
+// Nothing is applied meanwhile, so all pages are of one moment.
+void ApplyLoop::handle(receiver_action::Compare& command) {
+    receiver_event::Compared answer{command.session, applied().position.lsn, {}};
+    if (!applier_ || syncing_ || stuck_) return shared_.to_net.put(std::move(answer));
+    auto pages = PageReader::open(applier_->handle());
+    auto differing =
+        pages ? find_differing(*pages, command.ask) : Result<std::vector<uint32_t>>(pages.error());
+    if (differing) {
+        answer.differing = SyncPages{
+            .ask = command.ask.ask, .last = true, .pages = std::move(*differing), .images = {}};
+    } else {
+        note(NoteLevel::warning, "the primary cannot compare this database with its own",
+             {{"reason", differing.error().message}});
+    }
+    shared_.to_net.put(std::move(answer));
+}
+
+// Called when the thread ends. Staged pages stay on the disk, and the database continues with its
+// own log.
+void ApplyLoop::end_sync() {
+    if (installed_) {
+        if (auto kept = shared_.keep_sync_log(); !kept) {
+            note(NoteLevel::warning, "the next start finishes a sync",
+                 {{"reason", kept.error().message}});
+            stuck_ = true;
+            return;
+        }
+        apply_command::SyncLogKept kept;
+        handle(kept);
+    }
+    sink_.reset();
+    sync_reader_.reset();
+    syncing_ = false;
+}
+
+}  // namespace tanist

@@ -1,0 +1,214 @@
+"""A replica's disk fails for a while. After a failed fsync the kernel has pages that the disk lacks, and a second one succeeds.
+
+A pack and a single database have the same code, so these cases use a single one.
+"""
+import shutil
+import signal
+import unittest.mock
+
+from groups import *
+
+
+def start_replica(lab):
+    lab.serve('b', '--db', 'b/x.db')
+
+
+def start_pair(lab, megabytes=0):
+    os.makedirs('b', exist_ok=True)
+    create('a/x.db', megabytes=megabytes)
+    lab.must('init', 'a/x.db')
+    lab.serve('a', '--db', 'a/x.db')
+    start_replica(lab)
+
+
+def add_replica(lab):
+    lab.must('members', 'add', 'a/x.db', lab.endpoint('b'), '--name', 'b')
+
+
+def promote(lab):
+    lab.must('promote', 'b/x.db', '--force', '--accept-loss', '--degrade', '--assert-fenced', lab.endpoint('a'), '--yes')
+
+
+def problem(lab):
+    return lab.must('status', 'b/x.db')['problem']
+
+
+def drop_cache(path):
+    """As the kernel may at any time. Another process does it, because a close would drop this one's locks."""
+    subprocess.run(['sync', path], stderr=subprocess.DEVNULL)
+    subprocess.run(['dd', 'if=' + path, 'iflag=nocache', 'count=0', 'status=none'], check=True)
+
+
+def survives_the_primary_and_a_power_cut(lab):
+    wanted = digest('a/x.db')
+    eventually(lambda: digest('b/x.db') == wanted and not problem(lab), 'the replica is equal')
+    lab.kill('a')
+    lab.cut_power('b')
+    start_replica(lab)
+    promote(lab)
+    assert digest('b/x.db') == wanted
+
+
+def durable_lsn():
+    """Of the replica's database; see "Intent" in docs/log-format.md."""
+    intent = pathlib.Path('b/x.db-tanist/intent').read_bytes()
+    return max(int.from_bytes(intent[at + 88:at + 96], 'little') for at in (8192, 12288))
+
+
+def commit_until(db, holds):
+    """Each commit changes pages that no later one has."""
+    eventually(lambda: db.execute('INSERT INTO ballast VALUES(randomblob(9000))') and holds())
+
+
+def writer_with_thin_replica(lab):
+    lab.own_thin_machine('b')
+    os.mkdir('state', 0o700), os.symlink(lab.folder + '/state', 'b/x.db-tanist')  # the log goes on
+    start_pair(lab)
+    add_replica(lab)
+    shows('b/x.db')
+    insert(db := lab.waiting('a/x.db', 'applied:1'), 1)
+    eventually(lambda: os.path.getsize('b/x.db-wal') == 0)
+    return db
+
+
+@contextlib.contextmanager
+def failed_sync_of_wal(lab):
+    db = writer_with_thin_replica(lab)
+    with lab.failing_writes('b'):
+        commit_until(db, lambda: 'x.db' in problem(lab))
+        yield db
+
+
+@case
+def a_first_sync_installs_no_page_that_a_failed_fsync_has_left_in_memory(lab):
+    lab.own_thin_machine('b')
+    start_pair(lab, megabytes=12)
+    with lab.failing_writes('b', after_bytes=4 << 20):
+        add_replica(lab)
+        eventually(lambda: 'No space' in problem(lab))
+    survives_the_primary_and_a_power_cut(lab)
+
+
+@case
+def a_replica_writes_again_what_a_failed_fsync_of_its_wal_has_lost(lab):
+    with failed_sync_of_wal(lab) as db:
+        before = durable_lsn()
+    commit_until(db, lambda: durable_lsn() > before)
+    survives_the_primary_and_a_power_cut(lab)
+
+
+@case
+def a_replica_needs_no_moment_without_readers_to_write_again(lab):
+    with contextlib.ExitStack() as readers:
+        with failed_sync_of_wal(lab):
+            readers.enter_context(stock('b/x.db')).executescript('BEGIN; SELECT * FROM t')
+            eventually(lambda: 'cannot lead' in str(lab.tanist('switchover', 'a/x.db', '--to', 'b', '--dry-run')))
+        eventually(lambda: 'error' not in lab.tanist('switchover', 'a/x.db'))
+
+
+@case
+def a_replica_is_made_anew_if_the_kernel_has_dropped_its_frames(lab):
+    with failed_sync_of_wal(lab):
+        lab.nodes['b'].send_signal(signal.SIGSTOP)
+        drop_cache('b/x.db-wal')
+    lab.nodes['b'].send_signal(signal.SIGCONT)
+    survives_the_primary_and_a_power_cut(lab)
+
+
+@case
+def a_replica_is_made_anew_if_the_kernel_has_dropped_the_frames_of_a_killed_daemon(lab):
+    with failed_sync_of_wal(lab):
+        lab.kill('b')
+        drop_cache('b/x.db-wal')
+    start_replica(lab)
+    survives_the_primary_and_a_power_cut(lab)
+
+
+@case
+def a_held_replica_whose_frames_are_dropped_waits_for_a_boot(lab):
+    with failed_sync_of_wal(lab) as db:
+        lab.must('hold', 'b/x.db')
+        db.executescript("PRAGMA tanist_ack='durable:1'; DELETE FROM t")
+        lab.nodes['b'].send_signal(signal.SIGSTOP)
+        drop_cache('b/x.db-wal')
+    lab.nodes['b'].send_signal(signal.SIGCONT)
+    eventually(lambda: 'reboot to repair it' in problem(lab))
+    lab.cut_power('b')
+    start_replica(lab)
+    shows('b/x.db', 1)
+
+
+@case
+def a_sync_believes_no_page_of_a_backup_that_the_disk_did_not_take(lab):
+    db = writer_with_thin_replica(lab)
+    lab.kill('b')
+    db.executescript("PRAGMA tanist_ack='async'; INSERT INTO ballast VALUES(randomblob(8000000))")
+    lab.must('backup', 'a/x.db', 'backup.db')
+    with lab.failing_writes('b', after_bytes=1 << 20):
+        shutil.copyfile('backup.db', 'b/x.db')
+        start_replica(lab)
+        eventually(lambda: 'x.db: ' in problem(lab) or 'No space' in problem(lab))
+    survives_the_primary_and_a_power_cut(lab)
+
+
+@case
+def a_replica_copies_again_what_a_partial_checkpoint_has_lost(lab):
+    db = writer_with_thin_replica(lab)
+    with stock('b/x.db') as first, stock('b/x.db') as second:
+        for reader in first, second:
+            reader.executescript('BEGIN; SELECT * FROM t')
+            db.execute('INSERT INTO ballast VALUES(randomblob(1000000))')
+        eventually(lambda: durable_lsn() == lab.must('status', 'a/x.db')['log']['end'])
+        with lab.failing_writes('b', after_bytes=1 << 18):  # enough for the WAL
+            first.execute('COMMIT'), insert(db, 2)
+            eventually(lambda: 'x.db: sync' in problem(lab))
+            lab.kill('b')  # the next process is told of no error
+        start_replica(lab)
+    survives_the_primary_and_a_power_cut(lab)
+
+
+@case
+def a_replica_remembers_a_failed_fsync_after_a_kill(lab):
+    with failed_sync_of_wal(lab), stock('b/x.db') as reader:
+        reader.execute('SELECT * FROM t').fetchall()  # so the wal-index outlasts the daemon
+        lab.kill('b')
+        start_replica(lab)
+        eventually(lambda: 'may have lost pages' in problem(lab))
+    survives_the_primary_and_a_power_cut(lab)
+
+
+@contextlib.contextmanager
+def replica_without_primary(lab):
+    """Its daemon is stopped, and obeys the links READS and STATS: see failing_disk.cc. At the end it is promoted."""
+    layer = lab.build + '/tests/process/failing_disk.so'
+    if not os.path.exists(layer):
+        raise Skipped('it needs ' + layer)
+    start_pair(lab)
+    add_replica(lab)
+    insert(lab.waiting('a/x.db', 'applied:1'), 1)
+    lab.kill('a', 'b')
+    orders = {f'TANIST_{kind}_FAIL': f'{lab.folder}/{kind}' for kind in ('READS', 'STATS')}
+    with unittest.mock.patch.dict(os.environ, LD_PRELOAD=layer, **orders):
+        yield
+    if 'b' not in lab.nodes:
+        start_replica(lab)
+    promote(lab)
+    assert values('b/x.db') == [1]
+
+
+@case
+def a_file_that_cannot_be_read_does_not_count_as_lost(lab):
+    with replica_without_primary(lab):
+        for kind, end in ('READS', '/intent'), ('STATS', '/hold'), ('STATS', 'x.db-shm'):
+            os.symlink(end, kind)
+            assert 'rror' in lab.refusal('--db', 'b/x.db', '--listen', lab.endpoint('b'))
+            os.remove(kind)
+
+
+@case
+def a_wal_that_cannot_be_found_for_a_moment_does_not_count_as_lost(lab):
+    with replica_without_primary(lab):
+        start_replica(lab)
+        os.symlink('x.db-wal', 'STATS')
+        eventually(lambda: os.path.exists('STATS.seen'))
+        os.remove('STATS')

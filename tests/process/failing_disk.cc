@@ -1,0 +1,61 @@
+// Preloaded. It gives EIO on order, and the disk is fine otherwise.
+//   $TANIST_SYNC_FAILS names a file. If it exists, one fdatasync of a log fails and removes it.
+//   $TANIST_READS_FAIL and $TANIST_STATS_FAIL name links. While one exists, pread or stat fails for
+//   the paths that end like its target. Each failure creates `<link>.seen`.
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <string>
+
+namespace {
+
+std::string target_of(const std::string& link) {
+    std::array<char, 4096> path;
+    const ssize_t length = ::readlink(link.c_str(), path.data(), path.size());
+    return {path.data(), length > 0 ? static_cast<size_t>(length) : 0};
+}
+
+std::string path_of(int fd) { return target_of("/proc/self/fd/" + std::to_string(fd)); }
+
+bool is_ordered(const char* variable, const std::string& path) {
+    const char* order = std::getenv(variable);
+    const std::string end = order == nullptr ? "" : target_of(order);
+    if (end.empty() || !path.ends_with(end)) return false;
+    ::close(::creat((std::string(order) + ".seen").c_str(), 0600));
+    return true;
+}
+
+int fail() {
+    errno = EIO;
+    return -1;
+}
+
+template <class Function>
+Function* real(Function*, const char* name) {
+    return reinterpret_cast<Function*>(::dlsym(RTLD_NEXT, name));
+}
+
+}  // namespace
+
+#pragma GCC visibility push(default)
+
+extern "C" int fdatasync(int fd) {
+    const char* order = std::getenv("TANIST_SYNC_FAILS");
+    const bool fails = order != nullptr && path_of(fd).find("-tanist/log/") != std::string::npos &&
+                       ::unlink(order) == 0;
+    return fails ? fail() : real(fdatasync, "fdatasync")(fd);
+}
+
+extern "C" ssize_t pread(int fd, void* out, size_t count, off_t offset) {
+    if (is_ordered("TANIST_READS_FAIL", path_of(fd))) return fail();
+    return real(pread, "pread")(fd, out, count, offset);
+}
+
+extern "C" int stat(const char* path, struct stat* out) noexcept {
+    return is_ordered("TANIST_STATS_FAIL", path) ? fail() : real(stat, "stat")(path, out);
+}
