@@ -3,6 +3,7 @@
 #include <csignal>
 #include <filesystem>
 
+#include "replicator/archive/lineage.h"
 #include "replicator/base/text/utc_time.h"
 #include "replicator/group/directory.h"
 #include "replicator/group/whole_group.h"
@@ -24,6 +25,7 @@ Status extract_copy(const GroupCopy& copy, const std::string& directory) {
         const auto damage = find_damage_in_copy(linked_sqlite(), directory + "/" + name);
         if (!damage || !damage->empty()) damaged += " " + name;
     }
+    if (copy.only.empty()) TANIST_TRY(mark_restored_group(directory));
     TANIST_TRY(remove_path(pack));
     TANIST_TRY(copy.only.empty() ? rename_path(directory, copy.out)
                                  : rename_to_new(directory + "/" + copy.only, copy.out));

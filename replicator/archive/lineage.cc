@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "replicator/config/patterns.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
@@ -126,12 +127,22 @@ void mark_restored(const File& file, GroupId history) {
     set_attribute(file.fd(), kRestoredAttribute, mark_text(file.path(), history));
 }
 
+Status mark_restored_group(const std::string& directory) {
+    const GroupId history = read_restored_mark(directory + Layout::kPack).history;
+    if (history.is_zero()) return ok_status();
+    const File file = TANIST_TRY(File::open(directory + Patterns::kOfCopy, File::Mode::write));
+    set_attribute(file.fd(), kRestoredAttribute, to_string(history));
+    return sync_file_and_name(file.path());
+}
+
 RestoredMark read_restored_mark(const std::string& path) {
     std::string text = read_attribute(path, kRestoredAttribute);
     if (const Result<Bytes> kept = read_file(Layout(path).restored(), 2 * sizeof(GroupId));
         kept && text.empty()) {
         text.assign(kept->begin(), kept->end());
     }
+    if (text.empty() && path.ends_with(Layout::kPack))
+        text = read_attribute(directory_of(path) + Patterns::kOfCopy, kRestoredAttribute);
     const std::optional<GroupId> history = from_hex<GroupId>(text.substr(0, text.find(' ')));
     if (!history) return {};
     const Result<FileStat> wal = stat_path(path + "-wal");

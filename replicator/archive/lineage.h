@@ -44,6 +44,8 @@ struct RestoredMark {
     bool unchanged = false;  // nothing was committed to it since
 };
 void mark_restored(const File& file, GroupId history);
+// A restored group keeps no pack. So this copies the mark of its pack to Patterns::kOfCopy.
+Status mark_restored_group(const std::string& directory);
 RestoredMark read_restored_mark(const std::string& path);
 
 }  // namespace tanist

@@ -161,8 +161,9 @@ void print_restored(const Options& options, const HistorySpan& span, const Resto
                            {"log_files", plan.logs.size()},
                            {"checked", options.check}});
     }
-    print_line((options.dry_run ? "A restore would give " : options.out + " is ") +
-               (span.origin.database.empty() ? "the database" : span.origin.database) +
+    std::string source = span.origin.database.empty() ? "the database" : span.origin.database;
+    if (source.ends_with(Layout::kPack)) source = directory_of(source) + "/" + options.only;
+    print_line((options.dry_run ? "A restore would give " : options.out + " is ") + source +
                " at position " + to_string(plan.target) + ", " + to_string(plan.time) +
                (options.check ? "; integrity_check passed" : ""));
     print_line("  base       " + to_string(plan.base.last.position) + ", " +
