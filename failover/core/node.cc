@@ -170,7 +170,8 @@ void Node::handle(const Event& event) {
 
 void Node::halt(const std::string& reason) {
     leader_.step_down("the ballot cannot be written: " + reason);
-    act(action::Report{"ALARM: stopped, the ballot cannot be written", action::Report::alarm});
+    act(action::Report{"ALARM: stopped, the ballot cannot be written: " + reason,
+                       action::Report::alarm});
     stopped_ = true;
 }
 

@@ -99,7 +99,9 @@ Status JoinHandler::take_first_list(const Incoming& incoming, const Join& join,
         return refused("the member list does not name this node's key");
     }
     if (!followed.cluster.is_zero() && followed.cluster != list.cluster) {
-        return refused("this node belongs to another cluster");
+        return refused(
+            "this node belongs to another cluster; to give its data up, stop it, remove " +
+            peer_auth_.layout().directory + ", and start it again");
     }
     if (invitation_) {
         invitation_->used_by = join.node;

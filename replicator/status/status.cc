@@ -460,9 +460,12 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     const bool begins =
         live && (process != control->engine_pid.load() ||
                  control->engine_state.load() == static_cast<uint32_t>(EngineState::starting));
-    const std::string silence = begins ? why_starting(process)
-                                : live ? why_silent(control, role)
-                                       : "";
+    const bool cannot_begin =
+        begins && process == control->engine_pid.load() && !control.problem().empty();
+    const std::string silence = cannot_begin ? control.problem()
+                                : begins     ? why_starting(process)
+                                : live       ? why_silent(control, role)
+                                             : "";
     json["engine"] = {{"pid", process == 0 ? Json() : Json(process)},
                       {"alive", live},
                       {"last_seen_seconds", seconds_since(control->engine_beat_ns.load(), now)}};

@@ -92,7 +92,9 @@ bool Receiver::State::acceptable(const ev::Received& event, const Hello& hello) 
         return no(RefuseCode::protocol, "a HELLO without cluster, group or session");
     }
     if (!self.cluster.is_zero() && hello.cluster != self.cluster) {
-        return no(RefuseCode::other_cluster, "this replica belongs to another cluster");
+        return no(RefuseCode::other_cluster,
+                  "this replica belongs to another cluster; to give its data up, stop it, remove " +
+                      self.name + "-tanist, and start it again");
     }
     if (!self.group.is_zero() && hello.group != self.group) {
         return no(RefuseCode::other_group,
