@@ -141,7 +141,7 @@ void define_options(CLI::App& app, Arguments& arguments) {
     app.add_option("--config", arguments.config, "take database and settings from here")
         ->type_name("FILE");
     app.add_flag("--replace", arguments.replace,
-                 "make a replica of a path that holds another database, which is overwritten");
+                 "overwrite the database of a path that is no node yet, to make a replica");
     app.add_flag("--witness", arguments.witness,
                  "a voter without data: PATH is never made, PATH-tanist/ is its directory");
     app.add_flag("--engine", arguments.engine,
@@ -378,7 +378,8 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
 
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
                int stop_fd, std::optional<File> place) {
-    // A replica takes the patterns of its primary.
+    // A replica takes the patterns of its primary, and keeps them when it is promoted. Wider ones
+    // would displace the files that only the former primary has.
     if (const auto file = read_node_file(layout.node());
         arguments.patterns && file && file->role != Role::replica) {
         if (Status written = change_patterns(linked_sqlite(), layout, *arguments.patterns);
@@ -387,6 +388,7 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
     }
     NodeOptions options{.db_path = layout.db,
                         .settings = settings,
+                        .patterns = arguments.patterns.value_or(Patterns()),
                         .replace = arguments.replace,
                         .leave_when_idle = arguments.engine};
     Result<std::unique_ptr<Node>> node = arguments.engine ? start_in_turn(layout, options, stop_fd)
@@ -477,7 +479,8 @@ Status enter_place(std::string& db) {
     const bool is_directory = db.size() > 1 && db.ends_with('/');
     if (is_directory) db.pop_back();
     TANIST_TRY(become_owner_of(db));
-    return is_directory ? make_directory(db) : refuse_file_of_group(Layout(db));
+    if (is_directory) TANIST_TRY(make_directory(db));
+    return refuse_part_of_group(Layout(db));
 }
 
 // Returns the exit code. The caller reports an error with exit_code_of().

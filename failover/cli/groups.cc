@@ -40,10 +40,13 @@ Status set_up_group(const Layout& layout, const Options& options) {
     const std::vector<std::string>& patterns = options.patterns;
     const Patterns wanted = TANIST_TRY(Patterns::of(patterns));
     TANIST_TRY(check_group_directory(layout.root()));
+    TANIST_TRY(refuse_inner_groups(layout, wanted));
     TANIST_TRY(set_up_primary(layout));
-    const Result<Patterns> present = Patterns::read(layout);
-    if (path_exists(layout.db) && (patterns.empty() || (present && *present == wanted)))
-        return check_pack(linked_sqlite(), layout.db);
+    if (path_exists(layout.db)) {
+        TANIST_TRY(check_pack(linked_sqlite(), layout.db));
+        const Result<Patterns> present = patterns_of_primary(linked_sqlite(), layout);
+        if (patterns.empty() || (present && *present == wanted)) return ok_status();
+    }
     const ShipLock lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     if (!patterns.empty())
         TANIST_TRY(options.drop ? wanted.write(layout)

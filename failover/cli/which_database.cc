@@ -93,7 +93,7 @@ Status enter_target(Options& options, TargetRules rules) {
     const Layout layout(options.target);
     const Result<NodeFile> node = read_node_file(layout.node());
     if (node && rules.enter == Enter::node) TANIST_TRY(refuse_copy(layout, *node));
-    return rules.file == FileOfGroup::taken ? ok_status() : refuse_file_of_group(layout);
+    return rules.file == FileOfGroup::taken ? ok_status() : refuse_part_of_group(layout);
 }
 
 Result<uint32_t> owner_of_copy(const std::string& out, std::optional<uint32_t> data_owner) {

@@ -40,7 +40,8 @@ class Patterns {
 
     std::string lines() const;
     bool match(const std::string& name) const;
-    std::set<std::string> directories() const;  // "" or "tenants/"
+    std::string first_missing_in(const Patterns& others) const;  // "": they cover all of these
+    std::set<std::string> directories() const;                   // "" or "tenants/"
     bool operator==(const Patterns&) const = default;
 
   private:
@@ -55,7 +56,9 @@ struct GroupFile {
 // itself belongs to no group.
 std::optional<GroupFile> find_group(const Layout& file);
 
-Status refuse_file_of_group(const Layout& file);
+// A database has one node. refused: a group has this file, or has patterns in or below this
+// directory, which is no node yet.
+Status refuse_part_of_group(const Layout& layout);
 
 // If the entries of `tanistd --config` describe a group, turns them into one [[database]] table
 // with the group's directory and settings. Returns the patterns, if the file names any.

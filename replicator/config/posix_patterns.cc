@@ -46,6 +46,34 @@ std::vector<std::string> split_lines(const std::string& text) {
     return lines;
 }
 
+// The innermost group above `path` whose patterns claim it. A directory without a node file counts
+// only if no group does, because that group's daemon packs its files.
+std::optional<GroupFile> find_claim(const std::string& path,
+                                    bool (*claims)(const Patterns&, const std::string& name)) {
+    std::optional<GroupFile> without_node;
+    for (size_t end = path.rfind('/'); end != 0 && end != std::string::npos;
+         end = path.rfind('/', end - 1)) {
+        const std::string pack = path.substr(0, end) + Layout::kPack;
+        if (!path_exists(pack + "-tanist")) continue;
+        GroupFile found{Layout(path.substr(0, end)), path.substr(end + 1)};
+        // No group is set up in a shared directory. A planted one must not stop all its files.
+        if (!found.group.is_group() ||
+            judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign)
+            continue;
+        // A process that cannot read the patterns must not bypass the group's gate.
+        const Result<Patterns> patterns = Patterns::read(found.group);
+        const auto has_one_owner = [&] {
+            const Result<FileStat> here = stat_path(directory_of(path)),
+                                   group = stat_path(found.group.directory);
+            return end == path.rfind('/') || (here && group && here->owner == group->owner);
+        };
+        if (!(patterns ? claims(*patterns, found.name) : has_one_owner())) continue;
+        if (path_exists(found.group.node())) return found;
+        if (!without_node) without_node = std::move(found);
+    }
+    return without_node;
+}
+
 }  // namespace
 
 Result<NameSet> read_names(const std::string& path) {
@@ -122,6 +150,13 @@ bool Patterns::match(const std::string& name) const {
     });
 }
 
+std::string Patterns::first_missing_in(const Patterns& others) const {
+    const NameSet known(others.patterns_.begin(), others.patterns_.end());
+    const auto missing = std::ranges::find_if(
+        patterns_, [&](const auto& one) { return !known.contains(one) && !others.match(one); });
+    return missing == patterns_.end() ? "" : *missing;
+}
+
 std::set<std::string> Patterns::directories() const {
     std::set<std::string> directories;
     for (const std::string& pattern : patterns_) directories.insert(directory_part(pattern));
@@ -130,32 +165,26 @@ std::set<std::string> Patterns::directories() const {
 
 std::optional<GroupFile> find_group(const Layout& file) {
     if (file.is_group() || path_exists(file.node())) return {};
-    const std::string& path = file.db;
-    for (size_t end = path.rfind('/'); end != 0 && end != std::string::npos;
-         end = path.rfind('/', end - 1)) {
-        const std::string pack = path.substr(0, end) + Layout::kPack;
-        if (!path_exists(pack + "-tanist")) continue;
-        GroupFile found{Layout(path.substr(0, end)), path.substr(end + 1)};
-        // No group is set up in a shared directory. A planted one must not stop all its files.
-        if (!found.group.is_group() ||
-            judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign)
-            continue;
-        // A process that cannot read the patterns must not bypass the group's gate.
-        const Result<Patterns> patterns = Patterns::read(found.group);
-        const auto has_one_owner = [&] {
-            const Result<FileStat> here = stat_path(directory_of(path)),
-                                   group = stat_path(found.group.directory);
-            return end == path.rfind('/') || (here && group && here->owner == group->owner);
-        };
-        if (patterns ? patterns->match(found.name) : has_one_owner()) return found;
-    }
-    return {};
+    return find_claim(file.db, [](const Patterns& patterns, const std::string& name) {
+        return patterns.match(name);
+    });
 }
 
-Status refuse_file_of_group(const Layout& file) {
-    const std::optional<GroupFile> found = find_group(file);
-    if (!found) return ok_status();
-    return refused(file.db + " belongs to a group; name its directory: " + found->group.root());
+Status refuse_part_of_group(const Layout& layout) {
+    if (const std::optional<GroupFile> found = find_group(layout)) {
+        return refused(layout.db +
+                       " belongs to a group; name its directory: " + found->group.root());
+    }
+    if (!layout.is_group() || path_exists(layout.node())) return ok_status();
+    const auto outer = find_claim(layout.db, [](const Patterns& patterns, const std::string& pack) {
+        const std::string inner = directory_part(pack);
+        return !inner.empty() && std::ranges::any_of(patterns.directories(), [&](const auto& one) {
+            return one.starts_with(inner);
+        });
+    });
+    if (!outer) return ok_status();
+    return refused(layout.root() + " is in the patterns of a group; name that group's directory: " +
+                   outer->group.root());
 }
 
 Result<std::optional<Patterns>> take_group(const std::string& path,

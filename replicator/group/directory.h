@@ -52,8 +52,10 @@ Status copy_permissions(const std::string& from, const File& to);
 Status sync_file_system(const std::string& path);
 // Raises the limit of open files as far as the system allows, and returns it.
 uint64_t allow_many_descriptors();
-// Creates the directories in which `name` lies. refused: one of them is a link.
+// Creates the directories in which `name` lies. Errors: as the next two functions.
 Status make_parents(const std::string& root, const std::string& name);
+// invalid: a directory in which `name` lies is a group itself. The extension obeys that one.
+Status refuse_inner_group(const std::string& root, const std::string& name);
 // refused: a link, or as check_trusted_directory(). The directory may be absent.
 Status check_group_directory(const std::string& directory);
 

@@ -23,12 +23,13 @@ constexpr size_t kClosedFilesHeld = 200;
 
 }  // namespace
 
-Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns, Control& control,
-               Capture capture)
+Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
+               const Patterns& configured, Control& control, Capture capture)
     : api_(api),
       layout_(layout),
       control_(control),
       capture_(std::move(capture)),
+      unused_pattern_(configured.first_missing_in(patterns)),
       watch_(layout.root(), std::move(patterns), true),
       ledger_(layout) {
     allow_many_descriptors();
@@ -303,6 +304,16 @@ void Packer::answer() {
     if (lsn) answer_requests(control_, tickets, *lsn);
 }
 
+// The operator may have removed the cause a moment ago.
+Status Packer::may_drain() {
+    const auto lock = enter();
+    if (!leads_.load() || refuse_unpacked_commits()) return ok_status();
+    scan_due_ = {};
+    for (auto& [name, work] : work_) touch(name);
+    round();
+    return refuse_unpacked_commits();
+}
+
 // A writer reads `writers_wait` under its WRITE lock. So every writer that has not seen the word
 // has a wal-index by now, and has finished when the packer holds that lock.
 Status Packer::drain(Nanos patience) {
@@ -324,7 +335,8 @@ Status Packer::drain(Nanos patience) {
         if (newest.size() > kClosedFilesHeld) newest.erase(newest.begin());
     }
     for (const auto& [modified, name] : newest) touch(*name);
-    for (auto& [name, work] : work_) touch(name);
+    // An earlier failure excuses no file.
+    for (auto& [name, work] : work_) touch(name).failing_since = {};
     const auto holds_up = [this](const auto& one) {
         const Work& work = one.second;
         const bool is_damaged = work.failure.code == Errc::invalid ||
@@ -338,7 +350,7 @@ Status Packer::drain(Nanos patience) {
         if (!pack_) return Error{Errc::busy, layout_.db + " cannot be written; see: tanist status"};
         const auto late = std::ranges::find_if(work_, holds_up);
         if (!listen() && late == work_.end() && backlog_.empty() && scan_due_.ns != 0)
-            return ok_status();
+            return refuse_unpacked_commits();
         if (boot_now() < give_up) continue;
         return Error{Errc::busy, (late == work_.end() ? layout_.root() : late->first) +
                                      " is still being written or read; try again"};

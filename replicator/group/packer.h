@@ -23,17 +23,20 @@ class Packer {
     // log does not have all.
     using Capture = std::function<std::optional<Lsn>(bool is_awaited)>;
 
-    // `control` must outlive this object.
-    Packer(const SqliteApi& api, const Layout& layout, Patterns patterns, Control& control,
-           Capture capture);
+    // `control` must outlive this object. If one of the `configured` patterns is not among
+    // `patterns`, that is shown as a problem.
+    Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
+           const Patterns& configured, Control& control, Capture capture);
     ~Packer();
 
     // `writable`: the node is not fenced. After a promotion, writers wait until the files are equal
     // to the pack and durable. That may end after this call, because an election cannot wait for
     // it. If one file cannot be made equal, only its writers go on waiting.
     Status start(bool writable);
+    // refused: a database may have commits that the packer cannot take.
+    Status may_drain();
     // Makes writers wait until resume(), and packs what they have committed. busy: some file took
-    // too long. A file that is no database does not count.
+    // too long. A file that is no database does not count. refused: as may_drain().
     Status drain(Nanos patience);
     void resume();
     // Marks all files read-only for SQLite, or takes the marks off. Returns the last failure. If
@@ -82,6 +85,7 @@ class Packer {
     Status scan();
     Status accept_directory(const std::string& directory, const std::vector<std::string>& packed);
     Status check_directory(const std::string& directory) const;
+    Status refuse_unpacked_commits();
     Status take_backlog();
     void compare_stamps();
     Status find_renames();
@@ -101,6 +105,7 @@ class Packer {
     const Layout layout_;
     Control& control_;
     const Capture capture_;
+    const std::string unused_pattern_;
     Event wake_;
     std::atomic<bool> stopping_{false};
     std::atomic<bool> leads_{false};  // the files are the truth

@@ -28,6 +28,15 @@ Status Packer::scan() {
         ledger_.set_problem("./" + directory, listed);
         if (!listed) scan_due_ = boot_now() + kScanInTrouble;
     }
+    if (!unused_pattern_.empty()) {
+        ledger_.set_problem(
+            ".patterns",
+            invalid(
+                "the configuration has the pattern " + unused_pattern_ +
+                ", but the group has not; see that the configuration covers every database, and "
+                "restart this tanistd (with automatic failover: between tanist pause and "
+                "tanist resume)"));
+    }
     // Files that still wait keep their turn, or frequent scans would never reach the last ones.
     NameSet more(names.begin(), names.end());
     if (!is_routine) arrivals_ = more;
@@ -44,16 +53,42 @@ Status Packer::scan() {
 // has the pack.
 Status Packer::check_directory(const std::string& directory) const {
     if (directory.empty()) return ok_status();
+    TANIST_TRY(refuse_inner_group(layout_.root(), directory));
     const std::string path = layout_.path_of(directory);
-    if (directories_.contains(directory + birth_of(path))) return ok_status();
+    const std::string birth = birth_of(path);
+    if (directories_.contains(directory + birth)) return ok_status();
     return invalid(path +
                    " is not the directory that had the databases and may not be mounted, so the "
-                   "replicas keep theirs; if it is right: touch " +
-                   path + kAccept);
+                   "replicas keep theirs; if it is right: " +
+                   (birth.empty() ? "mkdir -p " + path + "; touch " : "touch ") + path + kAccept);
+}
+
+// An absent or damaged file holds nothing up, because it may be the reason for the switchover. Nor
+// does a file that the group has never had.
+Status Packer::refuse_unpacked_commits() {
+    const auto refusal = [this](const std::string& name, const Error& why) {
+        return refused(layout_.path_of(name) +
+                       " may have commits that no replica has: " + why.message);
+    };
+    for (const std::string& directory : watch_.patterns().directories()) {
+        const Status packed = check_directory(directory);
+        std::vector<std::string> names;
+        if (!packed) static_cast<void>(watch_.list(directory, "", names));
+        if (!names.empty()) return refusal(names.front(), packed.error());
+    }
+    for (const auto& [name, work] : work_) {
+        if (work.failing_since.ns == 0 || ledger_.get(name).tag == 0 || behind_.contains(name))
+            continue;
+        const std::string path = layout_.path_of(name);
+        if (work.failure.code == Errc::io || !refuse_own_node(path) || !link_target(path).empty())
+            return refusal(name, work.failure);
+    }
+    return ok_status();
 }
 
 Status Packer::accept_directory(const std::string& directory,
                                 const std::vector<std::string>& packed) {
+    TANIST_TRY(refuse_inner_group(layout_.root(), directory));
     const std::string path = layout_.path_of(directory);
     const std::string birth = birth_of(path);
     const auto is_here = [&](const std::string& one) { return directory_part(one) == directory; };

@@ -124,11 +124,19 @@ Status check_group_directory(const std::string& directory) {
 
 Status make_parents(const std::string& root, const std::string& name) {
     TANIST_TRY(check_group_directory(real_path(root)));
+    TANIST_TRY(refuse_inner_group(root, name));
     for (size_t end = name.find('/'); end != std::string::npos; end = name.find('/', end + 1)) {
         const std::string directory = root + "/" + name.substr(0, end);
         TANIST_TRY(make_directory(directory));
         TANIST_TRY(check_group_directory(directory));
-        if (path_exists(directory + Layout::kPack + "-tanist/node"))
+    }
+    return ok_status();
+}
+
+Status refuse_inner_group(const std::string& root, const std::string& name) {
+    for (size_t end = name.find('/'); end != std::string::npos; end = name.find('/', end + 1)) {
+        const std::string directory = root + "/" + name.substr(0, end);
+        if (stat_path(directory + Layout::kPack + "-tanist/node"))
             return invalid(directory + " is another group; leave it out of the patterns");
     }
     return ok_status();

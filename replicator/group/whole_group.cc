@@ -124,6 +124,7 @@ Result<std::vector<std::string>> list_files(const Layout& layout) {
     std::vector<std::string> names;
     for (const std::string& directory : patterns.directories()) {
         TANIST_TRY(check_group_directory(real_path(layout.path_of(directory))));
+        if (!path_exists(layout.path_of(directory))) continue;  // the packer reports it
         const auto files = TANIST_TRY(list_directory(layout.path_of(directory)));
         for (const std::string& file : files) {
             if (patterns.match(directory + file)) names.push_back(directory + file);
@@ -168,6 +169,12 @@ Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout)
     const Result<Patterns> patterns = patterns_in(api, layout.db);
     if (patterns) TANIST_TRY(patterns->write(layout));
     return patterns;
+}
+
+Status refuse_inner_groups(const Layout& layout, const Patterns& patterns) {
+    for (const std::string& directory : patterns.directories())
+        TANIST_TRY(refuse_inner_group(layout.root(), directory));
+    return ok_status();
 }
 
 Status change_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns) {

@@ -19,6 +19,8 @@ Status check_pack(const SqliteApi& api, const std::string& path);
 // Those of the pack, if their file is lost or the node was just promoted. With others, databases
 // would count as deleted.
 Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout);
+// invalid: the patterns reach into another group.
+Status refuse_inner_groups(const Layout& layout, const Patterns& patterns);
 // refused: the replicas would delete a database that the new patterns leave out.
 Status change_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns);
 // not_found: the pack has no database of this name.

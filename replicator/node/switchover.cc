@@ -68,6 +68,7 @@ Status Handover::begin_switchover(PendingCommand& begun) {
         if (wait > Nanos(0)) begun.result["wait_seconds"] = static_cast<double>(wait.count()) / 1e9;
         return refused(target.name + " " + why);
     }
+    TANIST_TRY(role_.engine()->may_drain_files());
     const Position position = site_.control.captured().position;
     begun.result["from"] = site_.layout.named();
     begun.result["to"] = begun.target = target.name;

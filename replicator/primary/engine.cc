@@ -315,7 +315,7 @@ void Engine::State::follow_settings_file() {
 Status Engine::State::start_packer(const SqliteApi& api) {
     Patterns patterns = TANIST_TRY(patterns_of_primary(api, layout));
     packer = std::make_unique<Packer>(
-        api, layout, std::move(patterns), control,
+        api, layout, std::move(patterns), options.configured_patterns, control,
         [this](bool is_awaited) { return capture->capture_now(is_awaited); });
     return packer->start(node.role == Role::primary);
 }
@@ -535,6 +535,10 @@ Status Engine::sync_log() {
 Status Engine::settle_under_write_lock() { return state_->capture->settle_under_write_lock(); }
 
 void Engine::keep_open(bool keeps) { state_->capture->keep_open(keeps); }
+
+Status Engine::may_drain_files() {
+    return state_->packer ? state_->packer->may_drain() : ok_status();
+}
 
 Status Engine::drain_files(Nanos patience) {
     return state_->packer ? state_->packer->drain(patience) : ok_status();

@@ -16,6 +16,7 @@
 
 #include "failover/core/node_context.h"
 #include "replicator/base/result.h"
+#include "replicator/config/patterns.h"
 #include "replicator/config/settings.h"
 #include "replicator/log/log.h"
 #include "replicator/peer/find_newer_epoch.h"
@@ -27,7 +28,8 @@ namespace tanist {
 struct EngineOptions {
     std::string db_path;
     Settings settings;
-    bool leave_when_idle = false;  // started by the extension
+    Patterns configured_patterns = {};  // see Packer
+    bool leave_when_idle = false;       // started by the extension
     // The host lends its link and flock; null: the engine has its own. Must outlive the engine.
     RoleHost* host = nullptr;
     // Just promoted: see CaptureOptions. The engine then leaves the role in the control block as it
@@ -68,6 +70,7 @@ class Engine {
     Status settle_under_write_lock();      // see Capturer
     void append_barrier();                 // appends an EPOCH record of this epoch soon
     // For the databases of a group, which the pack's lock and mark do not cover; see Packer.
+    Status may_drain_files();
     Status drain_files(Nanos patience);
     void resume_files();
     Status set_files_writable(bool writable);

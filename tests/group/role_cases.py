@@ -286,3 +286,60 @@ def the_extension_starts_the_engine_of_a_group(lab):
     shows('b/x.db', 1)
     with contextlib.suppress(ProcessLookupError):
         os.kill(lab.must('status', 'a')['engine']['pid'], signal.SIGKILL)
+
+
+def with_sub_directory(lab):
+    os.mkdir('a/s')
+    create('a/s/x.db', 1)
+    lab.must('init', 'a', '--pattern', 's/*.db')
+    lab.cluster()
+
+
+@case
+def a_switchover_discards_no_commit_in_a_directory_that_is_not_packed(lab):
+    with_sub_directory(lab)
+    shutil.copytree('a/s', 'copy')
+    os.rename('a/s', 'disk'), os.rename('copy', 'a/s')
+    run('a/s/x.db', 'INSERT INTO t VALUES(2)')
+    for words in ['--dry-run'], []:
+        assert 'may have commits that no replica has' in str(lab.tanist('switchover', 'a', '--to', 'b', *words))
+    pathlib.Path('a/s/.group-accept').touch()
+    lab.must('switchover', 'a', '--to', 'b', '--dry-run')
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--to', 'b'))
+    assert values('b/s/x.db') == [1, 2]
+
+
+@case
+def a_switchover_leaves_no_replicated_database_behind(lab):
+    create('a/x.db', 1)
+    create('elsewhere.db', 1, 2)
+    lab.cluster()
+    os.symlink(lab.folder + '/elsewhere.db', 'link'), os.rename('link', 'a/x.db')
+    eventually(lambda: lab.databases('a')['with_problem'])
+    assert 'x.db may have commits' in str(lab.tanist('switchover', 'a', '--to', 'b'))
+    os.rename('elsewhere.db', 'a/x.db')
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--to', 'b'))
+    assert values('b/x.db') == [1, 2]
+
+
+@case
+def a_lost_directory_stops_no_switchover(lab):
+    with_sub_directory(lab)
+    shutil.rmtree('a/s')
+    eventually(lambda: 'mkdir -p' in str(lab.databases('a')))
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'a', '--to', 'b'))
+    shows('a/s/x.db', 1)
+
+
+@case
+def a_promoted_node_names_a_configured_pattern_that_is_not_in_force(lab):
+    lab.cluster()
+    lab.kill('b')
+    os.mkdir('b/u')
+    pathlib.Path('b.toml').write_text('[[database]]\npath = "b/covered.db"\n[[directory]]\npath = "b/u"\n')
+    lab.serve('b', '--config', 'b.toml')
+    lab.fail_over()
+    eventually(lambda: 'has the pattern u/*.db' in lab.must('status', 'b')['problem'])
+    lab.kill('b')
+    lab.serve('b', '--config', 'b.toml')
+    eventually(lambda: 'pattern' not in lab.must('status', 'b')['problem'])

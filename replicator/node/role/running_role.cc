@@ -43,6 +43,7 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     EngineOptions start;
     start.db_path = site_.layout.db;
     start.settings = site_.settings;
+    start.configured_patterns = site_.options.patterns;
     PeerAuth& keys = site_.host.peer_auth();  // no network thread runs between two roles
     keys.reload();
     if (const auto config = config_of(keys.list()); config && !keys.list().voters.empty())

@@ -2,6 +2,7 @@
 // control block, and the node's link and keys.
 #pragma once
 
+#include "replicator/config/patterns.h"
 #include "replicator/config/settings.h"
 #include "replicator/os/layout.h"
 #include "replicator/peer/local/write_hold.h"
@@ -15,6 +16,7 @@ namespace tanist {
 struct NodeOptions {
     std::string db_path;
     Settings settings;
+    Patterns patterns = {};        // of a group in --config
     bool replace = false;          // a new replica may overwrite a database that is not a replica
     bool leave_when_idle = false;  // for an engine that the extension started
 };

@@ -1,0 +1,92 @@
+"""Groups that are set up inside others, or a second time."""
+import shutil
+
+from groups import *
+
+
+@case
+def no_group_is_set_up_within_the_patterns_of_another(lab):
+    os.makedirs('a/s/t'), os.makedirs('a/free')
+    lab.must('init', 'a', '--pattern', 's/t/*.db')
+    for inner in 'a/s', 'a/s/t':
+        assert 'in the patterns of a group' in str(lab.tanist('init', inner))
+        assert 'in the patterns of a group' in lab.refusal('--db', inner + '/', '--listen', lab.endpoint('b'))
+    lab.must('init', 'a/free')
+    assert 'is another group' in str(lab.tanist('init', 'a', '--pattern', 's/t/*.db', '--pattern', 'free/*.db'))
+
+
+@case
+def a_group_that_is_moved_into_the_patterns_of_another_is_reported(lab):
+    os.mkdir('inner')
+    create('inner/x.db')
+    lab.must('init', 'inner')
+    os.mkdir('a/s')
+    lab.must('init', 'a', '--pattern', 's/*.db')
+    lab.cluster()
+    os.rename('inner', 'a/s')
+    eventually(lambda: 'is another group' in lab.must('status', 'a')['problem'])
+    assert not os.path.exists('b/s/x.db')
+
+
+@case
+def an_inner_directory_without_a_node_takes_no_commit_from_its_group(lab):
+    os.makedirs('a/s/.group-tanist', 0o700)
+    create('a/s/x.db')
+    lab.must('init', 'a', '--pattern', 's/*.db')
+    lab.cluster(ack='durable:1', ack_timeout='100ms')
+    lab.kill('b')
+    assert failure(lab.connect('a/s/x.db'), 'INSERT INTO t VALUES(1)') == UNCONFIRMED
+
+
+@case
+def a_pattern_may_name_a_directory_that_comes_later(lab):
+    lab.must('init', 'a', '--pattern', 's/*.db')
+    lab.cluster()
+    os.mkdir('a/s')
+    create('a/s/x.db', 1)
+    shows('b/s/x.db', 1)
+
+
+@case
+def a_second_init_prints_the_patterns_that_apply(lab):
+    create('a/y.db', 1)
+    lab.must('init', 'a', '--pattern', 'x.db')
+    shutil.rmtree('a/.group-tanist')
+    assert 'files      x.db' in subprocess.check_output([lab.build + '/tanist', 'init', 'a'], text=True)
+    shutil.rmtree('a/.group-tanist')
+    lab.must('init', 'a', '--pattern', '*.db', '--pattern', '*.sqlite', '--pattern', '*.sqlite3')
+    lab.cluster()
+    shows('b/y.db', 1)
+
+
+def restore_as_new_cluster(lab):
+    create('a/x.db', 1)
+    lab.cluster()
+    lab.kill('a')
+    lab.start('a', '--archive', 'archive')
+    eventually(lambda: 'error' not in lab.tanist('restore', 'archive', 'restored'))
+    lab.kill('a')
+    shutil.rmtree('a'), os.rename('restored', 'a')
+    lab.must('init', 'a')
+    run('a/x.db', 'INSERT INTO t VALUES(2)')
+
+
+@case
+def a_restored_group_continues_its_archive(lab):
+    restore_as_new_cluster(lab)
+    lab.start('a', '--archive', 'archive')
+    outs = (f'{number}.db' for number in itertools.count())
+    eventually(lambda: lab.tanist('restore', 'archive', out := next(outs), '--database', 'x.db') and
+               values(out) == [1, 2])
+
+
+@case
+def a_replica_of_the_former_cluster_says_how_it_joins_the_new_one(lab):
+    restore_as_new_cluster(lab)
+    lab.add('a', 'b')
+    lab.start('a')
+    eventually(lambda: f'remove {lab.folder}/b/.group-tanist' in str(lab.must('status', 'a')))
+    lab.kill('b')
+    shutil.rmtree('b/.group-tanist')
+    lab.start('b')
+    shows('b/x.db', 1, 2)
