@@ -130,7 +130,15 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     note(NoteLevel::warning, "fenced: writes are refused until `tanist unfence`",
          {{"database", site_.layout.db}, {"by", who}});
     if (!done.already) role_.run_hook(HookEvent::fence, "", "operator", 0);
+    if (role_.engine() && done.still_write.empty()) await_capture();
     return done;
+}
+
+// The mark is a commit, too. If the log grew after a promotion has compared the logs, this node
+// would give up its role and refuse its vote. After a failure that promotion can be repeated here.
+void RoleChange::await_capture() {
+    if (auto hold = site_.hold_writers(kCapturePatience)) static_cast<void>(all_is_captured(*hold));
+    role_.engine()->keep_open(false);
 }
 
 void RoleChange::forget_unwritten_fence() {

@@ -68,6 +68,7 @@ class RoleChange {
     Status open_gate(std::optional<WriteHold> hold);
     Status nothing_higher_is_kept(Epoch next);
     Status open_as_primary(Epoch next);
+    void await_capture();
     Status all_is_captured(WriteHold& hold);
     Result<std::unique_ptr<Log>> open_log() const;
     Status save_tail(const Divergence& found);

@@ -321,7 +321,9 @@ TEST_CASE_FIXTURE(Trio, "claim: unfence opens the gate that a failed fence has c
 TEST_CASE_FIXTURE(Trio, "claim: a fenced primary votes, and its vote ends its role") {
     c.daemon.kill();
     must("fence a.db");
-    REQUIRE(eventually([&] { return run("promote b.db --yes").code == 0; }));
+    Outcome promoted;
+    const auto is_promoted = [&] { return (promoted = run("promote b.db --yes")).code == 0; };
+    REQUIRE_MESSAGE(eventually(is_promoted), promoted.text);
     CHECK(run("unfence a.db").code == 3);
     CHECK(b.writes());
     CHECK(equal_soon(b, {&a}));
