@@ -85,7 +85,7 @@ std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end) {
 
 // If the intent cannot be written now, its next write has the flag.
 Status watch_fsync(SqliteHandle& database, IntentFile& intent, Status outcome) {
-    if (database.take_failed_sync()) static_cast<void>(intent.set_torn(true));
+    if (database.take_failed_sync()) static_cast<void>(intent.set_fsync_failed(true));
     return outcome;
 }
 
@@ -193,7 +193,7 @@ Status Applier::write(PageSource& pages, bool sync) {
 // A checkpoint changes the file's time, which hides a restore. It also writes over some of the
 // restored pages. The comparison must come before the WAL restarts, which tells what these were.
 Status Applier::checkpoint_if_longer_than(uint32_t frames) {
-    if (intent_.torn()) return ok_status();  // it might copy a frame that is lost
+    if (intent_.fsync_failed()) return ok_status();  // a checkpoint might copy a lost frame
     const uint32_t before = TANIST_TRY(handle_->checkpoint_info()).backfilled;
     TANIST_TRY(check_sync(*checkpoints_, writer_.checkpoint_if_longer_than(frames)));
     if (TANIST_TRY(handle_->checkpoint_info()).backfilled == before) return ok_status();
@@ -283,10 +283,10 @@ Status Applier::take_install_back() {
     return ok_status();
 }
 
-// Writes again at once, because the kernel drops no page that it has yet to write. If that fails,
-// make_durable() finds out.
+// Writes the WAL again at once, because the kernel drops no dirty page. make_durable() repeats that
+// write, and reports its error.
 Status Applier::check_sync(SqliteHandle& database, Status outcome) {
-    if (watch_fsync(database, intent_, outcome) || !intent_.torn()) return outcome;
+    if (watch_fsync(database, intent_, outcome) || !intent_.fsync_failed()) return outcome;
     settled_ = {};
     if (!syncing_) static_cast<void>(writer_.write_again(kLockPatience));
     return std::move(outcome).error().in(
@@ -295,12 +295,12 @@ Status Applier::check_sync(SqliteHandle& database, Status outcome) {
 
 Status Applier::make_durable() {
     synced_at_ = boot_now();
-    if (syncing_ || (durable_ == applied_ && !intent_.torn())) return ok_status();
-    if (intent_.torn()) TANIST_TRY(writer_.write_again(kLockPatience));
+    if (syncing_ || (durable_ == applied_ && !intent_.fsync_failed())) return ok_status();
+    if (intent_.fsync_failed()) TANIST_TRY(writer_.write_again(kLockPatience));
     TANIST_TRY(check_sync(*handle_, handle_->sync_wal()));
     // Checkpointed pages are in the file. A checkpointer with synchronous=OFF did not sync them.
     TANIST_TRY(check_sync(*handle_, handle_->sync_db()));
-    TANIST_TRY(intent_.set_torn(false));
+    TANIST_TRY(intent_.set_fsync_failed(false));
     if (durable_ == applied_) return ok_status();
     TANIST_TRY(intent_.write(Intent::at(applied_, applied_), true));
     durable_ = applied_;
@@ -309,7 +309,7 @@ Status Applier::make_durable() {
 }
 
 Status Applier::maintain(bool briefly) {
-    if (boot_now() - synced_at_ >= kSyncEvery || intent_.torn()) {
+    if (boot_now() - synced_at_ >= kSyncEvery || intent_.fsync_failed()) {
         if (kept_.size() > kKeptIdleBytesMax) Bytes().swap(kept_);
         TANIST_TRY(make_durable());
     }
@@ -320,7 +320,7 @@ Status Applier::maintain(bool briefly) {
 // says.
 Status Applier::settle() {
     if (syncing_ || settled_ == applied_) return make_durable();
-    if (intent_.torn()) TANIST_TRY(make_durable());
+    if (intent_.fsync_failed()) TANIST_TRY(make_durable());
     TANIST_TRY(checkpoint_if_longer_than(1));
     TANIST_TRY(make_durable());
     const Status emptied = writer_.empty_wal(Nanos(0));

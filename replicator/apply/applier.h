@@ -31,7 +31,7 @@ struct ApplyOutcome {
 // (primary/barrier_shipper.h).
 std::optional<RecordHeader> unsettled_commit(LogReader& log, Lsn end);
 
-// Returns `outcome`. If a sync of `database` has failed, first marks the intent as torn.
+// Returns `outcome`. If a sync of `database` has failed, first sets Intent::fsync_failed.
 Status watch_fsync(SqliteHandle& database, IntentFile& intent, Status outcome);
 
 class Applier {
@@ -77,9 +77,9 @@ class Applier {
     // For an idle replica and for an orderly stop. Moves everything into the database file, unless
     // a reader uses the WAL, and makes it durable.
     Status settle();
-    // Syncs what is applied, and leaves the WAL as it is. If the intent is torn, first writes the
-    // WAL again, and clears that flag at the end. maintain() and settle() then begin with this.
-    // corrupt: the kernel has dropped a frame, so only a sync can continue.
+    // Syncs what is applied, and leaves the WAL as it is. After Intent::fsync_failed, this function
+    // first writes the WAL again, and clears the flag at the end. maintain() and settle() then call
+    // it first. corrupt: the kernel has dropped a frame, so only a sync can continue.
     Status make_durable();
 
   private:

@@ -12,7 +12,7 @@ constexpr uint32_t kIntentMagic = 0x4E49'4E54;  // "TNIN"
 constexpr uint16_t kIntentVersion = 1;
 constexpr uint16_t kIntentSyncing = 1;
 constexpr uint16_t kIntentBounded = 2;
-constexpr uint16_t kIntentTorn = 4;
+constexpr uint16_t kIntentFsyncFailed = 4;
 constexpr size_t kSlotBytes = 144;
 constexpr uint64_t kSlotStride = 4096;  // slots share neither a sector nor a page
 constexpr auto kFileClockTick = std::chrono::milliseconds(1);
@@ -35,7 +35,7 @@ void transfer(auto& io, Is<Slot> auto& slot) {
 Bytes encode_slot(const Slot& slot) {
     const uint16_t flags = (slot.intent.syncing ? kIntentSyncing : 0) |
                            (slot.intent.bounded ? kIntentBounded : 0) |
-                           (slot.intent.torn ? kIntentTorn : 0);
+                           (slot.intent.fsync_failed ? kIntentFsyncFailed : 0);
     Bytes bytes(kSlotBytes);
     SpanWriter out(bytes);
     out.fields(kIntentMagic, kIntentVersion, flags);
@@ -50,10 +50,10 @@ std::optional<Slot> decode_slot(ByteView bytes, int index) {
     Slot slot{0,
               {.syncing = (flags & kIntentSyncing) != 0,
                .bounded = (flags & kIntentBounded) != 0,
-               .torn = (flags & kIntentTorn) != 0},
+               .fsync_failed = (flags & kIntentFsyncFailed) != 0},
               index};
     transfer(in, slot);
-    if (!in.ok() || (flags & ~(kIntentSyncing | kIntentBounded | kIntentTorn)) != 0)
+    if (!in.ok() || (flags & ~(kIntentSyncing | kIntentBounded | kIntentFsyncFailed)) != 0)
         return std::nullopt;
     return slot;
 }
@@ -86,7 +86,7 @@ Result<IntentFile> IntentFile::open(const std::string& path) {
     }
     const std::optional<Intent> last = TANIST_TRY(intent.read());
     intent.bounded_ = last && last->bounded;
-    intent.torn_ = last && last->torn && last->boot == intent.boot_;
+    intent.fsync_failed_ = last && last->fsync_failed && last->boot == intent.boot_;
     return intent;
 }
 
@@ -101,8 +101,8 @@ Result<std::optional<Intent>> read_intent(const std::string& path) {
 }
 
 // An intent of an earlier boot must keep that boot's id, unless it names no point.
-Status IntentFile::set_torn(bool torn) {
-    if (std::exchange(torn_, torn) == torn) return ok_status();
+Status IntentFile::set_fsync_failed(bool fsync_failed) {
+    if (std::exchange(fsync_failed_, fsync_failed) == fsync_failed) return ok_status();
     const std::optional<Intent> last = TANIST_TRY(read());
     return last && (last->boot == boot_ || last->syncing) ? write(*last, false) : ok_status();
 }
@@ -132,7 +132,7 @@ Status IntentFile::write(const Intent& intent, bool durable) {
     slot.intent.boot = boot_;
     slot.intent.inode = inode_;
     slot.intent.bounded = bounded_;
-    slot.intent.torn = torn_;
+    slot.intent.fsync_failed = fsync_failed_;
     const int kind = durable ? 1 : 0;
     const uint64_t index = 2 * uint64_t(kind) + writes_[kind] % 2;
     TANIST_TRY(file_.write_at(index * kSlotStride, encode_slot(slot)));

@@ -36,8 +36,8 @@ struct Intent {
     bool bounded = false;
     // An fsync of the database or its WAL has failed in this boot. The kernel then takes pages for
     // written that only its cache has, and a later fsync succeeds without them. The applier writes
-    // them again. With `syncing`, the sync replaces the file. Set by IntentFile::write.
-    bool torn = false;
+    // those pages again. With `syncing`, the sync replaces the file. Set by IntentFile::write.
+    bool fsync_failed = false;
     uint64_t inode = 0;  // of the database file; set by IntentFile::write; 0: unknown
     BootId boot = {};    // set by IntentFile::write
     bool operator==(const Intent&) const = default;
@@ -59,9 +59,9 @@ class IntentFile {
     // Applies to later writes. The present value comes from the file.
     bool bounded() const { return bounded_; }
     void set_bounded(bool bounded) { bounded_ = bounded; }
-    // The same, but set_torn() also writes the last intent again, without fsync.
-    bool torn() const { return torn_; }
-    Status set_torn(bool torn);
+    // The same, but set_fsync_failed() also writes the last intent again, without fsync.
+    bool fsync_failed() const { return fsync_failed_; }
+    Status set_fsync_failed(bool fsync_failed);
     // Later writes record the inode of the file that is at `db_path` now; 0 if there is none.
     void set_database(const std::string& db_path);
     Status write(const Intent& intent, bool durable);
@@ -77,7 +77,7 @@ class IntentFile {
     std::string db_path_;
     uint64_t inode_ = 0;
     bool bounded_ = false;
-    bool torn_ = false;
+    bool fsync_failed_ = false;
     uint64_t generation_ = 0;
     uint64_t writes_[2] = {0, 0};  // without and with fsync; select the next slot of each pair
 };

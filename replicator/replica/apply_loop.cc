@@ -67,9 +67,10 @@ Status ApplyLoop::open(std::string* sync_reason) {
     intent_.set_database(shared_.layout.db);
     RecentPages recent(shared_.layout.recent_pages());
     if (Status same = last->syncing ? ok_status() : compare_with_note(*last, &recent); !same)
-        TANIST_TRY(intent_.torn() && same.error().code == Errc::io ? begin_anew(kLostPages) : same);
+        TANIST_TRY(intent_.fsync_failed() && same.error().code == Errc::io ? begin_anew(kLostPages)
+                                                                           : same);
     if (!path_exists(shared_.layout.db)) return ok_status();
-    if (intent_.torn() && (last->syncing || !not_ours_.empty())) return ok_status();
+    if (intent_.fsync_failed() && (last->syncing || !not_ours_.empty())) return ok_status();
     // A backup may have taken the file's place while the sync was due.
     if (last->syncing) {
         auto file = SqliteHandle::open(shared_.api, shared_.layout.db, {.switch_to_wal = true});
@@ -122,8 +123,8 @@ Status ApplyLoop::compare_with_note(const Intent& last, RecentPages* recent) {
 
 // A sync would end the lag that an operator has asked for. After a boot, the log replaces the
 // frames that the disk lacks.
-Status ApplyLoop::may_replace_torn() const {
-    if (!intent_.torn() || !shared_.applies_late() || !path_exists(shared_.layout.db))
+Status ApplyLoop::may_replace_file() const {
+    if (!intent_.fsync_failed() || !shared_.applies_late() || !path_exists(shared_.layout.db))
         return ok_status();
     return corrupt(
         shared_.layout.db + " " + kLostPages +
@@ -133,7 +134,7 @@ Status ApplyLoop::may_replace_torn() const {
 // From here on only a sync can continue, also after a restart. The file may be a copy with all its
 // commits, so the intent keeps their last point for TailCheck.
 Status ApplyLoop::begin_anew(const std::string& happened) {
-    TANIST_TRY(may_replace_torn());
+    TANIST_TRY(may_replace_file());
     not_ours_ = shared_.layout.db + " " + happened;
     note(NoteLevel::warning, "a delta sync makes the replica anew", {{"reason", not_ours_}});
     shared_.control.set_problem(not_ours_);  // until the sync is installed
@@ -184,7 +185,7 @@ void ApplyLoop::begin_turn() {
 }
 
 void ApplyLoop::end_turn() {
-    shared_.torn.store(intent_.torn());
+    shared_.fsync_failed.store(intent_.fsync_failed());
     if (applier_ && applier_->file_differs() && !stuck_ && !syncing_) give_up_database(kNotOurs);
     if (!applier_) return;
     const bool follows = !syncing_ && !stuck_ && !shared_.promoted.load();
@@ -200,7 +201,7 @@ void ApplyLoop::give_up_database(const std::string& happened) {
     if (!exists) follow_file();
     if (Status anew = begin_anew(happened); !anew) {
         shared_.control.set_problem(anew.error().message);
-    } else if (exists && !wal_is_lost_ && !intent_.torn()) {
+    } else if (exists && !wal_is_lost_ && !intent_.fsync_failed()) {
         static_cast<void>(open_applier());  // the sync replaces what cannot be opened
     }
     need_sync(not_ours_);
@@ -311,7 +312,7 @@ void ApplyLoop::run() {
     const Status settled = !applier_                 ? ok_status()
                            : shared_.promoted.load() ? applier_->make_durable()
                                                      : applier_->settle();
-    shared_.torn.store(intent_.torn());
+    shared_.fsync_failed.store(intent_.fsync_failed());
     if (settled) return end_turn();
     note(NoteLevel::warning, "the replica's stop is not durable",
          {{"reason", settled.error().message}});
@@ -322,15 +323,15 @@ void ApplyLoop::maintain(bool idle) {
     const Instant now = boot_now();
     const bool disk_is_busy = now - shared_.slow_sync_at.load() < kDiskBusyFor;
     if (!idle && disk_is_busy && now - maintained_at_ < kMaintainWithin) return;
-    if (intent_.torn() && !repairs_.allows(now)) return;
+    if (intent_.fsync_failed() && !repairs_.allows(now)) return;
     maintained_at_ = now;
     if (auto maintained = idle ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
         !maintained) {
         if (maintained.error().code == Errc::busy) return;
-        const bool is_lost = maintained.error().code == Errc::corrupt && intent_.torn();
+        const bool is_lost = maintained.error().code == Errc::corrupt && intent_.fsync_failed();
         tries_with_loss_ = is_lost ? tries_with_loss_ + 1 : 0;
         if (tries_with_loss_ >= kTriesWithLoss) {
-            maintained = may_replace_torn();
+            maintained = may_replace_file();
             if (maintained) return give_up_database(kLostPages);
         }
         shared_.control.set_problem(maintained.error().message);

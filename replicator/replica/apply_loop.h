@@ -63,7 +63,7 @@ class ApplyLoop {
     void follow_file();
     void maintain_former_readers();
     int64_t intent_written_ns() const;
-    Status may_replace_torn() const;
+    Status may_replace_file() const;
     Status begin_anew(const std::string& happened);
     std::string why_log_does_not_fit(const LogPoint& at);
     void applied_to(const LogPoint& point);
@@ -88,14 +88,14 @@ class ApplyLoop {
     Instant maintained_at_;
     Instant polled_at_;
     RateLimit log_checks_{5s};
-    RateLimit repairs_{500ms};   // of a torn database
+    RateLimit repairs_{500ms};   // after a failed fsync
     bool compares_all_ = false;  // at the next poll: another program has run a checkpoint
     bool syncing_ = false;
     bool stuck_ = false;            // the net thread was told that a sync is needed
     bool retry_ = false;            // the last apply failed, but may succeed later
     bool maintain_failed_ = false;  // the last maintain() or settle() failed
     uint64_t publications_ = 0;     // calls of publish_applied()
-    int tries_with_loss_ = 0;       // in a row: the torn WAL lacked a frame
+    int tries_with_loss_ = 0;       // repairs in a row that missed a frame
     int asks_in_flight_ = 0;
     std::optional<SyncEnd> end_;
     std::unique_ptr<LogReader> sync_reader_;  // of the sync's log, until it is installed

@@ -16,10 +16,10 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
         return sync_failed(
             {Errc::refused, not_ours_ + "; close its readers until the sync is done"});
     if (std::exchange(wal_is_lost_, false)) static_cast<void>(open_applier());
-    // It finds pages in the kernel's cache, so the disk must have the same ones.
+    // The sync compares pages in the kernel's cache, so the disk must have the same ones.
     if (const Status synced = applier_ ? applier_->make_durable() : ok_status(); !synced)
         return sync_failed(synced.error());
-    if (intent_.torn()) {
+    if (intent_.fsync_failed()) {
         unpacker_.reset();
         applier_.reset();
     }
@@ -28,8 +28,8 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     end_.reset();
     sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
                                        shared_.staged_form);
-    Status begun =
-        sink_->begin(command.begin, applier_ ? &applier_->handle() : nullptr, intent_.torn());
+    Status begun = sink_->begin(command.begin, applier_ ? &applier_->handle() : nullptr,
+                                intent_.fsync_failed());
     if (!begun) return sync_failed(begun.error());
     progress_.begin("delta sync of " + shared_.layout.db);
     ask_more();
@@ -90,7 +90,7 @@ void ApplyLoop::sync_failed(const Error& error) {
 void ApplyLoop::try_install() {
     if (!sink_) return;
     // A sync would show readers the primary's present state.
-    if ((applier_ || intent_.torn()) && shared_.held.load() && !shared_.installing.load()) {
+    if ((applier_ || intent_.fsync_failed()) && shared_.held.load() && !shared_.installing.load()) {
         return sync_failed({Errc::refused, "an operator holds this replica (tanist hold)"});
     }
     if (!end_) return;

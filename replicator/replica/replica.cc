@@ -224,7 +224,7 @@ Result<std::unique_ptr<Log>> Replica::finish() {
         return Error{Errc::refused, "the databases of " + shared.layout.root() +
                                         " were never made from its pack; see: tanist status"};
     }
-    if (at == end && shared.torn.load())
+    if (at == end && shared.fsync_failed.load())
         return refused(shared.layout.db + " cannot be synced to its disk; check that disk");
     if (at == end) return std::move(shared.log);
     return Error{Errc::refused, shared.layout.db + " is at " + to_string(at.position) +

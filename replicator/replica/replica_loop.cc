@@ -361,7 +361,7 @@ void ReplicaLoop::publish_view() {
     const Lag lag = history_.behind(shared_.applies_late() ? view.durable : view.applied, now);
     block.lag_bytes.store(lag.bytes, std::memory_order_relaxed);
     block.lag_ns.store(static_cast<uint64_t>(lag.age.count()), std::memory_order_relaxed);
-    const bool damaged = shared_.damaged.load() || shared_.torn.load();
+    const bool damaged = shared_.damaged.load() || shared_.fsync_failed.load();
     shared_.whole.store(view.whole && !damaged);
     const Position& goal = view.primary_end;
     if (view.connected && view.whole && goal.epoch == view.epoch &&

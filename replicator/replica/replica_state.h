@@ -86,7 +86,7 @@ struct ReplicaShared {
     std::atomic<uint64_t> keep_from_lsn{0};  // apply writes: the log is needed from here on
     // apply writes: the database is moving from the log to the sync's log.
     std::atomic<bool> installing{false};
-    std::atomic<bool> torn{false};          // apply writes: see Intent
+    std::atomic<bool> fsync_failed{false};  // apply writes: see Intent
     std::atomic<bool> damaged{false};       // apply writes: see ReplicaCondition::Data
     std::atomic<bool> may_show_all{false};  // apply writes: see Applier::waits_for()
     std::atomic<bool> promoted{false};      // apply the whole log, settled or not

@@ -45,8 +45,8 @@ Result<bool> settle_unfinished_sync(const SqliteApi& api, const Layout& layout,
     if (!there && !(last && last->syncing)) return drop();  // the install had not begun
     if (!there) {
         Status done = finish_database(api, layout, settings, group, files.path(), intent);
-        // If the install was torn before this try, its WAL may stay unreadable.
-        if (!done && may_pass(done.error().code) && !last->torn) {
+        // If an fsync of an earlier try has failed, the WAL may stay unreadable.
+        if (!done && may_pass(done.error().code) && !last->fsync_failed) {
             return Error(done.error()).in("a sync is half installed, and cannot be finished now");
         }
         if (!done) {

@@ -96,7 +96,7 @@ Status SyncSink::reopen_old_copy() {
     return old_copy_ ? ok_status() : Status(Error{Errc::io, "cannot open " + db_path_});
 }
 
-Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool is_torn) {
+Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool fsync_failed) {
     began_ = begin;
     current_.reset();
     old_copy_.reset();
@@ -107,7 +107,7 @@ Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool is_to
         begin.page_bytes > limits::kPageBytesMax) {
         return invalid("a sync of a database without pages");
     }
-    if (current == nullptr && !is_torn) open_old_copy();
+    if (current == nullptr && !fsync_failed) open_old_copy();
     SqliteHandle* readable = current != nullptr ? current : old_copy_.get();
     if (readable != nullptr) {
         Result<PageReader> reader = PageReader::open(*readable);
