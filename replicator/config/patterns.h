@@ -56,8 +56,8 @@ struct GroupFile {
 // itself belongs to no group.
 std::optional<GroupFile> find_group(const Layout& file);
 
-// A database has one node. refused: a group has this file, or has patterns in or below this
-// directory, which is no node yet.
+// A database has only one node. refused: the file belongs to a group. Also refused: the directory
+// is no node yet, and a group has patterns in it or below it.
 Status refuse_part_of_group(const Layout& layout);
 
 // If the entries of `tanistd --config` describe a group, turns them into one [[database]] table

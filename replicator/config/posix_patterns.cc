@@ -46,10 +46,11 @@ std::vector<std::string> split_lines(const std::string& text) {
     return lines;
 }
 
-// The innermost group above `path` whose patterns claim it. A directory without a node file counts
-// only if no group does, because that group's daemon packs its files.
-std::optional<GroupFile> find_claim(const std::string& path,
-                                    bool (*claims)(const Patterns&, const std::string& name)) {
+// The innermost group above `path` for which `covers` is true. A group without a node file comes
+// last, because the daemon of an outer group packs the files there.
+std::optional<GroupFile> find_group_above(const std::string& path,
+                                          bool (*covers)(const Patterns&,
+                                                         const std::string& name)) {
     std::optional<GroupFile> without_node;
     for (size_t end = path.rfind('/'); end != 0 && end != std::string::npos;
          end = path.rfind('/', end - 1)) {
@@ -67,7 +68,7 @@ std::optional<GroupFile> find_claim(const std::string& path,
                                    group = stat_path(found.group.directory);
             return end == path.rfind('/') || (here && group && here->owner == group->owner);
         };
-        if (!(patterns ? claims(*patterns, found.name) : has_one_owner())) continue;
+        if (!(patterns ? covers(*patterns, found.name) : has_one_owner())) continue;
         if (path_exists(found.group.node())) return found;
         if (!without_node) without_node = std::move(found);
     }
@@ -77,10 +78,8 @@ std::optional<GroupFile> find_claim(const std::string& path,
 }  // namespace
 
 Result<NameSet> read_names(const std::string& path) {
-    const Result<Bytes> text = read_file(path, kNamesBytesMax);
-    if (!text)
-        return text.error().code == Errc::not_found ? Result<NameSet>(NameSet()) : text.error();
-    const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
+    const Bytes text = TANIST_TRY(read_if_there(path, kNamesBytesMax));
+    const std::vector<std::string> lines = split_lines({text.begin(), text.end()});
     return NameSet(lines.begin(), lines.end());
 }
 
@@ -165,7 +164,7 @@ std::set<std::string> Patterns::directories() const {
 
 std::optional<GroupFile> find_group(const Layout& file) {
     if (file.is_group() || path_exists(file.node())) return {};
-    return find_claim(file.db, [](const Patterns& patterns, const std::string& name) {
+    return find_group_above(file.db, [](const Patterns& patterns, const std::string& name) {
         return patterns.match(name);
     });
 }
@@ -176,12 +175,13 @@ Status refuse_part_of_group(const Layout& layout) {
                        " belongs to a group; name its directory: " + found->group.root());
     }
     if (!layout.is_group() || path_exists(layout.node())) return ok_status();
-    const auto outer = find_claim(layout.db, [](const Patterns& patterns, const std::string& pack) {
-        const std::string inner = directory_part(pack);
-        return !inner.empty() && std::ranges::any_of(patterns.directories(), [&](const auto& one) {
-            return one.starts_with(inner);
+    const auto outer =
+        find_group_above(layout.db, [](const Patterns& patterns, const std::string& pack) {
+            const std::string inner = directory_part(pack);
+            return !inner.empty() &&
+                   std::ranges::any_of(patterns.directories(),
+                                       [&](const auto& one) { return one.starts_with(inner); });
         });
-    });
     if (!outer) return ok_status();
     return refused(layout.root() + " is in the patterns of a group; name that group's directory: " +
                    outer->group.root());

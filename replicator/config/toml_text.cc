@@ -173,8 +173,7 @@ Result<std::vector<TomlEntry>> parse_toml(const std::string& path, std::string_v
 }
 
 Result<std::vector<TomlEntry>> read_toml(const std::string& path) {
-    const Result<Bytes> bytes = read_file(path, kTomlBytesMax);
-    if (!bytes && bytes.error().code == Errc::not_found) return std::vector<TomlEntry>{};
+    const Result<Bytes> bytes = read_if_there(path, kTomlBytesMax);
     return bytes ? parse_toml(path, as_text(*bytes)) : bytes.error();
 }
 

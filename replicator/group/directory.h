@@ -54,7 +54,7 @@ Status sync_file_system(const std::string& path);
 uint64_t allow_many_descriptors();
 // Creates the directories in which `name` lies. Errors: as the next two functions.
 Status make_parents(const std::string& root, const std::string& name);
-// invalid: a directory in which `name` lies is a group itself. The extension obeys that one.
+// invalid: a directory in which `name` lies is a group itself. The extension obeys the inner group.
 Status refuse_inner_group(const std::string& root, const std::string& name);
 // refused: a link, or as check_trusted_directory(). The directory may be absent.
 Status check_group_directory(const std::string& directory);

@@ -24,7 +24,7 @@ class Packer {
     using Capture = std::function<std::optional<Lsn>(bool is_awaited)>;
 
     // `control` must outlive this object. If one of the `configured` patterns is not among
-    // `patterns`, that is shown as a problem.
+    // `patterns`, the status shows a problem.
     Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
            const Patterns& configured, Control& control, Capture capture);
     ~Packer();

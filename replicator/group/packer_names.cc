@@ -31,11 +31,9 @@ Status Packer::scan() {
     if (!unused_pattern_.empty()) {
         ledger_.set_problem(
             ".patterns",
-            invalid(
-                "the configuration has the pattern " + unused_pattern_ +
-                ", but the group has not; see that the configuration covers every database, and "
-                "restart this tanistd (with automatic failover: between tanist pause and "
-                "tanist resume)"));
+            invalid("the group lacks the configured pattern " + unused_pattern_ +
+                    "; make the configuration cover every database, and restart this tanistd (with "
+                    "automatic failover: between tanist pause and tanist resume)"));
     }
     // Files that still wait keep their turn, or frequent scans would never reach the last ones.
     NameSet more(names.begin(), names.end());
@@ -63,8 +61,8 @@ Status Packer::check_directory(const std::string& directory) const {
                    (birth.empty() ? "mkdir -p " + path + "; touch " : "touch ") + path + kAccept);
 }
 
-// An absent or damaged file holds nothing up, because it may be the reason for the switchover. Nor
-// does a file that the group has never had.
+// An absent or damaged file does not count, because that file may be the reason for the switchover.
+// A file that the group has never had does not count either.
 Status Packer::refuse_unpacked_commits() {
     const auto refusal = [this](const std::string& name, const Error& why) {
         return refused(layout_.path_of(name) +

@@ -136,7 +136,8 @@ Status make_parents(const std::string& root, const std::string& name) {
 Status refuse_inner_group(const std::string& root, const std::string& name) {
     for (size_t end = name.find('/'); end != std::string::npos; end = name.find('/', end + 1)) {
         const std::string directory = root + "/" + name.substr(0, end);
-        if (stat_path(directory + Layout::kPack + "-tanist/node"))
+        const std::string state = directory + Layout::kPack + "-tanist";
+        if (path_exists(state + "/node") && stat_path(state))
             return invalid(directory + " is another group; leave it out of the patterns");
     }
     return ok_status();

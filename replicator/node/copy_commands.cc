@@ -1,6 +1,5 @@
 #include "replicator/node/copy_commands.h"
 
-#include "replicator/config/state/hold.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/shm/rules_in_force.h"
@@ -32,7 +31,7 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
         return failure(
             {Errc::refused, site.layout.named() + " is no replica, so it applies nothing"});
     }
-    const bool already = is_held(site.layout) == held;
+    const bool already = (site.control->held.load() != 0) == held;
     const Result<Lsn> at = role.replica()->hold(held);
     if (!at) return failure(at.error());
     Json json = success();

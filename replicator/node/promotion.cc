@@ -4,7 +4,6 @@
 // the history, or if too few answer. The plan only informs the operator: the votes make the change
 // safe.
 #include "failover/core/values/epoch_parts.h"
-#include "replicator/config/state/hold.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
 #include "replicator/status/status.h"
@@ -184,7 +183,7 @@ PromotionPlan Handover::plan_promotion() {
     if (role_.replica() && host->manual() && !role_.replica()->log_state().whole) {
         plan.impossible = site_.layout.db + " is empty or needs a sync from a primary";
     }
-    if (role_.replica() && is_held(site_.layout)) {
+    if (role_.replica() && site_.control->held.load() != 0) {
         plan.impossible = site_.layout.db +
                           " is held, so it lacks commits that its log has; first: tanist hold "
                           "--release " +

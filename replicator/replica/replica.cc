@@ -75,8 +75,7 @@ Status Replica::State::open(bool replace) {
     shared.control->engine_beat_ns.store(boot_now().ns);
     shared.control->epoch.store(shared.node.epoch.value);
     shared.control->role.store(static_cast<uint32_t>(Role::replica));
-    const FileStat hold = TANIST_TRY(stat_if_there(shared.layout.hold()));
-    shared.held.store(hold.inode != 0);
+    shared.held = TANIST_TRY(is_held(shared.layout));
     shared.control->held.store(shared.held.load() ? 1 : 0);
     shared.control->apply_delay_ns.store(
         static_cast<uint64_t>(Nanos(shared.settings.apply_delay).count()));

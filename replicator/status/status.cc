@@ -477,9 +477,11 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         add_replica(json, control, shown.lsn.value, now, live && !begins);
     else if (role != Role::witness)
         add_primary(json, control, layout, end, now, live && !begins);
-    if (const Result<Position> synced = read_primary_synced(layout);
-        synced && role == Role::replica)
-        json["primary_synced"] = to_string(*synced);
+    if (role == Role::replica) {
+        const Result<Position> synced = read_primary_synced(layout);
+        if (synced) json["primary_synced"] = to_string(*synced);
+        if (!synced) add_problem(json, "directory", synced.error().message);
+    }
     json["engine"]["answers"] = live && silence.empty();
     if (const std::string last = control.problem(); live) {
         add_problem(json, "silent", silence);

@@ -201,7 +201,7 @@ def a_file_that_cannot_be_read_does_not_count_as_lost(lab):
     with replica_without_primary(lab):
         for kind, end in ('READS', '/intent'), ('STATS', '/hold'), ('STATS', 'x.db-shm'):
             os.symlink(end, kind)
-            assert 'rror' in lab.refusal('--db', 'b/x.db', '--listen', lab.endpoint('b'))
+            assert end + ': Input/output error' in lab.refusal('--db', 'b/x.db', '--listen', lab.endpoint('b'))
             os.remove(kind)
 
 

@@ -339,7 +339,7 @@ def a_promoted_node_names_a_configured_pattern_that_is_not_in_force(lab):
     pathlib.Path('b.toml').write_text('[[database]]\npath = "b/covered.db"\n[[directory]]\npath = "b/u"\n')
     lab.serve('b', '--config', 'b.toml')
     lab.fail_over()
-    eventually(lambda: 'has the pattern u/*.db' in lab.must('status', 'b')['problem'])
+    eventually(lambda: 'configured pattern u/*.db' in lab.must('status', 'b')['problem'])
     lab.kill('b')
     lab.serve('b', '--config', 'b.toml')
     eventually(lambda: 'pattern' not in lab.must('status', 'b')['problem'])

@@ -5,7 +5,10 @@
 
 namespace tanist {
 
-bool is_held(const Layout& layout) { return path_exists(layout.hold()); }
+Result<bool> is_held(const Layout& layout) {
+    const FileStat file = TANIST_TRY(stat_if_there(layout.hold()));
+    return file.inode != 0;
+}
 
 Status keep_held(const Layout& layout, bool held) {
     if (held) return replace_file(layout.hold(), view_of("held\n"));

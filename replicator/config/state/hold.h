@@ -6,7 +6,7 @@
 
 namespace tanist {
 
-bool is_held(const Layout& layout);
+Result<bool> is_held(const Layout& layout);
 // Durable on return. A running daemon does not look at the file again: see Replica::hold().
 Status keep_held(const Layout& layout, bool held);
 

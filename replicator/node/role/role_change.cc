@@ -134,10 +134,15 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     return done;
 }
 
-// The mark is a commit, too. If the log grew after a promotion has compared the logs, this node
-// would give up its role and refuse its vote. After a failure that promotion can be repeated here.
+// The mark is a commit, too. If the log grows after a promotion has compared the logs, this node
+// gives up its role and refuses its vote.
 void RoleChange::await_capture() {
-    if (auto hold = site_.hold_writers(kCapturePatience)) static_cast<void>(all_is_captured(*hold));
+    auto hold = site_.hold_writers(kCapturePatience);
+    if (const Status captured = hold ? all_is_captured(*hold) : hold.error(); !captured) {
+        note(NoteLevel::warning,
+             "the fence holds, but the log may still grow; promote a little later",
+             {{"reason", captured.error().message}});
+    }
     role_.engine()->keep_open(false);
 }
 
