@@ -494,6 +494,8 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
     if (std::optional<GroupFile> found = find_group(file->layout)) {
         file->layout = std::move(found->group);
         file->name_in_group = std::move(found->name);
+    } else {
+        TANIST_TRY(refuse_hidden_group(file->layout));
     }
     const DirectoryJudgement directory = judge_directory(path, file->layout.directory);
     if (directory.trust == DirectoryTrust::refused) {

@@ -60,8 +60,10 @@ Status check_opened_before(sqlite3* db) {
         if (path.empty()) continue;
         const Asked asked = asked_to_replicate(uri_of(sqlite3_db_filename(db, schema)));
         if (!asked.in_uri && !(asked.in_environment && index == 0) &&
-            !path_exists(Layout(path).node()) && !find_group(Layout(path)))
+            !path_exists(Layout(path).node()) && !find_group(Layout(path))) {
+            TANIST_TRY(refuse_hidden_group(Layout(path)));
             continue;
+        }
         return refused(path +
                        " is replicated, and this connection opened it before Tanist was loaded; "
                        "load Tanist in a connection to \":memory:\", then open the database");

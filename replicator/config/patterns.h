@@ -33,7 +33,11 @@ class Patterns {
     static Result<Patterns> of(std::vector<std::string> patterns);
     static Result<Patterns> parse(const std::string& lines);
     static Result<Patterns> read(const Layout& group);  // the defaults if none were written
+    // Also moves the marks from the former patterns' directories to the present ones, if it can.
     Status write(const Layout& group) const;
+    // Puts a mark into one of directories(), for refuse_hidden_group(). The group's own directory
+    // needs none.
+    Status mark(const Layout& group, const std::string& directory) const;
 
     // The file with the patterns of a backup or a restore. They apply until others are written.
     static constexpr const char* kOfCopy = "/.group-patterns";
@@ -55,6 +59,10 @@ struct GroupFile {
 // The group whose patterns match the file, which need not exist. A file that is a node
 // itself belongs to no group.
 std::optional<GroupFile> find_group(const Layout& file);
+
+// For a file whose group find_group() has not found. refused: the file's directory has a group's
+// mark for it, and does not lie below the group's directory. A writer there would obey no rule.
+Status refuse_hidden_group(const Layout& file);
 
 // A database has only one node. refused: the file belongs to a group. Also refused: the directory
 // is no node yet, and a group has patterns in it or below it.

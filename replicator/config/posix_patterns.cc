@@ -14,6 +14,9 @@ namespace {
 
 constexpr const char* kPatternsTooLong = "the patterns of a group exceed 64 KiB; use wildcards";
 
+// Lines: birth_of() this directory, the same of the group's, then the group's patterns in this one.
+constexpr const char* kMark = ".group-part";
+
 constexpr size_t kPatternsBytesMax = 64u << 10;
 constexpr size_t kNamesBytesMax = 1u << 30;
 
@@ -75,6 +78,22 @@ std::optional<GroupFile> find_group_above(const std::string& path,
     return without_node;
 }
 
+// Whether the mark at `path` is true of its directory, and covers `file`. A process that cannot
+// read the mark must not bypass the group's gate.
+bool is_marked_apart(const std::string& path, const Layout& file) {
+    const Result<Bytes> text = read_file(path, 2 * kPatternsBytesMax);
+    if (!text) return text.error().code != Errc::not_found;
+    const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
+    std::string above = directory_of(path);
+    if (lines.size() < 3 || lines[0] != birth_of(above)) return false;  // a copy
+    const std::string part = directory_part(lines[2]);
+    for (auto levels = std::ranges::count(part, '/'); levels > 0; --levels)
+        above = directory_of(above);
+    if (lines[1] == birth_of(above)) return false;  // the group would be visible, so it is gone
+    const Result<Patterns> patterns = Patterns::of({lines.begin() + 2, lines.end()});
+    return file.is_group() || (patterns && patterns->match(part + base_name(file.db)));
+}
+
 }  // namespace
 
 Result<NameSet> read_names(const std::string& path) {
@@ -133,8 +152,29 @@ Result<Patterns> Patterns::read(const Layout& group) {
 
 Status Patterns::write(const Layout& group) const {
     const Result<Patterns> before = read(group);
-    if (before && *before == *this && path_exists(group.patterns())) return ok_status();
-    return replace_file(group.patterns(), view_of(lines()));
+    if (!before || *before != *this || !path_exists(group.patterns()))
+        TANIST_TRY(replace_file(group.patterns(), view_of(lines())));
+    std::set<std::string> all = directories();
+    if (before) all.merge(before->directories());
+    // A directory may come later. The daemon's scan marks it then, or reports why it cannot.
+    for (const std::string& directory : all) static_cast<void>(mark(group, directory));
+    return ok_status();
+}
+
+Status Patterns::mark(const Layout& group, const std::string& directory) const {
+    if (directory.empty()) return ok_status();
+    const std::string path = group.path_of(directory);
+    if (real_path(path) + "/" != path) return ok_status();  // a group follows no link
+    std::string text;
+    for (const std::string& pattern : patterns_) {
+        if (directory_part(pattern) == directory) text += pattern + "\n";
+    }
+    if (text.empty()) return remove_path(path + kMark);
+    TANIST_TRY(check_trusted_directory(path));
+    text = birth_of(path) + "\n" + birth_of(group.root()) + "\n" + text;
+    const Result<Bytes> before = read_file(path + kMark, text.size());
+    if (before && std::ranges::equal(*before, view_of(text))) return ok_status();
+    return replace_file(path + kMark, view_of(text));
 }
 
 std::string Patterns::lines() const {
@@ -169,12 +209,24 @@ std::optional<GroupFile> find_group(const Layout& file) {
     });
 }
 
+Status refuse_hidden_group(const Layout& file) {
+    const std::string directory = directory_of(file.db);
+    const std::string path = directory_part(file.db) + kMark;
+    const Result<FileStat> mark = stat_path(path);
+    if (!mark || path_exists(file.node())) return ok_status();
+    // In a shared directory, a planted mark must not stop the files of others.
+    const Result<FileStat> place = stat_path(directory);
+    if (!place || place->owner != mark->owner || !is_marked_apart(path, file)) return ok_status();
+    return refused(directory + " was mounted or moved apart from its group; use it below the " +
+                   "group's directory, or, if it has left the group, remove " + path);
+}
+
 Status refuse_part_of_group(const Layout& layout) {
     if (const std::optional<GroupFile> found = find_group(layout)) {
         return refused(layout.db +
                        " belongs to a group; name its directory: " + found->group.root());
     }
-    if (!layout.is_group() || path_exists(layout.node())) return ok_status();
+    if (!layout.is_group() || path_exists(layout.node())) return refuse_hidden_group(layout);
     const auto outer =
         find_group_above(layout.db, [](const Patterns& patterns, const std::string& pack) {
             const std::string inner = directory_part(pack);
@@ -182,7 +234,7 @@ Status refuse_part_of_group(const Layout& layout) {
                    std::ranges::any_of(patterns.directories(),
                                        [&](const auto& one) { return one.starts_with(inner); });
         });
-    if (!outer) return ok_status();
+    if (!outer) return refuse_hidden_group(layout);
     return refused(layout.root() + " is in the patterns of a group; name that group's directory: " +
                    outer->group.root());
 }

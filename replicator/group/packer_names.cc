@@ -25,6 +25,7 @@ Status Packer::scan() {
     for (const std::string& directory : watch_.patterns().directories()) {
         Status listed = watch_.list(directory, "", names);
         if (const Status accepted = accept_directory(directory, packed); listed) listed = accepted;
+        if (listed) listed = watch_.patterns().mark(layout_, directory);
         ledger_.set_problem("./" + directory, listed);
         if (!listed) scan_due_ = boot_now() + kScanInTrouble;
     }

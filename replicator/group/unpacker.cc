@@ -209,6 +209,7 @@ Status Unpacker::scan(bool is_routine) {
     for (const std::string& directory : watch_->patterns().directories()) {
         Status listed = make_parents(layout_.root(), directory);
         if (listed) listed = watch_->list(directory, "", *names);
+        if (listed) listed = watch_->patterns().mark(layout_, directory);
         ledger_.set_problem("./" + directory, listed);
         if (!listed) scan_due_ = boot_now() + 1s;
     }

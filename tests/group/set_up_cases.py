@@ -90,3 +90,54 @@ def a_replica_of_the_former_cluster_says_how_it_joins_the_new_one(lab):
     shutil.rmtree('b/.group-tanist')
     lab.start('b')
     shows('b/x.db', 1, 2)
+
+
+def why_not_opened(lab, path):
+    try:
+        lab.connect(path).execute('INSERT INTO t VALUES(1)')
+    except sqlite3.Error as error:
+        return str(error)
+
+
+@case
+def a_directory_that_is_mounted_without_its_group_takes_no_commit(lab):
+    os.makedirs('a/s/t')
+    create('a/s/t/x.db'), create('a/s/t/x.cache')
+    lab.must('init', 'a', '--pattern', 's/t/*.db')
+    lab.mount('inner', '--bind', 'a/s/t'), lab.mount('outer', '--bind', 'a/s'), lab.mount('whole', '--bind', 'a')
+    for path in 'inner/x.db', 'inner/new.db', 'outer/t/x.db':
+        assert 'apart from its group' in why_not_opened(lab, path)
+    for target in 'inner/x.db', 'inner':
+        assert 'apart from its group' in str(lab.tanist('init', target))
+    assert why_not_opened(lab, 'inner/x.cache') is None and why_not_opened(lab, 'whole/s/t/x.db') is None
+
+
+@case
+def a_directory_that_came_later_is_known_without_its_group_on_every_node(lab):
+    lab.must('init', 'a', '--pattern', 's/*.db')
+    lab.cluster()
+    os.mkdir('a/s')
+    create('a/s/x.db', 1)
+    shows('b/s/x.db', 1)
+    for node in 'ab':
+        lab.mount('of_' + node, '--bind', node + '/s')
+        assert 'apart from its group' in why_not_opened(lab, f'of_{node}/x.db')
+
+
+@case
+def a_directory_that_is_mounted_into_a_group_takes_no_commit_by_its_own_name(lab):
+    os.mkdir('disk'), create('disk/x.db')
+    lab.mount('a/s', '--bind', 'disk')
+    lab.must('init', 'a', '--pattern', 's/*.db')
+    assert 'apart from its group' in why_not_opened(lab, 'disk/x.db')
+    assert why_not_opened(lab, 'a/s/x.db') is None
+
+
+@case
+def a_directory_that_is_a_copy_or_has_no_group_any_more_takes_commits(lab):
+    for name in 'kept', 'dropped':
+        os.makedirs('a/' + name), create(f'a/{name}/x.db')
+    lab.must('init', 'a', '--pattern', 'kept/*.db', '--pattern', 'dropped/*.db')
+    lab.must('init', 'a', '--drop', '--pattern', 'kept/*.db')
+    shutil.copytree('a/kept', 'copied'), os.rename('a/dropped', 'dropped'), shutil.rmtree('a/.group-tanist')
+    assert [why_not_opened(lab, one + '/x.db') for one in ('copied', 'dropped', 'a/kept')] == [None] * 3
