@@ -13,6 +13,7 @@ namespace tanist {
 namespace {
 
 constexpr std::array<int, 3> kSignals = {SIGINT, SIGTERM, SIGHUP};
+constexpr const char* kPart = ".part-";
 
 // A fixed buffer, because a signal handler must not allocate.
 std::array<char, PATH_MAX>& path_written() {
@@ -23,6 +24,22 @@ std::array<char, PATH_MAX>& path_written() {
 void remove_and_end(int number) {
     ::unlink(path_written().data());
     ::raise(number);  // SA_RESETHAND: this time it ends the program
+}
+
+void remove_on_signals(const std::string& path) {
+    std::array<char, PATH_MAX>& kept = path_written();
+    if (path.size() >= kept.size()) return;
+    std::copy(path.begin(), path.end(), kept.begin());
+    kept[path.size()] = 0;
+    struct sigaction action {};
+    action.sa_handler = remove_and_end;
+    action.sa_flags = static_cast<int>(SA_RESETHAND);
+    for (const int number : kSignals) {
+        struct sigaction before {};
+        ::sigaction(number, nullptr, &before);
+        // Keep signals ignored that nohup(1) ignores.
+        if (before.sa_handler == SIG_DFL) ::sigaction(number, &action, nullptr);
+    }
 }
 
 // Removes the partial files of killed processes. A running process holds a lock on its file.
@@ -55,42 +72,31 @@ Result<std::unique_ptr<UnfinishedFile>> UnfinishedFile::create(const std::string
     TANIST_TRY(refuse_taken_name(out));
     const std::string place = real_path(out);
     const ActingAsOwner owner(directory_of(place));
-    const std::string prefix = place + ".part-";
-    remove_leftovers(prefix);
-    Result<File> file = File::open(prefix + std::to_string(random_u64()), File::Mode::create_new);
+    remove_leftovers(place + kPart);
+    // The handlers precede the file, so that no signal comes between them.
+    std::unique_ptr<UnfinishedFile> made(new UnfinishedFile(place));
+    Result<File> file = File::open(made->path_, File::Mode::create_new);
     if (!file) return Error{Errc::io, file.error().message};
     static_cast<void>(file->try_lock(true));
-    return std::unique_ptr<UnfinishedFile>(new UnfinishedFile(place, std::move(*file)));
+    made->file_ = std::move(*file);
+    return made;
 }
 
 Status UnfinishedFile::finish() {
     const ActingAsOwner owner(directory_of(out_));
     TANIST_TRY(file_.sync_data());
-    TANIST_TRY(rename_to_new(file_.path(), out_));
+    TANIST_TRY(rename_to_new(path_, out_));
     return sync_directory(directory_of(out_));
 }
 
-UnfinishedFile::UnfinishedFile(std::string out, File file)
-    : out_(std::move(out)), file_(std::move(file)) {
-    const std::string& path = file_.path();
-    std::array<char, PATH_MAX>& kept = path_written();
-    if (path.size() >= kept.size()) return;
-    std::copy(path.begin(), path.end(), kept.begin());
-    kept[path.size()] = 0;
-    struct sigaction action {};
-    action.sa_handler = remove_and_end;
-    action.sa_flags = static_cast<int>(SA_RESETHAND);
-    for (const int number : kSignals) {
-        struct sigaction before {};
-        ::sigaction(number, nullptr, &before);
-        // Keep signals ignored that nohup(1) ignores.
-        if (before.sa_handler == SIG_DFL) ::sigaction(number, &action, nullptr);
-    }
+UnfinishedFile::UnfinishedFile(std::string out)
+    : out_(std::move(out)), path_(out_ + kPart + std::to_string(random_u64())) {
+    remove_on_signals(path_);
 }
 
 UnfinishedFile::~UnfinishedFile() {
     const ActingAsOwner owner(directory_of(out_));
-    static_cast<void>(remove_path(file_.path()));  // finish() has renamed it, if it was called
+    static_cast<void>(remove_path(path_));  // finish() has renamed it, if it was called
     for (const int number : kSignals) {
         struct sigaction now {};
         ::sigaction(number, nullptr, &now);

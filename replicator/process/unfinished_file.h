@@ -25,8 +25,9 @@ class UnfinishedFile {
     Status finish();  // never replaces a file
 
   private:
-    UnfinishedFile(std::string out, File file);
+    explicit UnfinishedFile(std::string out);
     const std::string out_;
+    const std::string path_;
     File file_;
 };
 
