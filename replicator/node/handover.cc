@@ -324,16 +324,19 @@ void Handover::elected(Epoch epoch, const NodeKey& leader) {
 }
 
 void Handover::on(failover::action::Drain&) {
-    if (change_.drain(elections_.host()->list().config.timing.drain)) {
-        elections_.host()->post(failover::event::Drained{});
-    }
+    const Status drained = change_.drain(elections_.host()->list().config.timing.drain);
+    if (drained) return elections_.host()->post(failover::event::Drained{});
+    note(NoteLevel::warning, "writers did not rest", {{"reason", drained.error().message}});
+    if (pending_) pending_->undrained = drained.error().message;
 }
 
 void Handover::on(failover::action::Resume&) {
     change_.resume();
+    if (!pending_) return;
+    const std::string& why = pending_->undrained;
     finish(Error{Errc::unreachable,
-                 "nothing was changed: the writers did not come to rest, or the member did not "
-                 "catch up in time"});
+                 why.empty() ? "nothing was changed: " + pending_->target + " did not catch up in time"
+                             : "nothing was changed: the writers did not come to rest: " + why});
 }
 
 void Handover::on(failover::action::AppendBarrier&) {

@@ -40,6 +40,7 @@ class Handover {
         std::string target;       // for the audit log
         Epoch before;             // epoch of the newest token when the command began
         NodeKey node;             // promote, switchover: the node that is to become primary
+        std::string undrained;    // switchover: why the writers did not come to rest
         bool left = false;        // switchover: this node gave up its epoch
         bool unheard = false;     // promote: members that answered the plan gave no vote
         bool log_counts = false;  // recover: as in failover::OperatorWord

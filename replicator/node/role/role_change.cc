@@ -248,16 +248,12 @@ void RoleChange::cannot_follow(const std::string& why, const Error& error) {
     role_.end_daemon_without_role(error);
 }
 
-bool RoleChange::drain(Nanos patience) {
-    if (!role_.engine()) return false;
-    const Status files = role_.engine()->drain_files(patience);
-    auto held = files ? site_.hold_writers(patience) : files.error();
-    if (!held) {
-        note(NoteLevel::warning, "writers did not rest", {{"reason", held.error().message}});
-        return false;
-    }
-    drained_ = std::move(held).value();
-    return all_is_captured(*drained_) && role_.engine()->sync_log();
+Status RoleChange::drain(Nanos patience) {
+    if (!role_.engine()) return refused("this node is no primary");
+    TANIST_TRY(role_.engine()->drain_files(patience));
+    drained_ = TANIST_TRY(site_.hold_writers(patience));
+    TANIST_TRY(all_is_captured(*drained_));
+    return role_.engine()->sync_log();
 }
 
 void RoleChange::resume() {

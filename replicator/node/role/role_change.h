@@ -54,9 +54,9 @@ class RoleChange {
     // Records durably that this node no longer leads. After an error it still leads.
     Status give_up(Epoch successor);
 
-    // Stops new writers until resume() or give_way(). True: every visible commit is in the log and
+    // Stops new writers until resume() or give_way(). Success: every visible commit is in the log and
     // synced.
-    bool drain(Nanos patience);
+    Status drain(Nanos patience);
     void resume();
 
   private:
