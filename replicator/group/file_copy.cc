@@ -63,20 +63,27 @@ bool is_no_database(const Error& error) {
     return error.code == Errc::invalid || error.code == Errc::corrupt;
 }
 
+Status copy_bytes(const File& in, File& out) {
+    Bytes part(kExtractBytes);
+    for (uint64_t at = 0;; at += part.size()) {
+        const size_t bytes = TANIST_TRY(in.read_at(at, part));
+        if (bytes == 0) return ok_status();
+        TANIST_TRY(out.write_at(at, ByteView(part).first(bytes)));
+    }
+}
+
 // rename() cannot leave a file system.
 Status move_file(const std::string& from, const std::string& to) {
     if (rename_path(from, to)) return ok_status();
     const Result<File> in = File::open_unchecked(from, File::Mode::write);
     if (!in) return in.error().code == Errc::not_found ? ok_status() : in.error();
-    const Status copied = write_new_file(to, true, [&](File& out) -> Status {
-        Bytes part(kExtractBytes);
-        for (uint64_t at = 0;; at += part.size()) {
-            const Result<size_t> bytes = in->read_at(at, part);
-            if (!bytes || *bytes == 0) return bytes ? ok_status() : bytes.error();
-            TANIST_TRY(out.write_at(at, ByteView(part).first(*bytes)));
-        }
-    });
+    const Status copied = write_new_file(to, true, [&](File& out) { return copy_bytes(*in, out); });
     return copied ? remove_path(from) : copied;
+}
+
+Status write_again(const std::string& path) {
+    File file = TANIST_TRY(File::open_unchecked(path, File::Mode::write));
+    return copy_bytes(file, file);
 }
 
 Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {
@@ -127,7 +134,11 @@ Status sync_database(const std::string& path) {
     for (const char* suffix : {"-wal", ""}) {
         auto file = File::open_unchecked(path + suffix, File::Mode::read);
         if (!file && file.error().code == Errc::not_found) continue;
-        TANIST_TRY(file ? file->sync_data() : file.error());
+        Status synced = file ? file->sync_data() : file.error();
+        if (synced) continue;
+        // The kernel takes the pages for written now, so the next sync would prove nothing.
+        static_cast<void>(write_again(path + suffix));
+        return synced;
     }
     return ok_status();
 }

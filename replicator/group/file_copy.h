@@ -19,7 +19,10 @@ struct Extraction {
     bool synced = false;
 };
 Status extract(Pack& pack, const PackedFile& packed, const Extraction& how);
-Status sync_database(const std::string& path);  // and its WAL; either may be absent
+// Syncs a database that nobody writes, and its WAL. Either may be absent. After a failure the
+// kernel may have dropped pages, so call Ledger::distrust() and compare the file before the next
+// sync.
+Status sync_database(const std::string& path);
 // An unused path for the database `name` in `folder`, which is created. It begins with the time.
 Result<std::string> dated_path(const std::string& folder, std::string name);
 

@@ -98,6 +98,12 @@ void Ledger::set(const std::string& name, const KnownFile& known) {
     if (known.tag == 0) files_.erase(name);
 }
 
+void Ledger::distrust(const std::string& name) {
+    KnownFile known = get(name);
+    known.tag = tag_of_earlier_boot(known.tag);
+    set(name, known);
+}
+
 void Ledger::set_problem(const std::string& name, const Status& outcome) {
     if (outcome) {
         problems_changed_ |= problems_.erase(name) != 0;

@@ -52,7 +52,10 @@ Status Packer::catch_up(const std::string& name) {
     ledger_.set(name, copy.known());
     if (!updated)
         return std::move(updated).error().in(name + " lacks commits, and takes no writes yet");
-    TANIST_TRY(sync_database(layout_.path_of(name)));
+    if (Status synced = sync_database(layout_.path_of(name)); !synced) {
+        ledger_.distrust(name);
+        return std::move(synced).error().in(name + " is not durable, and takes no writes yet");
+    }
     TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
     TANIST_TRY(write_names(layout_.doubted(), doubted));
     NameSet rest = behind_;

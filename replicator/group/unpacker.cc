@@ -91,6 +91,7 @@ Status Unpacker::hand_over() {
     NameSet behind;
     for (const auto& [name, unused] : behind_) behind.insert(name);
     NameSet unsynced;
+    NameSet failed;
     for (const std::string& directory : watch_->patterns().directories()) {
         if (!(singly ? sync_directory : sync_file_system)(layout_.path_of(directory)))
             unsynced.insert(directory);
@@ -98,8 +99,10 @@ Status Unpacker::hand_over() {
     for (const auto& [name, known] : ledger_.files()) {
         if (unsynced.contains(directory_part(name)) ||
             (singly && !sync_database(layout_.path_of(name))))
-            behind.insert(name);
+            failed.insert(name);
     }
+    for (const std::string& name : failed) ledger_.distrust(name);
+    behind.merge(failed);
     TANIST_TRY(write_names(layout_.behind(), behind));
     TANIST_TRY(remove_path(layout_.follows()));
     return sync_directory(layout_.directory);

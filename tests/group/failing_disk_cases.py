@@ -212,3 +212,30 @@ def a_wal_that_cannot_be_found_for_a_moment_does_not_count_as_lost(lab):
         os.symlink('x.db-wal', 'STATS')
         eventually(lambda: os.path.exists('STATS.seen'))
         os.remove('STATS')
+
+
+def survives_promotion_after_lost_write(lab, others):
+    lab.own_thin_machine('thin'), os.mkdir('b', 0o700), lab.mount('b/s', '--bind', 'thin'), os.mkdir('a/s')
+    for number in range(others):
+        create(f'a/s/{number}.db')
+    lab.must('init', 'a', '--pattern', 's/*.db')
+    lab.cluster()
+    become_equal('a', 'b')
+    with lab.failing_writes('thin'):
+        create('x.db', 1, megabytes=1), os.rename('x.db', 'a/s/x.db')
+        shows('b/s/x.db', 1)
+        os.sync()  # as the kernel's own write-back, this leaves the error for the next fsync
+    lab.fail_over()
+    eventually(lambda: failure(lab.connect('b/s/x.db'), 'INSERT INTO t VALUES(2)') is None)
+    drop_cache('b/s/x.db'), run('a/s/x.db', 'INSERT INTO t VALUES(2)')
+    assert digest('b/s/x.db') == digest('a/s/x.db')
+
+
+@case
+def a_promotion_writes_again_what_the_disk_has_not_taken_of_a_group(lab):
+    survives_promotion_after_lost_write(lab, others=0)
+
+
+@case
+def a_promotion_writes_again_what_the_disk_has_not_taken_of_a_large_group(lab):
+    survives_promotion_after_lost_write(lab, others=201)
