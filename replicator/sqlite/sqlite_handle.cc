@@ -13,6 +13,7 @@ namespace {
 
 // unixWrite and unixRead support only lengths below 128 KiB (os_unix.c masks with 0x1ffff).
 constexpr size_t kTransferBytesMax = 126976;
+constexpr uint64_t kRoomToCreate = 1u << 20;
 
 Errc code_of(int rc) {
     switch (rc & 0xff) {
@@ -49,6 +50,9 @@ Error refusal(int rc, const std::string& path, const std::string& sqlite_says) {
         case SQLITE_READONLY:
         case SQLITE_CANTOPEN:
         case SQLITE_PERM:
+            // A full xfs cannot create the WAL, and SQLite reports that like a missing permission.
+            if (const auto room = free_bytes(directory_of(path)); room && *room < kRoomToCreate)
+                return {Errc::no_space, "the disk of " + path + " is full; make room there"};
             return {Errc::invalid,
                     "this user has no permission to write " + path +
                         " or its directory, which WAL mode needs; run this as their owner"};
