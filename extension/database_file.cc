@@ -392,7 +392,7 @@ void DatabaseFile::wait_for_file_check(bool is_in_wal_mode) {
 }
 
 PackQuestion DatabaseFile::ask_packer(bool release) {
-    return {layout, control, wake_pipe, {name_in_group, inode, release}};
+    return {layout, control, wake_pipe, {name_in_group, id.inode, release}};
 }
 
 void DatabaseFile::wait_for_packer(bool release) {
@@ -401,7 +401,7 @@ void DatabaseFile::wait_for_packer(bool release) {
         return;
     const Result<FileStat> found = stat_path(opened_as);
     const Result<FileStat> log = stat_path(opened_as + "-wal");
-    if (found && log && log->bytes > 0 && found->inode == inode &&
+    if (found && log && log->bytes > 0 && found->id() == id &&
         found->bytes + log->bytes >= limits::kLargeFileBytes)
         ask_packer(release).await(control, release ? kClosePatience : kWakeAgain);
 }
@@ -432,9 +432,9 @@ void DatabaseFile::has_closed() {
 // The control block names the file that the engine finds at the path. The file system is asked only
 // if that inode differs.
 bool DatabaseFile::is_replaced(sqlite3_file* real) const {
-    if (!control || inode == 0) return false;
+    if (!control || id.inode == 0) return false;
     const uint64_t found = control->database_inode.load(std::memory_order_relaxed);
-    if (found == 0 || found == inode) return false;
+    if (found == 0 || found == id.inode) return false;
     int moved = 0;
     const int rc = real->pMethods->xFileControl(real, SQLITE_FCNTL_HAS_MOVED, &moved);
     return rc == SQLITE_OK && moved != 0;
@@ -448,7 +448,7 @@ bool DatabaseFile::has_left_group() {
         changes = control->group.name_changes.load();
     if (changes && changes == in_place_at) return false;
     const Result<FileStat> found = stat_path(opened_as);
-    const bool has_left = !found || found->inode != inode;
+    const bool has_left = !found || found->id() != id;
     in_place_at = has_left ? std::nullopt : changes;
     return has_left;
 }

@@ -128,7 +128,7 @@ struct DatabaseFile {
     // none.
     bool application_waits() const;
 
-    uint64_t inode = 0;  // of the open file
+    FileId id;  // of the open file
     int opened_by = own_process();
     int64_t control_checked_ns = 0;  // coarse clock
     int64_t engine_checked_ns = 0;   // last check of the engine, coarse clock

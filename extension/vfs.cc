@@ -495,7 +495,7 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         return rc != SQLITE_OK ? rc : open_refused(file, std::move(db));
     }
     db->writable = (opened_flags & SQLITE_OPEN_READWRITE) != 0;
-    if (auto found = stat_path(db->opened_as); found.ok()) db->inode = found->inode;
+    if (auto found = stat_path(db->opened_as); found.ok()) db->id = found->id();
     wrapped(file)->database = db.release();
     file->pMethods = &kMethods;
     return SQLITE_OK;

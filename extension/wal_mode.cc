@@ -86,7 +86,7 @@ void remove_wal(DatabaseFile& file) {
     const Result<FileStat> found = stat_path(file.opened_as);
     if (!wal || wal->bytes == 0) return;
     // The WAL must not be written into a file that has taken the database's place.
-    if (!found || found->inode != file.inode || path_exists(file.layout.changed())) return;
+    if (!found || found->id() != file.id || path_exists(file.layout.changed())) return;
     const bool is_compared = static_cast<Role>(file.control->role.load()) != Role::unknown;
     if (!file.writable || (!is_compared && (file.elects || path_exists(file.layout.waited()))))
         return;

@@ -105,7 +105,7 @@ Result<std::unique_ptr<Pack>> Pack::open(const SqliteApi& api, const std::string
         "PRAGMA cache_size=-16384; PRAGMA temp_store=MEMORY; PRAGMA cell_size_check=ON;"
         "PRAGMA secure_delete=ON"));
     const FileStat file = TANIST_TRY(stat_path(path));
-    return std::unique_ptr<Pack>(new Pack(api, std::move(handle), file.inode));
+    return std::unique_ptr<Pack>(new Pack(api, std::move(handle), file.id()));
 }
 
 // A view or trigger of another node's choice must never run here.
@@ -141,7 +141,7 @@ void Pack::write_back_when_due() {
     if (frames < write_back_began_at_ + kWriteBackEvery) return;
     write_back_began_at_ = frames;
     // A file that has replaced the pack must not get this WAL.
-    if (const Result<FileStat> file = stat_path(handle_->path()); !file || file->inode != inode_)
+    if (const Result<FileStat> file = stat_path(handle_->path()); !file || file->id() != id_)
         return;
     write_back_ = run_in_background([&api = api_, path = handle_->path()] {
         give_way(kShippingGivesWay);

@@ -107,8 +107,8 @@ class Pack {
     Result<std::optional<int64_t>> fold(int64_t after, int count);
 
   private:
-    Pack(const SqliteApi& api, std::unique_ptr<SqliteHandle> handle, uint64_t inode)
-        : api_(api), handle_(std::move(handle)), sql_(api, *handle_), inode_(inode) {}
+    Pack(const SqliteApi& api, std::unique_ptr<SqliteHandle> handle, FileId id)
+        : api_(api), handle_(std::move(handle)), sql_(api, *handle_), id_(id) {}
     Status check_schema();
     Error damaged() const;
     Result<int64_t> integer(const char* sql, Statements::Values values = {});
@@ -119,7 +119,7 @@ class Pack {
     const SqliteApi& api_;
     std::unique_ptr<SqliteHandle> handle_;
     Statements sql_;
-    const uint64_t inode_;
+    const FileId id_;
     std::future<void> write_back_;
     uint32_t write_back_began_at_ = 0;  // the length of the WAL then, in frames
     int64_t transaction_ = 0;           // the number of this one; 0: it has made no change yet

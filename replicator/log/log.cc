@@ -499,7 +499,7 @@ bool Log::was_removed() const {
     const Result<FileStat> open = s.tail.stat();
     const Result<FileStat> named = stat_path(s.segment_path(s.segments.back().first()));
     if (!named) return named.error().code == Errc::not_found;
-    if (open && open->inode != named->inode) return true;
+    if (open && open->id() != named->id()) return true;
     std::array<uint8_t, kRecordsAt> head{};
     if (!s.tail.read_at(0, head)) return false;
     const std::optional<FoundMark> found = newest_mark(head, s.boot);

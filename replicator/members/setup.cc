@@ -135,7 +135,7 @@ Result<File> lock_directory(const std::string& directory) {
         const bool locked = TANIST_TRY(file->try_lock(true));
         const Result<FileStat> here = stat_path(directory);
         const FileStat opened = TANIST_TRY(file->stat());
-        if (locked && here && here->inode == opened.inode) return file;
+        if (locked && here && here->id() == opened.id()) return file;
         std::this_thread::sleep_for(kSetUpRetry);
     }
     return Error{Errc::busy, directory + " is being set up by another process"};

@@ -37,8 +37,18 @@ class OwnedFd {
     int fd_;
 };
 
+// Tells files apart while they are open. The inode alone does not, because a snapshot keeps it. A
+// boot or a mount may change the device, so never store this.
+struct FileId {
+    uint64_t device = 0;
+    uint64_t inode = 0;
+    auto operator<=>(const FileId&) const = default;
+};
+
 struct FileStat {
+    FileId id() const { return {device, inode}; }
     uint64_t bytes = 0;
+    uint64_t device = 0;
     uint64_t inode = 0;
     int64_t modified_ns = 0;
     int64_t changed_ns = 0;  // ctime: cannot be set by a program

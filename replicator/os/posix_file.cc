@@ -52,6 +52,7 @@ int open_flags(File::Mode mode) {
 FileStat from_system(const struct stat& got) {
     auto ns = [](const timespec& t) { return int64_t{t.tv_sec} * 1'000'000'000 + t.tv_nsec; };
     return {.bytes = static_cast<uint64_t>(got.st_size),
+            .device = got.st_dev,
             .inode = got.st_ino,
             .modified_ns = ns(got.st_mtim),
             .changed_ns = ns(got.st_ctim),
@@ -250,7 +251,7 @@ bool File::is_in_place() const {
     auto held = stat();
     auto found = stat_path(path());
     const bool is_gone = !found && found.error().code == Errc::not_found;
-    return !is_gone && (!held || !found || held->inode == found->inode);
+    return !is_gone && (!held || !found || held->id() == found->id());
 }
 
 Result<bool> File::try_lock(bool exclusive) {

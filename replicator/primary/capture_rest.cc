@@ -25,7 +25,7 @@ constexpr Nanos kOpeningTakesMost = 200ms;
 constexpr Nanos kBriefReader = 5s;
 
 bool same_file_state(const FileStat& a, const FileStat& b) {
-    return a.inode == b.inode && a.bytes == b.bytes && a.modified_ns == b.modified_ns;
+    return a.id() == b.id() && a.bytes == b.bytes && a.modified_ns == b.modified_ns;
 }
 
 // True if a program closed the file before it was overwritten. Otherwise a WAL beside a restored
@@ -62,7 +62,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const Error replaced{Errc::busy, db + " was replaced just now"};
     if (file_use_.readers.load() != 0) return replaced;
     const bool existed = follow_path();
-    const uint64_t inode = file_lock_.inode();
+    const FileId before = file_lock_.id();
     const Result<FileStat> judged = stat_path(db);
     find_stale_wal_at_rest();
     if (existed && !wal_is_of_file()) return replaced;
@@ -80,7 +80,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     const Result<FileStat> opened = stat_path(db);
     const bool was_written = left_at_ns_ != 0 && judged && opened &&
                              !same_file_state(*judged, *opened) && !keeps_open_.load();
-    if (!follow_path() || (existed && inode != file_lock_.inode()) || was_written) {
+    if (!follow_path() || (existed && before != file_lock_.id()) || was_written) {
         static_cast<void>(file_lock_.take());
         return replaced;
     }
@@ -407,7 +407,7 @@ bool CaptureLoop::follow_path() {
         file_lock_.release();
     }
     if (!found) return false;
-    if (found->inode != file_lock_.inode()) {
+    if (found->id() != file_lock_.id()) {
         auto lock = SharedLock::open(options_.layout.db);
         if (!lock) return false;
         file_lock_.release();
@@ -415,7 +415,7 @@ bool CaptureLoop::follow_path() {
         file_lock_.show_engine();
         overwrites_->follow(file_lock_);
     }
-    control_->database_inode.store(file_lock_.inode());
+    control_->database_inode.store(file_lock_.id().inode);
     return true;
 }
 
@@ -423,7 +423,7 @@ bool CaptureLoop::wal_is_ours() const {
     if (!wal_.is_open()) return false;
     auto ours = wal_.stat();
     auto found = stat_path(options_.layout.db + "-wal");
-    return ours && found && ours->inode == found->inode;
+    return ours && found && ours->id() == found->id();
 }
 
 // SQLite finds a WAL by its name. The WAL of a file that was moved away would be replayed into the
@@ -465,7 +465,7 @@ void CaptureLoop::leave_moved_file() {
     if (!capturer_) return;
     auto found = stat_path(options_.layout.db);
     if (!found && found.error().code != Errc::not_found) return;
-    const bool is_other = !found || found->inode != file_lock_.inode();
+    const bool is_other = !found || found->id() != file_lock_.id();
     if (!is_other && capturer_->is_file_unchanged() && (wal_is_ours() || file_lock_.others()))
         return;
     const bool would_write_back = !is_other && wal_is_ours() && !has_connections();

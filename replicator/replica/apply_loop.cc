@@ -156,7 +156,7 @@ void ApplyLoop::maintain_database(bool idle) {
     polled_at_ = now;
     const Result<FileStat> found = stat_path(shared_.layout.db);
     const bool untouched =
-        found && found->inode == database_.inode && found->modified_ns == database_.modified_ns;
+        found && found->id() == database_.id() && found->modified_ns == database_.modified_ns;
     Result<std::string> happened = std::string(outside_.take_truncation() ? kNotOurs : "");
     if ((!untouched || compares_all_) && happened->empty()) {
         const auto extent = std::exchange(compares_all_, false) ? RecentPages::Extent::all
@@ -249,7 +249,7 @@ Status ApplyLoop::open_applier(std::optional<RecentPages> recent) {
     wal_inodes_ = TANIST_TRY(wal_inodes(shared_.layout.db));
     applier_ = std::move(opened);
     has_database_.store(true);
-    if (file_.inode() != database_.inode) follow_file();
+    if (file_.id() != database_.id()) follow_file();
     outside_.follow(file_);
     if (const std::optional<RecordHeader> last = applier_->waits_for()) {
         // If may_be_at() cannot exclude the record, the replay waits for the primary.

@@ -44,7 +44,7 @@ void OutsideWrites::follow(const SharedLock& file) {
 OutsideWrites::Found OutsideWrites::found(SqliteHandle& database) {
     control_->replica_file.modified_ns.store(0);
     const std::optional<Seen> before = std::exchange(seen_, see(database));
-    if (!before || !seen_ || before->file.inode != seen_->file.inode) return Found::no;
+    if (!before || !seen_ || before->file.id() != seen_->file.id()) return Found::no;
     if (before->file.modified_ns == seen_->file.modified_ns) return Found::no;
     // Another program's checkpoint may have begun before, and may end just now.
     if (others_checkpoint(database)) return Found::maybe;

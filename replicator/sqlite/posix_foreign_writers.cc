@@ -16,16 +16,9 @@ namespace {
 // A stock connection opens the WAL shortly before it maps the wal-index.
 constexpr Nanos kOpeningTakes = 100ms;
 
-struct FileId {
-    dev_t device = 0;
-    ino_t inode = 0;
-    auto operator<=>(const FileId&) const = default;
-};
-
 std::optional<FileId> id_of(const std::string& path) {
-    struct stat got {};
-    if (::stat(path.c_str(), &got) != 0) return std::nullopt;
-    return FileId{got.st_dev, got.st_ino};
+    const Result<FileStat> found = stat_path(path);
+    return found ? std::optional(found->id()) : std::nullopt;
 }
 
 std::vector<std::string> or_none(Result<std::vector<std::string>> found) {

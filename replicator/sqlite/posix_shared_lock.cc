@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <cstring>
 #include <mutex>
 #include <utility>
@@ -115,16 +114,16 @@ Result<SharedLock> SharedLock::open(const std::string& path) {
         const Errc code = errno == ENOENT ? Errc::not_found : Errc::io;
         return Error{code, path + ": " + std::strerror(errno)};
     }
-    lock.inode_ = found.st_ino;
+    lock.id_ = {found.st_dev, found.st_ino};
     return lock;
 }
 
 SharedLock::SharedLock(SharedLock&& other) noexcept
-    : fd_(std::exchange(other.fd_, -1)), inode_(std::exchange(other.inode_, 0)) {}
+    : fd_(std::exchange(other.fd_, -1)), id_(std::exchange(other.id_, {})) {}
 
 SharedLock& SharedLock::operator=(SharedLock&& other) noexcept {
     std::swap(fd_, other.fd_);
-    std::swap(inode_, other.inode_);
+    std::swap(id_, other.id_);
     return *this;
 }
 
@@ -163,19 +162,17 @@ void SharedLock::show_engine() {
 bool is_served_by_another_name(const std::string& path) {
     const Names names = names_of(path);
     if (!names.may_be_many()) return false;
-    const struct statx& found = names.file;
-    char device[32] = "";
-    // Overlayfs and btrfs name another device in the list. Few files are mounts, so their inode is
-    // enough.
-    if (!names.is_mounted())
-        std::snprintf(device, sizeof device, " %02x:%02x", found.stx_dev_major,
-                      found.stx_dev_minor);
-    const std::string file = device + (":" + std::to_string(found.stx_ino) + " ");
+    const std::string inode = ":" + std::to_string(names.file.stx_ino) + " ";
     const std::string last = " " + std::to_string(kEngineByte);
     const auto locks = read_lines("/proc/locks");
-    return locks && std::ranges::any_of(*locks, [&](const std::string& line) {
-               return line.ends_with(last) && line.find(file) != std::string::npos;
-           });
+    if (!locks || std::ranges::none_of(*locks, [&](const std::string& line) {
+            return line.ends_with(last) && line.find(inode) != std::string::npos;
+        }))
+        return false;
+    // Overlayfs and btrfs name another device in the list, so only the file itself can tell.
+    const Result<SharedLock> file = SharedLock::open(path);
+    struct flock engine = lock_of(F_WRLCK, kEngineByte, 1);
+    return !file || ::fcntl(file->fd(), F_OFD_GETLK, &engine) != 0 || engine.l_type != F_UNLCK;
 }
 
 // The kernel grants a read lease only if no process has the file open for writing. A process that

@@ -16,7 +16,7 @@
 #include <optional>
 #include <string>
 
-#include "replicator/base/result.h"
+#include "replicator/os/file.h"
 
 namespace tanist {
 
@@ -25,7 +25,7 @@ namespace tanist {
 bool is_open_for_writing(int read_only_fd);
 
 // True if the file at `path` is a mount point or has hard links, and an engine serves it. That
-// engine may use another name, and so another WAL. Opens no descriptor of the file.
+// engine may use another name, and so another WAL. Opens the file only if that is likely.
 bool is_served_by_another_name(const std::string& path);
 
 class SharedLock {
@@ -39,7 +39,7 @@ class SharedLock {
 
     bool is_open() const { return fd_ >= 0; }
     int fd() const { return fd_; }  // read-only; the caller must not close it
-    uint64_t inode() const { return inode_; }
+    FileId id() const { return id_; }
     // True if another process has a connection that has read the database.
     bool others() const;
     // If others() have the database open by another name than `path`: the pid of one of them, or 0.
@@ -58,7 +58,7 @@ class SharedLock {
 
   private:
     int fd_ = -1;
-    uint64_t inode_ = 0;
+    FileId id_;
 };
 
 }  // namespace tanist

@@ -78,7 +78,7 @@ FileChange Capturer::State::compare_file() {
     const bool was_cut = checkpoints.take_cut();
     if (options.overwrites->take_truncation() || was_cut) return FileChange::restored;
     const Result<FileStat> now = stat_path(handle.path());
-    if (!file_seen || !now || now->inode != file_seen->stat.inode) return FileChange::none;
+    if (!file_seen || !now || now->id() != file_seen->stat.id()) return FileChange::none;
     const FileStat before = std::exchange(file_seen->stat, *now);
     const bool is_changed = before.bytes != now->bytes || before.modified_ns != now->modified_ns;
     const bool may_differ =
