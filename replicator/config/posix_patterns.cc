@@ -7,6 +7,7 @@
 #include "replicator/base/limits.h"
 #include "replicator/config/patterns.h"
 #include "replicator/config/trust.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -14,7 +15,7 @@ namespace {
 
 constexpr const char* kPatternsTooLong = "the patterns of a group exceed 64 KiB; use wildcards";
 
-// Lines: birth_of() this directory, the same of the group's, then the group's patterns in this one.
+// Lines: birth and subvolume of this directory, birth of the group's, the group's patterns here.
 constexpr const char* kMark = ".group-part";
 
 constexpr size_t kPatternsBytesMax = 64u << 10;
@@ -85,7 +86,8 @@ bool is_marked_apart(const std::string& path, const Layout& file) {
     if (!text) return text.error().code != Errc::not_found;
     const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
     std::string above = directory_of(path);
-    if (lines.size() < 3 || lines[0] != birth_of(above)) return false;  // a copy
+    if (lines.size() < 3 || lines[0] != birth_of(above) + subvolume_of(above))
+        return false;  // a copy
     const std::string part = directory_part(lines[2]);
     for (auto levels = std::ranges::count(part, '/'); levels > 0; --levels)
         above = directory_of(above);
@@ -171,7 +173,7 @@ Status Patterns::mark(const Layout& group, const std::string& directory) const {
     }
     if (text.empty()) return remove_path(path + kMark);
     TANIST_TRY(check_trusted_directory(path));
-    text = birth_of(path) + "\n" + birth_of(group.root()) + "\n" + text;
+    text = birth_of(path) + subvolume_of(path) + "\n" + birth_of(group.root()) + "\n" + text;
     const Result<Bytes> before = read_file(path + kMark, text.size());
     if (before && std::ranges::equal(*before, view_of(text))) return ok_status();
     return replace_file(path + kMark, view_of(text));

@@ -1,12 +1,15 @@
-// A place is "BIRTH PATH PROOF". A directory is in its place if BIRTH or PROOF matches.
+// A place is "BIRTH PATH [SUBVOLUME] PROOF". A directory is in its place if BIRTH and SUBVOLUME
+// match, or if PROOF does.
 //
-//   BIRTH  the directory's birth_of(). It survives a rename, and a move of the disk.
-//   PATH   a hash of machine and path. It tells when PROOF must be made anew.
-//   PROOF  the same, keyed with a secret of our user. It survives a restore from a backup.
+//   BIRTH      the directory's birth_of(). It survives a rename, and a move of the disk.
+//   PATH       a hash of machine and path. It tells when PROOF must be made anew.
+//   SUBVOLUME  its subvolume_of(). Earlier versions wrote none, and skip it.
+//   PROOF      PATH again, keyed with a secret of our user. It survives a restore from a backup.
 #include <sodium.h>
 
 #include "replicator/base/hash.h"
 #include "replicator/config/trust.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 #include "replicator/os/random.h"
@@ -20,6 +23,16 @@ std::string birth_with_link(const std::string& directory) {
     const std::string named = birth_of(directory);
     const std::string reached = birth_of(directory + "/.");
     return named == reached ? named : named + ">" + reached;
+}
+
+// Either text has a subvolume as a word, or none.
+bool are_other_subvolumes(const std::string& one, const std::string& other) {
+    const auto subvolume = [](const std::string& text) {
+        const size_t at = std::min(text.find('@'), text.size());
+        return text.substr(at, text.find(' ', at) - at);
+    };
+    return !subvolume(one).empty() && !subvolume(other).empty() &&
+           subvolume(one) != subvolume(other);
 }
 
 // Returns "" on a machine without an id, as in most containers.
@@ -61,8 +74,10 @@ std::string proof_of(const std::string& path) {
 
 std::string place_of(const std::string& directory, const std::string& recorded) {
     const std::string path = machine_and_path(directory);
-    const std::string start =
+    std::string start =
         birth_with_link(directory) + " " + std::to_string(hash64(view_of(path))) + " ";
+    if (const std::string subvolume = subvolume_of(directory); !subvolume.empty())
+        start += subvolume + " ";
     // Programs of one user may see different keys (systemd's PrivateTmp). They must not rewrite the
     // node file in turns.
     if (recorded.starts_with(start) && recorded != start) return recorded;
@@ -72,7 +87,9 @@ std::string place_of(const std::string& directory, const std::string& recorded) 
 
 bool is_place(const std::string& directory, const std::string& recorded) {
     const std::string birth = birth_with_link(directory);
-    if (!birth.empty() && recorded.starts_with(birth + " ")) return true;
+    if (!birth.empty() && recorded.starts_with(birth + " ") &&
+        !are_other_subvolumes(recorded, subvolume_of(directory)))
+        return true;
     const std::string proof = proof_of(machine_and_path(directory));
     return !proof.empty() && recorded.ends_with(" " + proof);
 }
@@ -82,7 +99,8 @@ bool is_other_directory(const std::string& place, const std::string& later_place
         const std::string with_link = of.substr(0, of.find(' '));
         return with_link.substr(with_link.rfind('>') + 1);
     };
-    return !place.empty() && birth(place) != birth(later_place);
+    return !place.empty() &&
+           (birth(place) != birth(later_place) || are_other_subvolumes(place, later_place));
 }
 
 }  // namespace tanist

@@ -120,7 +120,7 @@ class Packer {
     std::deque<std::string> backlog_;      // files that may have changed unseen
     NameSet arrivals_;                     // they may be known under another name
     NameSet behind_;                       // as in Layout::behind()
-    NameSet directories_;                  // as in Layout::directories(): name and birth_of()
+    NameSet directories_;                  // as in Layout::directories(): name, birth, subvolume
     std::vector<std::string> uncompared_;  // in this pass of compare_stamps()
     std::set<int64_t> untidy_;
     std::optional<int64_t> folded_;  // see Pack::fold(); each routine scan begins a pass

@@ -3,6 +3,7 @@
 
 #include "replicator/group/packer.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {
@@ -55,7 +56,7 @@ Status Packer::check_directory(const std::string& directory) const {
     TANIST_TRY(refuse_inner_group(layout_.root(), directory));
     const std::string path = layout_.path_of(directory);
     const std::string birth = birth_of(path);
-    if (directories_.contains(directory + birth)) return ok_status();
+    if (directories_.contains(directory + birth + subvolume_of(path))) return ok_status();
     return invalid(path +
                    " is not the directory that had the databases and may not be mounted, so the "
                    "replicas keep theirs; if it is right: " +
@@ -93,11 +94,15 @@ Status Packer::accept_directory(const std::string& directory,
     const auto is_here = [&](const std::string& one) { return directory_part(one) == directory; };
     // A mount point may hold the databases as they were before they moved to their disk.
     const bool is_replaced = std::ranges::any_of(directories_, is_here);
+    // The files of a snapshot have the identities of their originals.
+    const bool is_snapshot = std::ranges::any_of(directories_, [&](const std::string& one) {
+        return one.starts_with(directory + birth + "@");
+    });
     const auto is_missing = [&](const std::string& name) {
         if (!is_here(name) || behind_.contains(name) || !watch_.patterns().match(name))
             return false;
         const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));
-        return !stamp ||
+        return !stamp || is_snapshot ||
                (is_replaced && stamp->identity() != ledger_.get(name).place.stamp.identity());
     };
     const Status known = check_directory(directory);
@@ -106,9 +111,12 @@ Status Packer::accept_directory(const std::string& directory,
         return known;
     NameSet next = directories_;
     std::erase_if(next, is_here);
-    next.insert(directory + birth);
+    next.insert(directory + birth + subvolume_of(path));
     TANIST_TRY(write_names(layout_.directories(), next));
     directories_ = std::move(next);
+    for (const std::string& name : packed) {
+        if (is_snapshot && is_here(name)) touch(name).overwritten = true;
+    }
     return remove_path(path + kAccept);
 }
 

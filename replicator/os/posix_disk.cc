@@ -1,11 +1,25 @@
 #include <fcntl.h>
-#include <sys/xattr.h>
-
+#include <linux/btrfs.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/statfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
+
 #include "replicator/os/disk.h"
 
 namespace tanist {
+namespace {
+
+bool is_on_btrfs(const File& file) {
+    struct statfs facts {};
+    return ::fstatfs(file.fd(), &facts) == 0 &&
+           static_cast<uint32_t>(facts.f_type) == BTRFS_SUPER_MAGIC;
+}
+
+}  // namespace
 
 // A buffer of huge pages reaches the disk in few requests.
 constexpr std::align_val_t kHugePage{2u << 20};
@@ -24,6 +38,23 @@ Status DirectWriter::write_at(uint64_t offset, size_t bytes) {
     const ssize_t written = ::pwrite(direct_.get(), buffer_, bytes, static_cast<off_t>(offset));
     if (written == static_cast<ssize_t>(bytes)) return ok_status();
     return file_.write_at(offset, ByteView(buffer_, bytes));
+}
+
+std::string subvolume_of(const std::string& directory) {
+    const Result<File> opened = File::open_unchecked(directory, File::Mode::read);
+    btrfs_ioctl_ino_lookup_args question{};
+    question.objectid = 256;  // the root of a subvolume, for which every user may ask
+    if (!opened || !is_on_btrfs(*opened) ||
+        ::ioctl(opened->fd(), BTRFS_IOC_INO_LOOKUP, &question) != 0)
+        return "";
+    return "@" + std::to_string(question.treeid);
+}
+
+void overwrite_in_place(const File& empty) {
+    int flags = 0;
+    if (!is_on_btrfs(empty) || ::ioctl(empty.fd(), FS_IOC_GETFLAGS, &flags) != 0) return;
+    flags = (flags | FS_NOCOW_FL) & ~(FS_COMPR_FL | FS_NOCOMP_FL);
+    ::ioctl(empty.fd(), FS_IOC_SETFLAGS, &flags);
 }
 
 void set_attribute(int fd, const char* name, const std::string& value) {

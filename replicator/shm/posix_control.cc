@@ -8,6 +8,7 @@
 #include <cstring>
 #include <utility>
 
+#include "replicator/os/disk.h"
 #include "replicator/os/random.h"
 #include "replicator/shm/control_block.h"
 
@@ -109,6 +110,7 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
         if (!make) return Error{Errc::not_found, path + " has not been made yet"};
         // Reserve blocks before mapping: on a full disk a store into a hole would kill the
         // application.
+        overwrite_in_place(control.file_);
         TANIST_TRY(control.file_.allocate(kControlBytes));
     }
     control.block_ = TANIST_TRY(map(control.file_));

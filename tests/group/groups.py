@@ -155,6 +155,13 @@ def failure(db, sql):
         return error.sqlite_errorcode
 
 
+def why_not_opened(lab, path):
+    try:
+        lab.connect(path).execute('INSERT INTO t VALUES(1)')
+    except sqlite3.Error as error:
+        return str(error)
+
+
 def is_read_only(path):
     with stock(path, 'rw') as db:
         return failure(db, 'BEGIN IMMEDIATE') == sqlite3.SQLITE_READONLY or \

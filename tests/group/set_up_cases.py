@@ -92,13 +92,6 @@ def a_replica_of_the_former_cluster_says_how_it_joins_the_new_one(lab):
     shows('b/x.db', 1, 2)
 
 
-def why_not_opened(lab, path):
-    try:
-        lab.connect(path).execute('INSERT INTO t VALUES(1)')
-    except sqlite3.Error as error:
-        return str(error)
-
-
 @case
 def a_directory_that_is_mounted_without_its_group_takes_no_commit(lab):
     os.makedirs('a/s/t')
