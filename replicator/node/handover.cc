@@ -335,8 +335,9 @@ void Handover::on(failover::action::Resume&) {
     if (!pending_) return;
     const std::string& why = pending_->undrained;
     finish(Error{Errc::unreachable,
-                 why.empty() ? "nothing was changed: " + pending_->target + " did not catch up in time"
-                             : "nothing was changed: the writers did not come to rest: " + why});
+                 why.empty()
+                     ? "nothing was changed: " + pending_->target + " did not catch up in time"
+                     : "nothing was changed: the writers did not come to rest: " + why});
 }
 
 void Handover::on(failover::action::AppendBarrier&) {

@@ -54,8 +54,8 @@ class RoleChange {
     // Records durably that this node no longer leads. After an error it still leads.
     Status give_up(Epoch successor);
 
-    // Stops new writers until resume() or give_way(). Success: every visible commit is in the log and
-    // synced.
+    // Stops new writers until resume() or give_way(). Success: every visible commit is in the log
+    // and synced.
     Status drain(Nanos patience);
     void resume();
 
