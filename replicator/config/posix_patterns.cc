@@ -1,4 +1,5 @@
 #include <fnmatch.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <map>
@@ -82,7 +83,7 @@ std::optional<GroupFile> find_group_above(const std::string& path,
 // Whether the mark at `path` is true of its directory, and covers `file`. A process that cannot
 // read the mark must not bypass the group's gate.
 bool is_marked_apart(const std::string& path, const Layout& file) {
-    const Result<Bytes> text = read_file(path, 2 * kPatternsBytesMax);
+    const Result<Bytes> text = read_unchecked_file(path, 2 * kPatternsBytesMax);
     if (!text) return text.error().code != Errc::not_found;
     const std::vector<std::string> lines = split_lines({text->begin(), text->end()});
     std::string above = directory_of(path);
@@ -173,10 +174,16 @@ Status Patterns::mark(const Layout& group, const std::string& directory) const {
     }
     if (text.empty()) return remove_path(path + kMark);
     TANIST_TRY(check_trusted_directory(path));
-    text = birth_of(path) + subvolume_of(path) + "\n" + birth_of(group.root()) + "\n" + text;
-    const Result<Bytes> before = read_file(path + kMark, text.size());
-    if (before && std::ranges::equal(*before, view_of(text))) return ok_status();
-    return replace_file(path + kMark, view_of(text));
+    // On overlayfs the first write copies the directories, which changes their birth.
+    for (int writes = 0; writes < 2; ++writes) {
+        const std::string whole =
+            birth_of(path) + subvolume_of(path) + "\n" + birth_of(group.root()) + "\n" + text;
+        const Result<Bytes> before = read_file(path + kMark, whole.size());
+        if (before && std::ranges::equal(*before, view_of(whole))) break;
+        TANIST_TRY(replace_file(path + kMark, view_of(whole)));
+        ::chmod((path + kMark).c_str(), 0644);  // so that every user can tell a copy
+    }
+    return ok_status();
 }
 
 std::string Patterns::lines() const {

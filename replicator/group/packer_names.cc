@@ -25,8 +25,9 @@ Status Packer::scan() {
     const bool is_routine = std::exchange(scan_due_, boot_now() + kScanEvery).ns != 0;
     for (const std::string& directory : watch_.patterns().directories()) {
         Status listed = watch_.list(directory, "", names);
+        const Status marked = watch_.patterns().mark(layout_, directory);
         if (const Status accepted = accept_directory(directory, packed); listed) listed = accepted;
-        if (listed) listed = watch_.patterns().mark(layout_, directory);
+        if (listed) listed = marked;
         ledger_.set_problem("./" + directory, listed);
         if (!listed) scan_due_ = boot_now() + kScanInTrouble;
     }
@@ -56,7 +57,10 @@ Status Packer::check_directory(const std::string& directory) const {
     TANIST_TRY(refuse_inner_group(layout_.root(), directory));
     const std::string path = layout_.path_of(directory);
     const std::string birth = birth_of(path);
-    if (directories_.contains(directory + birth + subvolume_of(path))) return ok_status();
+    // An earlier version has recorded no subvolume.
+    if (directories_.contains(directory + birth) ||
+        directories_.contains(directory + birth + subvolume_of(path)))
+        return ok_status();
     return invalid(path +
                    " is not the directory that had the databases and may not be mounted, so the "
                    "replicas keep theirs; if it is right: " +
@@ -105,13 +109,14 @@ Status Packer::accept_directory(const std::string& directory,
         return !stamp || is_snapshot ||
                (is_replaced && stamp->identity() != ledger_.get(name).place.stamp.identity());
     };
+    const std::string entry = directory + birth + subvolume_of(path);
     const Status known = check_directory(directory);
-    if (known || birth.empty() ||
-        (!path_exists(path + kAccept) && std::ranges::any_of(packed, is_missing)))
+    if (directory.empty() || birth.empty() || directories_.contains(entry) ||
+        (!known && !path_exists(path + kAccept) && std::ranges::any_of(packed, is_missing)))
         return known;
     NameSet next = directories_;
     std::erase_if(next, is_here);
-    next.insert(directory + birth + subvolume_of(path));
+    next.insert(entry);
     TANIST_TRY(write_names(layout_.directories(), next));
     directories_ = std::move(next);
     for (const std::string& name : packed) {

@@ -104,6 +104,7 @@ Status Unpacker::hand_over() {
     for (const std::string& name : failed) ledger_.distrust(name);
     behind.merge(failed);
     TANIST_TRY(write_names(layout_.behind(), behind));
+    TANIST_TRY(write_names(layout_.directories(), {}));  // they are of an earlier time as primary
     TANIST_TRY(remove_path(layout_.follows()));
     return sync_directory(layout_.directory);
 }

@@ -134,3 +134,13 @@ def a_directory_that_is_a_copy_or_has_no_group_any_more_takes_commits(lab):
     lab.must('init', 'a', '--drop', '--pattern', 'kept/*.db')
     shutil.copytree('a/kept', 'copied'), os.rename('a/dropped', 'dropped'), shutil.rmtree('a/.group-tanist')
     assert [why_not_opened(lab, one + '/x.db') for one in ('copied', 'dropped', 'a/kept')] == [None] * 3
+
+
+@case
+def a_directory_that_is_not_accepted_yet_is_known_without_its_group(lab):
+    os.mkdir('a/s'), create('a/s/x.db')
+    lab.must('init', 'a', '--pattern', 's/*.db')
+    lab.cluster()
+    os.rename('a/s', 'former'), shutil.copytree('former', 'copy'), os.rename('copy', 'a/s')
+    lab.mount('inner', '--bind', 'a/s')
+    eventually(lambda: 'apart from its group' in (why_not_opened(lab, 'inner/x.db') or ''))

@@ -87,3 +87,16 @@ def a_hard_link_on_btrfs_is_refused_unless_it_leads_to_a_snapshot(lab):
     os.link('a/x.db', 'a/link.db'), os.link('snapshot/x.db', 'snapshot/link.db')
     assert 'under another name' in why_not_opened(lab, 'a/link.db')
     assert why_not_opened(lab, 'snapshot/link.db') is None
+
+
+@case
+def a_replica_that_was_rolled_back_needs_no_word_to_lead_again(lab):
+    enter_btrfs(lab, 'a')
+    os.mkdir('a/s'), create('a/s/x.db')
+    lab.must('init', 'a', '--pattern', 's/*.db')
+    lab.cluster()
+    lab.must('switchover', 'a'), lab.streams('b'), lab.kill('a')
+    btrfs('snapshot', 'a', 'snapshot'), roll_back('a')
+    lab.start('a'), insert(lab.waiting('b/s/x.db', 'applied:1'), 1)
+    eventually(lambda: 'error' not in lab.tanist('switchover', 'b'))
+    insert(lab.waiting('a/s/x.db'), 2)
