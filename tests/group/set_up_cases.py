@@ -23,7 +23,7 @@ def a_group_that_is_moved_into_the_patterns_of_another_is_reported(lab):
     os.mkdir('a/s')
     lab.must('init', 'a', '--pattern', 's/*.db')
     lab.cluster()
-    os.rename('inner', 'a/s')
+    shutil.rmtree('a/s'), os.rename('inner', 'a/s')
     eventually(lambda: 'is another group' in lab.must('status', 'a')['problem'])
     assert not os.path.exists('b/s/x.db')
 
