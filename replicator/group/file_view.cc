@@ -465,18 +465,23 @@ Status FileView::set_mark(bool marked, FilePlace& known) {
 }
 
 // https://www.sqlite.org/fileformat2.html#b_tree_pages
-Status FileView::commit_moved() {
-    Bytes image(page_bytes_);
-    TANIST_TRY(read(1, MutableBytes(image).first(kHeaderBytes)));
+Status commit_moved(SqliteHandle& database, Bytes image) {
+    std::fill(image.begin() + kHeaderBytes, image.end(), 0);
     image[kWriteVersionAt] = kWriteVersionMoved;
     store_be32(&image[28], 1);                                           // pages
     for (const size_t at : {32, 36, 52, 64}) store_be32(&image[at], 0);  // free list, auto_vacuum
     store_be32(&image[40], load_be32(&image[40]) + 1);                   // schema cookie
     image[kHeaderBytes] = 0x0D;                                          // a table's leaf
-    store_be32(&image[kHeaderBytes + 3], (page_bytes_ - image[20]) & 0xFFFF);  // without cells
+    store_be32(&image[kHeaderBytes + 3], (image.size() - image[20]) & 0xFFFF);  // without cells
     FirstPage page(std::move(image), 1);
+    return WalWriter(database, database).commit_under_lock(page, true);
+}
+
+Status FileView::commit_moved() {
+    Bytes image(page_bytes_);
+    TANIST_TRY(read(1, image));
     if (!connection_ || held_ != Held::wal) return changed();
-    return WalWriter(*connection_, *connection_).commit_under_lock(page, true);
+    return tanist::commit_moved(*connection_, std::move(image));
 }
 
 // If the file was renamed or replaced, SQLite leaves its WAL under the old name. Without this

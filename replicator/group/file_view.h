@@ -43,6 +43,9 @@ Status remove_wal_of(const std::string& path);
 Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path);
 Status refuse_own_node(const std::string& path);  // invalid: `<path>-tanist` exists
 
+// Makes a database empty and read-only for good. `image` is its page 1. Requires: WRITE.
+Status commit_moved(SqliteHandle& database, Bytes image);
+
 class FileView {
   public:
     FileView(const SqliteApi& api, std::string path) : api_(api), path_(std::move(path)) {}

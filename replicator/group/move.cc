@@ -33,6 +33,11 @@ class ViewedPages final : public PageSource {
     const PageList pages_;
 };
 
+Status remove_database(const std::string& path) {
+    TANIST_TRY(remove_path(path));
+    return remove_wal_of(path);
+}
+
 // One of the two files, and its group.
 struct MoveSide {
     GroupFile file;
@@ -59,6 +64,8 @@ struct MoveSide {
     }
     Status check() const {
         if (cancelled != nullptr && *cancelled) return refused("a signal has ended the move");
+        if (control && static_cast<Role>(control->role.load()) == Role::fenced)
+            return refused(file.group.root() + " is fenced; see: tanist status");
         if (control && engine_lives(file.group.ship_lock()) && control->epoch.load() == epoch &&
             static_cast<Role>(control->role.load()) == Role::primary &&
             control->group.files_lead.load() != 0 &&
@@ -82,9 +89,9 @@ struct MoveSide {
         WakePipe pipe;
         PackQuestion question(file.group, control, pipe, {file.name, stamp.inode});
         std::optional<Lsn> lsn;
-        for (const Instant give_up = boot_now() + patience; boot_now() < give_up;
-             pause_for(500us)) {
+        for (const Instant began = boot_now(); boot_now() < began + patience; pause_for(500us)) {
             if (!lsn) lsn = question.answer(control);
+            if (!lsn) TANIST_TRY(refuse_problem(file.group, file.name, began));
             const AckPoints acks = control.acks();
             TANIST_TRY(check());
             if (lsn && (!rule.waits() || satisfied(rule, acks.all(), control->peers.load(), *lsn)))
@@ -102,10 +109,13 @@ struct Move {
     FileView view{api, from.path};
     FilePlace copied = {};
     std::unique_ptr<SqliteHandle> target = {};
+    Bytes first_page = {};  // of the target
     Instant held = {};
 
     Status copy_newest(const std::function<Status(PageList)>& write);
     Status create();
+    Status fill_and_lock(const std::string& path);
+    Error abandon(const Error& why);
     Status follow(Nanos patience);
     Status catch_up_and_hold();
 };
@@ -131,12 +141,44 @@ Status Move::create() {
     TANIST_TRY(SqliteHandle::open(api, from.path, {.switch_to_wal = true}));
     for (int tries = 0; tries < kMoveRoundsMax && !view.keep(); ++tries) pause_for(kQuickRound);
     TANIST_TRY(view.keep());
-    return write_new_file(to.path, true, [&](File& out) -> Status {
+    const std::string unfinished = unfinished_path(to.path);
+    Status done = fill_and_lock(unfinished);
+    if (done) done = refuse_taken();
+    if (done) done = remove_wal_of(to.path);
+    // The file comes last, so whoever finds it also finds our lock.
+    for (const char* suffix : {"-shm", "-wal", ""}) {
+        if (done) done = rename_to_new(unfinished + suffix, to.path + suffix);
+    }
+    if (!done) static_cast<void>(remove_database(unfinished));
+    return done;
+}
+
+Status Move::fill_and_lock(const std::string& path) {
+    TANIST_TRY(remove_database(path));
+    {
+        File out = TANIST_TRY(File::open(path, File::Mode::create_new));
         TANIST_TRY(copy_permissions(from.path, out));
         TANIST_TRY(copy_newest([&](const PageList& pages) { return view.copy_to(out, pages); }));
         TANIST_TRY(out.sync_data());
-        return refuse_taken();
-    });
+    }
+    first_page.resize(view.page_bytes());
+    target = TANIST_TRY(SqliteHandle::open(api, path, {}));
+    TANIST_TRY(target->read_db(0, first_page));
+    return target->lock(kLockWrite, 1, true);
+}
+
+// A program may wait for our lock. It must not commit to the deleted file.
+Error Move::abandon(const Error& why) {
+    view.release();
+    if (!path_exists(from.path))
+        return Error(why).in(from.path + " is gone, so its copy " + to.path + " stays");
+    static_cast<void>(commit_moved(*target, first_page));
+    const Status removed = remove_database(to.path);
+    to.cancelled = nullptr;
+    Error error = Error(why).in("nothing was moved");
+    if (!removed || !to.check())
+        error.message += "; if a node of the new group keeps " + to.file.name + ", remove it there";
+    return error;
 }
 
 Status Move::follow(Nanos patience) {
@@ -149,9 +191,7 @@ Status Move::follow(Nanos patience) {
 }
 
 Status Move::catch_up_and_hold() {
-    target = TANIST_TRY(SqliteHandle::open(api, to.path, {}));
-    target->leave_no_wal();
-    TANIST_TRY(target->lock(kLockWrite, 1, true));
+    TANIST_TRY(sync_directory(directory_of(to.path)));
     for (int rounds = 0; rounds < kMoveRoundsMax; ++rounds) {
         const Instant began = boot_now();
         TANIST_TRY(follow(kReplicasFollowWithin));
@@ -186,13 +226,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
         locks.push_back(std::move(*file));
     }
     TANIST_TRY(move.create());
-    if (const Status ready = move.catch_up_and_hold(); !ready) {
-        move.view.release();
-        if (!path_exists(move.from.path)) return ready.error();  // the copy is all that is left
-        TANIST_TRY(remove_path(move.to.path));
-        TANIST_TRY(remove_wal_of(move.to.path));
-        return Error(ready.error()).in("nothing was moved");
-    }
+    if (const Status ready = move.catch_up_and_hold(); !ready) return move.abandon(ready.error());
     move.from.cancelled = nullptr;
     // After a failover of the old group, a replica without this commit would take writes again.
     Status gone = move.view.commit_moved();
@@ -204,7 +238,11 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
                                                 " has no tables on any node of the old group"};
     }
     move.target->unlock(kLockWrite, 1, true);
-    return Moved{boot_now() - move.held, move.from.ack, move.to.ack};
+    const Nanos pause = boot_now() - move.held;
+    // SQLite writes no WAL back for a connection whose file has another name now.
+    move.target.reset();
+    if (const auto last = SqliteHandle::open(api, move.to.path, {})) (*last)->leave_no_wal();
+    return Moved{pause, move.from.ack, move.to.ack};
 }
 
 }  // namespace tanist

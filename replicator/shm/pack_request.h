@@ -38,6 +38,16 @@ class PackQuestion {
     Instant sent_;
 };
 
+// The files of a group that are not up to date, as its daemon last said. A name that begins with a
+// dot stands for more than one database.
+struct GroupProblem {
+    std::string name;
+    std::string sentence;
+};
+std::vector<GroupProblem> read_group_problems(const Layout& layout);
+// For a request without an answer. refused: the packer reports why it cannot take this file.
+Status refuse_problem(const Layout& group, const std::string& name, Instant asked);
+
 std::vector<PackRequest> take_requests(const WakePipe& pipe);
 void answer_requests(const Control& control, const std::vector<uint32_t>& tickets, Lsn lsn);
 

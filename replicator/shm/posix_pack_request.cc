@@ -10,6 +10,7 @@ namespace {
 // Less than PIPE_BUF, so a request is written whole or not at all.
 constexpr size_t kRequestBytes = 256;
 constexpr Nanos kAskAgainAfter = std::chrono::milliseconds(90);
+constexpr Nanos kProblemCountsAfter = std::chrono::seconds(2);
 constexpr int kAnswerLsnBits = 48;
 
 uint64_t answer_prefix(uint32_t ticket) {
@@ -60,6 +61,25 @@ std::optional<Lsn> PackQuestion::await(const Control& control, Nanos patience) {
         if (lsn || boot_now() >= give_up) return lsn;
         control.wait_acks(tick, std::min(give_up - boot_now(), kAskAgainAfter), true);
     }
+}
+
+std::vector<GroupProblem> read_group_problems(const Layout& layout) {
+    std::vector<GroupProblem> problems;
+    const Result<Bytes> bytes = read_file(layout.problems(), 64u << 20);
+    for (ByteReader in(bytes ? ByteView(*bytes) : ByteView()); in.ok() && in.left() > 0;)
+        problems.push_back({in.text(UINT16_MAX), in.text(UINT16_MAX)});
+    return problems;
+}
+
+// The report may be older than the request, so the packer gets time to try again.
+Status refuse_problem(const Layout& group, const std::string& name, Instant asked) {
+    if (boot_now() - asked < kProblemCountsAfter) return ok_status();
+    const std::string directory = "./" + name.substr(0, name.rfind('/') + 1);
+    for (const auto& [about, sentence] : read_group_problems(group)) {
+        if (about == name || about == directory || about == "." || about == ".group")
+            return refused(sentence);
+    }
+    return ok_status();
 }
 
 std::vector<PackRequest> take_requests(const WakePipe& pipe) {

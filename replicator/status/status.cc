@@ -516,14 +516,6 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
 
 }  // namespace
 
-std::vector<GroupProblem> read_group_problems(const Layout& layout) {
-    std::vector<GroupProblem> problems;
-    const Result<Bytes> bytes = read_file(layout.problems(), 64u << 20);
-    for (ByteReader in(bytes ? ByteView(*bytes) : ByteView()); in.ok() && in.left() > 0;)
-        problems.push_back({in.text(UINT16_MAX), in.text(UINT16_MAX)});
-    return problems;
-}
-
 void add_database(Json& status, const Layout& layout, const std::string& name,
                   const Result<uint64_t>& bytes) {
     if (!status.contains("databases")) return;

@@ -12,6 +12,7 @@
 #include "replicator/base/result.h"
 #include "replicator/base/text/json_text.h"
 #include "replicator/os/layout.h"
+#include "replicator/shm/pack_request.h"
 
 namespace tanist {
 
@@ -25,13 +26,5 @@ void add_database(Json& status, const Layout& layout, const std::string& name,
 // The "members" of the status, and the "operators" that it hides. The primary comes first. On the
 // primary each member has the state that the engine last saw.
 Result<Json> membership_json(const Layout& layout);
-
-// The files of a group that are not up to date, as its daemon last said. A name that begins with a
-// dot stands for more than one database.
-struct GroupProblem {
-    std::string name;
-    std::string sentence;
-};
-std::vector<GroupProblem> read_group_problems(const Layout& layout);
 
 }  // namespace tanist

@@ -4,7 +4,6 @@ A pack and a single database have the same code, so these cases use a single one
 """
 import shutil
 import signal
-import unittest.mock
 
 from groups import *
 
@@ -180,15 +179,11 @@ def a_replica_remembers_a_failed_fsync_after_a_kill(lab):
 @contextlib.contextmanager
 def replica_without_primary(lab):
     """Its daemon is stopped, and obeys the links READS and STATS: see failing_disk.cc. At the end it is promoted."""
-    layer = lab.build + '/tests/process/failing_disk.so'
-    if not os.path.exists(layer):
-        raise Skipped('it needs ' + layer)
     start_pair(lab)
     add_replica(lab)
     insert(lab.waiting('a/x.db', 'applied:1'), 1)
     lab.kill('a', 'b')
-    orders = {f'TANIST_{kind}_FAIL': f'{lab.folder}/{kind}' for kind in ('READS', 'STATS')}
-    with unittest.mock.patch.dict(os.environ, LD_PRELOAD=layer, **orders):
+    with lab.failing_disk(READS_FAIL='READS', STATS_FAIL='STATS'):
         yield
     if 'b' not in lab.nodes:
         start_replica(lab)

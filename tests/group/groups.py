@@ -14,6 +14,7 @@ import sqlite3
 import subprocess
 import sys
 import time
+import unittest.mock
 import uuid
 
 sys.dont_write_bytecode = True
@@ -251,6 +252,14 @@ class Groups(Lab):
             return super().tanist(*words)
         return json.loads(subprocess.run([self.build + '/tanist', *words, '--json'], capture_output=True,
                                          preexec_fn=lambda: enter_machine(node)).stdout)
+
+    def failing_disk(self, **links):
+        """New processes obey these links: see tests/process/failing_disk.cc."""
+        layer = self.build + '/tests/process/failing_disk.so'
+        if not os.path.exists(layer):
+            raise Skipped('it needs ' + layer)
+        return unittest.mock.patch.dict(os.environ, LD_PRELOAD=layer,
+                                        **{'TANIST_' + kind: f'{self.folder}/{link}' for kind, link in links.items()})
 
     def endpoint(self, node):
         return f'ipc://{self.folder}/{node}.sock'

@@ -253,6 +253,42 @@ def an_interrupted_move_leaves_one_database(lab):
 
 
 @case
+def a_new_file_takes_no_commit_before_its_move_has_ended(lab):
+    create('a/x.db', 1)
+    lab.cluster('ab'), lab.cluster('cd')
+    os.symlink('/c/x.db', 'STOPS')
+    with lab.failing_disk(RENAMES_STOP='STOPS'):
+        mover = lab.spawn([lab.build + '/tanist', 'move', 'a/x.db', '--to', 'c'], 'move.log')
+    os.waitpid(mover.pid, os.WUNTRACED)
+    with stock('c/x.db', 'rw') as db:
+        db.execute('PRAGMA busy_timeout=0')
+        assert failure(db, 'INSERT INTO t VALUES(2)') == sqlite3.SQLITE_BUSY
+
+
+@case
+def an_interrupted_move_leaves_a_waiting_writer_no_deleted_file_to_commit_to(lab):
+    create('a/x.db', 1)
+    lab.cluster('ab'), lab.cluster('cd')
+    with lab.write_lock('a/x.db'):
+        mover = lab.spawn([lab.build + '/tanist', 'move', 'a/x.db', '--to', 'c'], 'move.log')
+        shows('d/x.db', 1)
+        with stock('c/x.db', 'rw') as db:
+            db.execute('SELECT * FROM t').fetchall()
+            mover.terminate(), mover.wait()
+            assert failure(db, 'INSERT INTO t VALUES(2)')
+
+
+@case
+def a_move_says_why_the_new_group_does_not_take_the_file(lab):
+    create('a/x.db', 1), os.makedirs('c/s'), create('c/s/y.db')
+    lab.must('init', 'c', '--pattern', 's/*.db')
+    lab.cluster('ab'), lab.cluster('cd')
+    os.rename('c/s', 'former'), os.mkdir('c/s')
+    assert '.group-accept' in str(lab.tanist('move', 'a/x.db', '--to', 'c/s'))
+    assert values('a/x.db') == [1] and not glob.glob('c/s/*')
+
+
+@case
 def a_fence_stops_all_writers_until_it_ends(lab):
     create('a/x.db')
     lab.cluster()

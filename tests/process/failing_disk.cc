@@ -2,6 +2,7 @@
 //   $TANIST_SYNC_FAILS names a file. If it exists, one fdatasync of a log fails and removes it.
 //   $TANIST_READS_FAIL and $TANIST_STATS_FAIL name links. While one exists, pread or stat fails for
 //   the paths that end like its target. Each failure creates `<link>.seen`.
+//   $TANIST_RENAMES_STOP is such a link, too. The process stops after a rename to such a path.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -9,6 +10,8 @@
 
 #include <array>
 #include <cerrno>
+#include <csignal>
+#include <cstdio>
 #include <cstdlib>
 #include <string>
 
@@ -58,4 +61,15 @@ extern "C" ssize_t pread(int fd, void* out, size_t count, off_t offset) {
 
 extern "C" int stat(const char* path, struct stat* out) noexcept {
     return is_ordered("TANIST_STATS_FAIL", path) ? fail() : real(stat, "stat")(path, out);
+}
+
+extern "C" int renameat2(int from_fd, const char* from, int to_fd, const char* to,
+                         unsigned flags) noexcept {
+    const int result = real(renameat2, "renameat2")(from_fd, from, to_fd, to, flags);
+    if (result == 0 && is_ordered("TANIST_RENAMES_STOP", to)) ::raise(SIGSTOP);
+    return result;
+}
+
+extern "C" int rename(const char* from, const char* to) noexcept {
+    return renameat2(AT_FDCWD, from, AT_FDCWD, to, 0);
 }
