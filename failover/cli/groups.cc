@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include <filesystem>
+#include <ranges>
 
 #include "replicator/archive/lineage.h"
 #include "replicator/base/text/utc_time.h"
@@ -99,6 +100,17 @@ Exit list_saved_databases(const Options& options) {
                       : options.only.empty() ? "No database of this node was saved."
                                              : options.only + " was not saved on this node.",
                       options.json);
+}
+
+Status refuse_stale_pack(const Layout& layout) {
+    constexpr size_t kNamedMax = 10;
+    const auto late = TANIST_TRY(await_packer(linked_sqlite(), layout));
+    if (late.empty()) return ok_status();
+    std::string names;
+    for (const auto& [name, why] : late | std::views::take(kNamedMax)) names += " " + name;
+    if (late.size() > kNamedMax)
+        names += " and " + std::to_string(late.size() - kNamedMax) + " more";
+    return refused("the pack is behind" + names + ": " + late.begin()->second);
 }
 
 Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&)>& write_pack) {

@@ -14,6 +14,8 @@ void print_patterns(const Layout& layout);
 // Compares this machine's files with its pack. Without --json, also prints the result.
 Result<Json> verify_files(const Layout& layout, const Options& options);
 Exit list_saved_databases(const Options& options);
+// As await_packer(). refused: the pack lacks commits of the databases that the message names.
+Status refuse_stale_pack(const Layout& layout);
 
 struct GroupCopy {
     std::string out;   // a new directory; with `only`, a new file

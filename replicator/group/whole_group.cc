@@ -7,6 +7,7 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
 #include "replicator/os/owner.h"
+#include "replicator/shm/pack_request.h"
 
 namespace tanist {
 namespace {
@@ -15,6 +16,8 @@ constexpr int kFilePolls = 20;
 constexpr Nanos kBetweenPolls = 5ms;
 constexpr Nanos kCommitEvery = 100ms;
 constexpr Nanos kDaemonFollowsWithin = 3s;
+constexpr Nanos kPackerHangsAfter = 30s;
+constexpr size_t kQuestionsAtOnce = ControlGroup::kAnswers / 8;  // the rest is for commits
 
 bool may_pass_soon(const Error& error) {
     return error.code == Errc::busy || error.code == Errc::refused;
@@ -115,6 +118,28 @@ Status narrow(const SqliteApi& api, const Layout& layout, Pack& pack, const std:
     difference = {packed->tag, differing};
     if (differing.empty()) return ok_status();
     return corrupt("pages that differ from the pack: " + std::to_string(differing.size()));
+}
+
+bool packer_runs(const Layout& layout, const Control& control) {
+    return static_cast<Role>(control->role.load()) == Role::primary &&
+           engine_lives(layout.ship_lock()) && !path_exists(layout.follows());
+}
+
+// A file that is gone or empty has no commit. One that was replaced meanwhile gets no answer.
+Status await_answer(const Layout& layout, const Control& control, const std::string& name,
+                    uint64_t inode, PackQuestion& question, Instant began) {
+    for (; !question.answer(control); pause_for(1ms)) {
+        const Result<FileStamp> stamp = stamp_of(layout.path_of(name));
+        if (stamp ? stamp->bytes == 0 || stamp->inode != inode
+                  : stamp.error().code == Errc::not_found)
+            break;
+        TANIST_TRY(stamp ? check_name(name) : stamp.error());
+        TANIST_TRY(refuse_problem(layout, name, began));
+        if (!packer_runs(layout, control) ||
+            boot_now().ns - control->group.beat_ns.load() > Nanos(kPackerHangsAfter).count())
+            return refused("the primary's daemon has stopped or hangs");
+    }
+    return ok_status();
 }
 
 }  // namespace
@@ -278,6 +303,36 @@ Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
         if (boot_now() >= give_up) break;
     }
     return result;
+}
+
+Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api,
+                                                        const Layout& layout) {
+    std::map<std::string, std::string> late;
+    if (path_exists(layout.follows())) return late;
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    if (!control || !packer_runs(layout, *control)) {
+        const FilesCompared files = TANIST_TRY(compare_files(api, layout, ""));
+        for (const auto& [name, why] : files.differing)
+            late[name] = "no primary's daemon runs here";
+        return late;
+    }
+    const std::vector<std::string> names = TANIST_TRY(list_files(layout));
+    const Instant began = boot_now();
+    WakePipe pipe;
+    for (size_t first = 0; first < names.size(); first += kQuestionsAtOnce) {
+        std::vector<std::tuple<std::string, uint64_t, PackQuestion>> asked;
+        for (size_t i = first; i < std::min(first + kQuestionsAtOnce, names.size()); ++i) {
+            const Result<FileStamp> stamp = stamp_of(layout.path_of(names[i]));
+            const uint64_t inode = stamp ? stamp->inode : 0;
+            asked.emplace_back(names[i], inode,
+                               PackQuestion(layout, *control, pipe, {names[i], inode}));
+        }
+        for (auto& [name, inode, question] : asked) {
+            const Status packed = await_answer(layout, *control, name, inode, question, began);
+            if (!packed) late[name] = packed.error().message;
+        }
+    }
+    return late;
 }
 
 }  // namespace tanist

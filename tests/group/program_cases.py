@@ -93,3 +93,23 @@ def doctor_names_a_program_that_obeys_no_ack(lab):
     program = shell(lab, 'a/y.db')
     complaint, = complaints(lab)
     assert f'process {program.pid}, has' in complaint and 'do not obey ack' in complaint
+
+
+@case
+def a_backup_has_every_commit_before_it(lab):
+    lab.cluster()
+    create('a/x.db', 1, megabytes=30), pathlib.Path('a/empty.db').touch()
+    lab.must('backup', 'a', 'copy')
+    assert values('copy/x.db') == [1]
+
+
+@case
+def a_backup_names_the_databases_whose_commits_it_lacks(lab):
+    create('a/x.db', 1), create('a/y.db', 1)
+    lab.cluster()
+    with stock('a/x.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(2)')
+        assert 'behind x.db: ' in str(lab.tanist('backup', 'a', 'locked'))
+    shows('b/x.db', 1, 2), lab.kill('a'), run('a/y.db', 'INSERT INTO t VALUES(2)')
+    assert 'behind y.db: ' in str(lab.tanist('backup', 'a', 'stopped'))
+    assert values('locked/y.db') == values('stopped/y.db') == [1]

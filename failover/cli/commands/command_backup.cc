@@ -22,6 +22,7 @@ Exit run_backup(const Options& options) {
     const auto copy = [&](const std::string& out) {
         return back_up(linked_sqlite(), layout, {.out = out, .check = !options.no_check});
     };
+    const Status current = layout.is_group() ? refuse_stale_pack(layout) : ok_status();
     const Result<Backup> done = layout.is_group()
                                     ? copy_group({options.out, "", !options.no_check}, copy)
                                     : copy(options.out);
@@ -31,6 +32,8 @@ Exit run_backup(const Options& options) {
                        "whole group, or set PRAGMA journal_mode=WAL");
     }
     if (!done) return done.error();
+    if (!current)
+        return Error(current.error()).in(options.out + " was written, but is not complete");
     const std::string position = done->position ? to_string(*done->position) : "";
     return print_done({{"database", layout.db},
                        {"out", options.out},
