@@ -234,3 +234,13 @@ def a_promotion_writes_again_what_the_disk_has_not_taken_of_a_group(lab):
 @case
 def a_promotion_writes_again_what_the_disk_has_not_taken_of_a_large_group(lab):
     survives_promotion_after_lost_write(lab, others=201)
+
+
+@case
+def diverged_commits_are_not_exported_while_the_database_still_has_them(lab):
+    lab.small_disk('a'), start_pair(lab), add_replica(lab), shows('b/x.db'), lab.kill('b')
+    run('a/x.db', 'INSERT INTO t VALUES(1)'), eventually(lambda: not os.path.exists('a/x.db-wal')), lab.kill('a')
+    start_replica(lab), promote(lab), run('b/x.db', 'INSERT INTO ballast VALUES(randomblob(90000000))')
+    lab.serve('a', '--db', 'a/x.db')
+    name = eventually(lambda: lab.must('diverged', 'list', 'a/x.db')['diverged'])[0]['name']
+    assert 'after the sync' in str(lab.tanist('diverged', 'export', 'a/x.db', name, 'out.db'))

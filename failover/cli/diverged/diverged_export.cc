@@ -3,7 +3,9 @@
 #include <map>
 
 #include "failover/cli/diverged/diverged_rows.h"
+#include "replicator/apply/intent.h"
 #include "replicator/base/bytes.h"
+#include "replicator/config/node_file.h"
 #include "replicator/log/log.h"
 #include "replicator/members/log_key.h"
 #include "replicator/os/file.h"
@@ -19,7 +21,8 @@ constexpr const char* kSchema =
     " pages INTEGER, db_pages INTEGER);"
     "CREATE TABLE tanist_page(pgno INTEGER PRIMARY KEY, lsn INTEGER, in_rows INTEGER, here BLOB,"
     " now BLOB);"
-    "CREATE TABLE tanist_row(tbl TEXT, key INTEGER, kind TEXT, col TEXT, here, now)";
+    "CREATE TABLE tanist_row(tbl TEXT, key INTEGER, kind TEXT, col TEXT, here, now,"
+    " doubted INTEGER)";
 constexpr size_t kReservedBytesAt = 20;  // offset in page 1
 constexpr size_t kEncodingAt = 56;
 constexpr uint32_t kUtf8 = 1;
@@ -150,7 +153,7 @@ Status write_rows(SqliteHandle& out, const TwoHistories& pages, const LastImages
         TANIST_TRY(out.run("INSERT INTO tanist_row VALUES(" + sql_literal(SqlText{one.table}) +
                            "," + std::to_string(one.rowid) + ",'" + one.kind + "'," +
                            sql_literal(SqlText{one.column}) + "," + sql_literal(one.here) + "," +
-                           sql_literal(one.now) + ")"));
+                           sql_literal(one.now) + "," + std::to_string(one.doubted) + ")"));
     }
     understood = std::move(compared.understood);
     return ok_status();
@@ -173,6 +176,18 @@ Status write_pages(SqliteHandle& out, const TwoHistories& pages, const LastImage
     return ok_status();
 }
 
+// Until a sync has replaced them, the database has the commits itself, and no row would differ.
+Status refuse_before_sync(const Layout& layout, Log& tail) {
+    const NodeFile node = TANIST_TRY(read_node_file(layout.node()));
+    const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
+    if (node.role != Role::replica || !last) return ok_status();
+    const Result<RecordHeader> record = tail.reader()->header_of(last->done.position.lsn);
+    if (!last->syncing && !(record && record->point() == last->done)) return ok_status();
+    return refused(layout.db +
+                   " does not have its primary's data yet, so the export would miss rows; repeat "
+                   "it after the sync, and drop nothing before");
+}
+
 }  // namespace
 
 Status export_diverged(const Layout& layout, const std::string& directory,
@@ -180,6 +195,7 @@ Status export_diverged(const Layout& layout, const std::string& directory,
     LogOptions log_options;
     log_options.cipher = TANIST_TRY(log_cipher_of(directory));
     std::unique_ptr<Log> tail = TANIST_TRY(Log::open(directory, GroupId{}, log_options));
+    TANIST_TRY(refuse_before_sync(layout, *tail));
     std::unique_ptr<SqliteHandle> database =
         TANIST_TRY(SqliteHandle::open(linked_sqlite(), layout.db, {}));
     PageReader present = TANIST_TRY(PageReader::open(*database));

@@ -23,6 +23,7 @@ SqlValue column_of(const SqlRow* row, const TableShape& shape, size_t column, in
 
 void compare_table(const TableShape& shape, const TableTree* here, const TableTree* now,
                    const std::set<uint32_t>& changed, RowComparison& out) {
+    std::set<int64_t> mixed;
     const auto differ = [&](int64_t rowid, const SqlRow* old_row, const SqlRow* new_row) {
         const char* kind = !old_row ? "only now" : !new_row ? "only here" : "changed";
         for (size_t i = 0; i < shape.columns.size(); ++i) {
@@ -30,13 +31,14 @@ void compare_table(const TableShape& shape, const TableTree* here, const TableTr
             SqlValue new_value = column_of(new_row, shape, i, rowid);
             if (old_row != nullptr && new_row != nullptr && old_value == new_value) continue;
             out.differences.push_back({shape.name, rowid, shape.columns[i], kind,
-                                       std::move(old_value), std::move(new_value)});
+                                       std::move(old_value), std::move(new_value),
+                                       mixed.contains(rowid)});
         }
     };
     SqlRows old_rows;
     SqlRows new_rows;
     std::set<uint32_t> present;
-    if (here != nullptr) old_rows = here->rows(&changed, out.understood);
+    if (here != nullptr) old_rows = here->rows(&changed, out.understood, &mixed);
     if (now != nullptr) new_rows = now->rows(&changed, present);
     for (const auto& [rowid, row] : old_rows) {
         const auto other = now != nullptr ? now->find(rowid) : std::nullopt;

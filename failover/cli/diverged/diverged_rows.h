@@ -17,6 +17,7 @@ struct RowDifference {
     const char* kind = "";  // changed; only here; only now
     SqlValue here;
     SqlValue now;
+    bool doubted = false;  // a part of the row `here` was read from the present database
 };
 
 struct TableShape {

@@ -132,18 +132,30 @@ std::vector<uint32_t> TableTree::leaves(const std::set<uint32_t>* wanted) const 
     return level;
 }
 
-SqlRows TableTree::rows(const std::set<uint32_t>* wanted, std::set<uint32_t>& seen) const {
+SqlRows TableTree::rows(const std::set<uint32_t>* wanted, std::set<uint32_t>& seen,
+                        std::set<int64_t>* mixed) const {
     SqlRows rows;
     for (const uint32_t pgno : leaves(wanted)) {
         const auto leaf = page(pgno);
         if (!leaf || !leaf->leaf) continue;
+        Overflows overflows;
+        SqlRows found = read_leaf(*leaf, overflows);
+        // The other history may have given this page to another table.
+        if (!found.empty() &&
+            (leaf_of(found.begin()->first) != pgno || leaf_of(found.rbegin()->first) != pgno))
+            continue;
         seen.insert(pgno);
-        read_leaf(*leaf, rows);
+        rows.merge(found);
+        for (const auto& [rowid, overflow] : overflows) {
+            if (mixed != nullptr && wanted != nullptr && !wanted->contains(overflow))
+                mixed->insert(rowid);
+        }
     }
     return rows;
 }
 
-void TableTree::read_leaf(const Page& leaf, SqlRows& rows) const {
+SqlRows TableTree::read_leaf(const Page& leaf, Overflows& overflows) const {
+    SqlRows rows;
     for (size_t i = 0; i < leaf.cells(); ++i) {
         const auto cell = leaf.cell(i);
         if (!cell) continue;
@@ -151,16 +163,19 @@ void TableTree::read_leaf(const Page& leaf, SqlRows& rows) const {
         const auto bytes = varint(leaf.bytes, at);
         const auto rowid = varint(leaf.bytes, at);
         if (!bytes || !rowid) continue;
-        const auto record = payload(leaf.bytes, at, *bytes);
+        const auto record =
+            payload(leaf.bytes, at, *bytes, static_cast<int64_t>(*rowid), overflows);
         if (!record) continue;
         if (auto row = decode_sql_record(*record)) {
             rows[static_cast<int64_t>(*rowid)] = std::move(*row);
         }
     }
+    return rows;
 }
 
 // The part of a payload that does not fit on the leaf is in a chain of overflow pages.
-std::optional<Bytes> TableTree::payload(ByteView leaf, size_t at, uint64_t bytes) const {
+std::optional<Bytes> TableTree::payload(ByteView leaf, size_t at, uint64_t bytes, int64_t rowid,
+                                        Overflows& overflows) const {
     if (bytes > kPayloadBytesMax) return std::nullopt;
     const uint64_t local_max = usable_bytes_ - 35;
     uint64_t local = bytes;
@@ -177,6 +192,7 @@ std::optional<Bytes> TableTree::payload(ByteView leaf, size_t at, uint64_t bytes
     while (whole.size() < bytes) {
         const auto more = next != 0 ? source_(next) : std::nullopt;
         if (!more || more->size() < usable_bytes_) return std::nullopt;
+        overflows.emplace(rowid, next);
         const uint64_t part = std::min<uint64_t>(bytes - whole.size(), usable_bytes_ - 4);
         whole.insert(whole.end(), more->begin() + 4,
                      more->begin() + static_cast<ptrdiff_t>(4 + part));
@@ -185,32 +201,34 @@ std::optional<Bytes> TableTree::payload(ByteView leaf, size_t at, uint64_t bytes
     return whole;
 }
 
-std::optional<SqlRow> TableTree::find(int64_t rowid) const {
+uint32_t TableTree::leaf_of(int64_t rowid) const {
     uint32_t pgno = root_;
     for (int level = 0; level < kDepthMax; ++level) {
         const auto here = page(pgno);
-        if (!here) return std::nullopt;
-        if (here->leaf) {
-            SqlRows rows;
-            read_leaf(*here, rows);
-            const auto found = rows.find(rowid);
-            if (found == rows.end()) return std::nullopt;
-            return found->second;
-        }
+        if (!here) return 0;
+        if (here->leaf) return pgno;
         size_t index = 0;
         for (; index < here->cells(); ++index) {
             const auto cell = here->cell(index);
-            if (!cell) return std::nullopt;
+            if (!cell) return 0;
             size_t at = *cell + 4;
             const auto key = varint(here->bytes, at);
-            if (!key) return std::nullopt;
+            if (!key) return 0;
             if (rowid <= static_cast<int64_t>(*key)) break;
         }
         const auto child = here->child(index);
-        if (!child) return std::nullopt;
+        if (!child) return 0;
         pgno = *child;
     }
-    return std::nullopt;
+    return 0;
+}
+
+std::optional<SqlRow> TableTree::find(int64_t rowid) const {
+    const auto leaf = page(leaf_of(rowid));
+    Overflows unused;
+    const SqlRows rows = leaf ? read_leaf(*leaf, unused) : SqlRows();
+    const auto found = rows.find(rowid);
+    return found == rows.end() ? std::nullopt : std::optional(found->second);
 }
 
 std::optional<SqlRow> decode_sql_record(ByteView record) {

@@ -34,9 +34,11 @@ class TableTree {
     TableTree(PageSource source, uint32_t usable_bytes, uint32_t root)
         : source_(std::move(source)), usable_bytes_(usable_bytes), root_(root) {}
 
-    // The rows on the leaves that `wanted` names; null: on all leaves. Other leaves are not read.
-    // Adds to `seen` the leaves that were read.
-    SqlRows rows(const std::set<uint32_t>* wanted, std::set<uint32_t>& seen) const;
+    // The rows on the leaves that `wanted` names; null: on all leaves. Other leaves are not read,
+    // nor is one whose rowids the tree looks for elsewhere. Adds to `seen` the leaves that were
+    // read, and to `mixed` the rows that have an overflow page outside of `wanted`.
+    SqlRows rows(const std::set<uint32_t>* wanted, std::set<uint32_t>& seen,
+                 std::set<int64_t>* mixed = nullptr) const;
     std::optional<SqlRow> find(int64_t rowid) const;
 
   private:
@@ -44,8 +46,11 @@ class TableTree {
     std::optional<Page> page(uint32_t pgno) const;
     std::optional<int> depth() const;
     std::vector<uint32_t> leaves(const std::set<uint32_t>* wanted) const;
-    void read_leaf(const Page& leaf, SqlRows& rows) const;
-    std::optional<Bytes> payload(ByteView cell, size_t at, uint64_t bytes) const;
+    uint32_t leaf_of(int64_t rowid) const;               // 0: none
+    using Overflows = std::multimap<int64_t, uint32_t>;  // the pages of each rowid
+    SqlRows read_leaf(const Page& leaf, Overflows& overflows) const;
+    std::optional<Bytes> payload(ByteView cell, size_t at, uint64_t bytes, int64_t rowid,
+                                 Overflows& overflows) const;
 
     PageSource source_;
     uint32_t usable_bytes_;

@@ -24,8 +24,9 @@ struct Discarded {
     Trio trio;
     std::string out;
 
-    Discarded(const std::string& by_a, const std::string& by_b, bool encrypted = false) {
-        StockSqlite(trio.a.db).must(kRows);
+    Discarded(const std::string& by_a, const std::string& by_b, bool encrypted = false,
+              const std::string& before_both = "") {
+        StockSqlite(trio.a.db).must(kRows + (";" + before_both));
         if (encrypted) {
             REQUIRE(trio.a.daemon.stop() == 0);
             std::ofstream(Layout(trio.a.db).settings(), std::ios::app)
@@ -99,4 +100,20 @@ TEST_CASE("diverged export: what has no rowid is there as pages") {
     CHECK(export_of.ask("SELECT count(*) FROM tanist_row") == "0");
     CHECK(export_of.ask("SELECT count(*) FROM tanist_page WHERE in_rows = 0 AND "
                         "instr(here, 'blue') AND instr(now, 'red')") == "1");
+}
+
+TEST_CASE("diverged export: a long value that may mix both histories is doubted") {
+    const Discarded export_of("UPDATE person SET score = -1 WHERE id IN (1, 2)",
+                              "UPDATE person SET photo = randomblob(9000) WHERE id = 1", false,
+                              "UPDATE person SET photo = zeroblob(9000) WHERE id = 1");
+    CHECK(export_of.ask("SELECT group_concat(DISTINCT key) FROM tanist_row WHERE doubted") == "1");
+}
+
+TEST_CASE("diverged export: a page that the primary gave to another table is no row of that") {
+    const Discarded export_of(
+        "UPDATE person SET score = -1 WHERE id = 2500",
+        "DELETE FROM person WHERE id BETWEEN 2000 AND 3000; CREATE TABLE other"
+        " AS SELECT zeroblob(1000) FROM person LIMIT 100");
+    CHECK(export_of.ask(
+              "SELECT count(*) FROM tanist_row WHERE tbl = 'other' AND kind = 'only here'") == "0");
 }
