@@ -6,7 +6,8 @@
 
 #include "replicator/archive/lineage.h"
 #include "replicator/base/text/utc_time.h"
-#include "replicator/group/directory.h"
+#include "replicator/config/state/diverged.h"
+#include "replicator/group/file_copy.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/owner.h"
@@ -80,18 +81,23 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
 
 Exit list_saved_databases(const Options& options) {
     const Layout layout(options.target);
-    auto files = list_directory(layout.diverged_files());
-    if (!files && files.error().code == Errc::not_found) files = std::vector<std::string>();
-    if (!files) return files.error();
+    // list_diverged() takes a folder that cannot be read for an empty one.
+    const auto readable = list_directory(layout.diverged_files());
+    if (!readable && readable.error().code != Errc::not_found) return readable.error();
+    const Result<Patterns> patterns = Patterns::read(layout);
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"DATABASE", "SAVED", "AS"}};
-    for (const std::string& file : *files) {
-        std::string name = file.substr(file.find('-') + 1);
-        std::ranges::replace(name, '%', '/');
-        if (!check_name(name) || file[0] == '.' || !(options.only.empty() || options.only == name))
-            continue;
+    for (const std::string& path : list_diverged(layout)) {
+        const std::string file = base_name(path);
+        const std::string flat = file.substr(file.find('-') + 1);
+        if (!options.only.empty() && flat_name(options.only) != flat) continue;
+        // A name may have a % of its own, so only the group's directories get their slashes back.
+        std::string name = flat;
+        for (const std::string& directory : patterns ? patterns->directories() : NameSet()) {
+            if (flat.starts_with(flat_name(directory)))
+                name = directory + flat.substr(directory.size());
+        }
         const int64_t saved_ns = std::atoll(file.c_str());
-        const std::string path = layout.diverged_files() + "/" + file;
         list.push_back({{"name", name}, {"saved_unix_ns", saved_ns}, {"path", path}});
         rows.push_back({name, to_string(utc_time_of(saved_ns)), path});
     }

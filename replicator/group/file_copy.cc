@@ -72,13 +72,23 @@ Status copy_bytes(const File& in, File& out) {
     }
 }
 
-// rename() cannot leave a file system.
-Status move_file(const std::string& from, const std::string& to) {
-    if (rename_path(from, to)) return ok_status();
+// A link cannot leave a file system. `from` may be absent.
+Status link_or_copy(const std::string& from, const std::string& to) {
+    std::error_code failed;
+    std::filesystem::create_hard_link(from, to, failed);
+    if (!failed) return sync_directory(directory_of(to));
     const Result<File> in = File::open_unchecked(from, File::Mode::write);
     if (!in) return in.error().code == Errc::not_found ? ok_status() : in.error();
-    const Status copied = write_new_file(to, true, [&](File& out) { return copy_bytes(*in, out); });
-    return copied ? remove_path(from) : copied;
+    return write_new_file(to, true, [&](File& out) { return copy_bytes(*in, out); });
+}
+
+// After a kill at any step, the database has its WAL beside it. The WAL also stays at `from`.
+Status move_with_wal(const std::string& from, const std::string& to) {
+    TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
+    if (rename_path(from, to)) return ok_status();
+    TANIST_TRY(link_or_copy(from, to));  // a copy removes the WAL of its name
+    if (!path_exists(to + "-wal")) TANIST_TRY(link_or_copy(from + "-wal", to + "-wal"));
+    return remove_path(from);
 }
 
 Status write_again(const std::string& path) {
@@ -143,11 +153,15 @@ Status sync_database(const std::string& path) {
     return ok_status();
 }
 
-Result<std::string> dated_path(const std::string& folder, std::string name) {
+std::string flat_name(std::string name) {
+    std::ranges::replace(name, '/', '%');
+    return name;
+}
+
+Result<std::string> dated_path(const std::string& folder, const std::string& name) {
     TANIST_TRY(make_directory(directory_of(folder)));
     TANIST_TRY(make_directory(folder));
-    std::ranges::replace(name, '/', '%');
-    return folder + "/" + std::to_string(unix_now_ns()) + "-" + name;
+    return folder + "/" + std::to_string(unix_now_ns()) + "-" + flat_name(name);
 }
 
 FileCopy::FileCopy(const SqliteApi& api, const Layout& layout, const std::string& name,
@@ -414,8 +428,10 @@ Status FileCopy::remove(Pack& pack) {
 
 Status FileCopy::set_aside(const std::string& folder) {
     const std::string to = TANIST_TRY(dated_path(folder, name_));
-    TANIST_TRY(move_file(path_, to));
-    TANIST_TRY(move_file(path_ + "-wal", to + "-wal"));
+    if (Status moved = move_with_wal(path_, to); !moved) {
+        static_cast<void>(remove_path(to + "-wal"));  // the next try has another name
+        return moved;
+    }
     note(folder == layout_.removed() ? NoteLevel::info : NoteLevel::warning, "database set aside",
          {{"name", name_}, {"as", to}});
     return remove_wal_of(path_);

@@ -24,7 +24,8 @@ Status extract(Pack& pack, const PackedFile& packed, const Extraction& how);
 // sync.
 Status sync_database(const std::string& path);
 // An unused path for the database `name` in `folder`, which is created. It begins with the time.
-Result<std::string> dated_path(const std::string& folder, std::string name);
+Result<std::string> dated_path(const std::string& folder, const std::string& name);
+std::string flat_name(std::string name);  // as it ends such a path: % for each slash
 
 class FileCopy {
   public:

@@ -1,6 +1,7 @@
 #include "replicator/group/whole_group.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include "replicator/group/file_copy.h"
 #include "replicator/group/pack_job.h"
@@ -88,6 +89,22 @@ Status extract_named(Pack& pack, const std::string& name, const Extraction& how)
     const auto packed = TANIST_TRY(pack.find(name));
     if (!packed) return invalid("the group has no database " + name + " at that position");
     return extract(pack, *packed, how);
+}
+
+// The files enter the folder above `unfinished` when all of them are durable.
+Status save_files(Pack& pack, const std::vector<std::string>& names,
+                  const std::string& unfinished) {
+    const std::string folder = directory_of(unfinished);
+    TANIST_TRY(make_directory(directory_of(folder)));
+    for (const std::string& name : names) {
+        const std::string path = TANIST_TRY(dated_path(unfinished, name));
+        TANIST_TRY(extract_named(pack, name, {path}));
+    }
+    TANIST_TRY(sync_file_system(unfinished));
+    const std::vector<std::string> files = TANIST_TRY(list_directory(unfinished));
+    for (const std::string& file : files)
+        TANIST_TRY(rename_path(unfinished + "/" + file, folder + "/" + file));
+    return sync_directory(folder);
 }
 
 // The pages in which one file has differed from the pack at every look.
@@ -264,11 +281,13 @@ Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t t
     const auto pack = TANIST_TRY(open_to_read(api, layout.db));
     const auto names = pack->names_changed_by(transactions);
     if (!names || names->empty()) return names ? ok_status() : names.error();
-    for (const std::string& name : *names) {
-        const std::string path = TANIST_TRY(dated_path(layout.diverged_files(), name));
-        TANIST_TRY(extract_named(*pack, name, {path}));
-    }
-    return sync_file_system(layout.diverged_files());
+    // A failed attempt is repeated, so it must leave no copy behind.
+    const std::string unfinished = layout.diverged_files() + "/.unfinished";
+    std::error_code ignored;
+    std::filesystem::remove_all(unfinished, ignored);
+    const Status saved = save_files(*pack, *names, unfinished);
+    std::filesystem::remove_all(unfinished, ignored);
+    return saved;
 }
 
 Status doubt_files(const Layout& layout) {

@@ -180,3 +180,17 @@ def a_log_that_cannot_grow_leaves_the_free_space_to_the_databases(lab):
     eventually(lambda: os.stat(segment).st_blocks * 512 < 1 << 20)
     os.remove('a/filler')
     become_equal('a', 'b')
+
+
+@case
+def a_full_disk_gets_no_second_copy_of_a_diverged_database(lab):
+    lab.small_disk('a'), create('a/small.db'), create('a/tall.db', megabytes=20)
+    lab.cluster(), lab.kill('b')
+    for name in 'small', 'tall':
+        run(f'a/{name}.db', 'INSERT INTO t VALUES(1)')
+    lab.must('backup', 'a', 'packed'), lab.kill('a'), lab.start('b'), lab.fail_over()
+    with full_disk('a'):
+        os.truncate('a/filler', os.path.getsize('a/filler') - (19 << 20)), lab.start('a')
+        eventually(lambda: open('a.log').read().count('diverged commits are not saved') >= 2)
+    eventually(lambda: values('a/tall.db') == [])
+    assert lab.saved('a') == [[1], [1]]

@@ -379,3 +379,13 @@ def a_promoted_node_names_a_configured_pattern_that_is_not_in_force(lab):
     lab.kill('b')
     lab.serve('b', '--config', 'b.toml')
     eventually(lambda: 'pattern' not in lab.must('status', 'b')['problem'])
+
+
+@case
+def a_saved_database_is_listed_whatever_its_name(lab):
+    os.mkdir('a/s'), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 's/*.db')
+    lab.cluster(), lab.kill('a'), lab.fail_over()
+    for name in (names := ['50%.db', 'a%40b.db', 's/%41.db']):
+        create('x.db', 1), os.rename('x.db', 'a/' + name)
+    lab.start('a')
+    eventually(lambda: sorted(one['name'] for one in lab.must('diverged', 'list', 'a')['diverged']) == names)
