@@ -494,6 +494,7 @@ Result<int> serve(Arguments& arguments) {
     if (arguments.db.empty()) {
         return fail({Errc::invalid, "which database? give --db PATH (see --help)"}, kExitUsage);
     }
+    TANIST_TRY(check_boot_id());
     TANIST_TRY(enter_place(arguments.db));
     const Layout layout(arguments.db);
     NodeFile node = TANIST_TRY(find_node(layout));

@@ -151,7 +151,9 @@ Status replace_file(const std::string& path, ByteView content);
 // The absolute path, symbolic links resolved. For an absent file only those of its directory are
 // resolved.
 std::string real_path(const std::string& path);
-// From /proc/sys/kernel/random/boot_id; zero if that cannot be read.
+// From /proc/sys/kernel/random/boot_id. It may be zero unless check_boot_id() has succeeded in this
+// process; Control::open() calls that.
+Status check_boot_id();
 BootId boot_id();
 
 }  // namespace tanist

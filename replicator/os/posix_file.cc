@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <climits>
 #include <cstdlib>
@@ -481,11 +482,34 @@ std::string real_path(const std::string& path) {
     return (directory == "/" ? "" : directory) + "/" + base_name(path);
 }
 
-BootId boot_id() {
-    const Result<Bytes> text = read_unchecked_file("/proc/sys/kernel/random/boot_id", 4096);
-    std::string digits(text ? as_text(*text) : "");
+namespace {
+
+// A later read may fail for want of a descriptor. No lock, because fork() may come at any moment.
+Result<BootId> read_boot_id() {
+    static std::atomic<const BootId*> known{nullptr};
+    if (const BootId* id = known.load()) return *id;
+    const Bytes text = TANIST_TRY(read_unchecked_file("/proc/sys/kernel/random/boot_id", 4096));
+    std::string digits(as_text(text));
     std::erase_if(digits, [](char c) { return c == '-' || c == '\n'; });
-    return from_hex<BootId>(digits).value_or(BootId());
+    const std::optional<BootId> id = from_hex<BootId>(digits);
+    if (!id) return corrupt("the kernel's boot id is malformed");
+    known.store(new BootId(*id));
+    return *id;
+}
+
+}  // namespace
+
+Status check_boot_id() {
+    const Result<BootId> id = read_boot_id();
+    if (id) return ok_status();
+    return refused(id.error().message +
+                   "; without it a power cut would go unnoticed, so mount all of /proc "
+                   "(systemd: no ProcSubset=pid)");
+}
+
+BootId boot_id() {
+    const Result<BootId> id = read_boot_id();
+    return id ? *id : BootId();
 }
 
 }  // namespace tanist

@@ -104,6 +104,7 @@ void make_block(ControlBlock& block, const Id128<struct BootTag>& boot) {
 Result<Control> Control::open(const std::string& path, bool make, bool presence) {
     Control control;
     control.file_ = TANIST_TRY(File::open(path, make ? File::Mode::create : File::Mode::write));
+    TANIST_TRY(check_boot_id());  // or a block in use would pass for that of another boot
     const auto boot = boot_id();
     const FileStat found = TANIST_TRY(control.file_.stat());
     if (found.bytes < kControlBytes) {
