@@ -103,7 +103,8 @@ TEST_CASE("diverged export: what has no rowid is there as pages") {
 }
 
 TEST_CASE("diverged export: a long value that may mix both histories is doubted") {
-    const Discarded export_of("UPDATE person SET score = -1 WHERE id IN (1, 2)",
+    // A row that keeps its size is overwritten in place, so its overflow pages are not written.
+    const Discarded export_of("UPDATE person SET name = upper(name) WHERE id IN (1, 2)",
                               "UPDATE person SET photo = randomblob(9000) WHERE id = 1", false,
                               "UPDATE person SET photo = zeroblob(9000) WHERE id = 1");
     CHECK(export_of.ask("SELECT group_concat(DISTINCT key) FROM tanist_row WHERE doubted") == "1");
