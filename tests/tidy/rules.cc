@@ -81,8 +81,8 @@ const std::map<std::string, std::set<std::string>> kAllowed = {
     {"failover/cli",
      {"replicator/sqlite", "replicator/log", "replicator/wire", "replicator/shm",
       "replicator/config", "replicator/members", "replicator/process", "replicator/status",
-      "replicator/sync", "failover/core", "failover/adapters", "replicator/peer",
-      "replicator/archive", "replicator/authority", "replicator/group"}},
+      "replicator/apply", "replicator/sync", "failover/core", "failover/adapters",
+      "replicator/peer", "replicator/archive", "replicator/authority", "replicator/group"}},
     {"failover", {"failover/cli"}},
 };
 
