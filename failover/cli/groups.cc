@@ -1,8 +1,8 @@
 #include "failover/cli/groups.h"
 
+#include <algorithm>
 #include <csignal>
 #include <filesystem>
-#include <ranges>
 
 #include "replicator/archive/lineage.h"
 #include "replicator/base/text/utc_time.h"
@@ -113,7 +113,10 @@ Status refuse_stale_pack(const Layout& layout) {
     const auto late = TANIST_TRY(await_packer(linked_sqlite(), layout));
     if (late.empty()) return ok_status();
     std::string names;
-    for (const auto& [name, why] : late | std::views::take(kNamedMax)) names += " " + name;
+    size_t named = 0;
+    for (const auto& [name, why] : late) {
+        if (named++ < kNamedMax) names += " " + name;
+    }
     if (late.size() > kNamedMax)
         names += " and " + std::to_string(late.size() - kNamedMax) + " more";
     return refused("the pack is behind" + names + ": " + late.begin()->second);
