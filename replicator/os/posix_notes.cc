@@ -1,7 +1,10 @@
+#include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
+#include <mutex>
+#include <utility>
 
 #include "replicator/base/ids.h"
 #include "replicator/base/text/printable.h"
@@ -12,11 +15,23 @@
 namespace tanist {
 namespace {
 
+// A pipe that nobody reads must not stop replication. So only the first line waits for it.
+bool stderr_has_room(bool was_full) {
+    constexpr int kPatienceMs = 200;
+    pollfd out{STDERR_FILENO, POLLOUT, 0};
+    return ::poll(&out, 1, was_full ? 0 : kPatienceMs) != 0;
+}
+
 // One write per line, so that lines of different threads and processes do not mix.
 void write_to_stderr(NoteLevel level, const std::string& line) {
     const UtcTime now(std::chrono::milliseconds(unix_now_ns() / 1'000'000));
-    const std::string whole =
-        to_string(now) + " " + to_string(level) + " " + printable(line) + "\n";
+    static std::mutex mutex;  // the room that one thread has found stays its own
+    static uint64_t dropped = 0;
+    const std::lock_guard lock(mutex);
+    if (!stderr_has_room(dropped != 0)) return static_cast<void>(++dropped);
+    std::string whole = to_string(now) + " " + to_string(level) + " " + printable(line);
+    if (dropped != 0) whole += " lines_dropped=" + std::to_string(std::exchange(dropped, 0));
+    whole += "\n";
     // There is no place to report a failure of this write.
     [[maybe_unused]] ssize_t written = ::write(STDERR_FILENO, whole.data(), whole.size());
 }
