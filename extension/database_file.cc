@@ -15,6 +15,7 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
+#include "replicator/os/this_process/limits.h"
 
 namespace tanist {
 namespace {
@@ -47,7 +48,7 @@ Status open_wal(sqlite3* db, const DatabaseFile& file) {
 // A process that cannot read the files of a replicated database knows neither its ack rule nor its
 // lease, so it must not write. The message says how to give it the files.
 Error explain(const Layout& layout, Error cause) {
-    if (cause.code != Errc::io) return cause;
+    if (cause.code != Errc::io || !check_room_for_descriptors(4)) return cause;
     return Error{Errc::refused, layout.db + " is replicated, and this process cannot read how (" +
                                     cause.message + "); run the application as the owner of " +
                                     layout.directory + ", or give that to the database's owner: " +

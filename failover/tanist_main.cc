@@ -7,6 +7,7 @@
 #include "failover/cli/commands.h"
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
+#include "replicator/os/this_process/program.h"
 
 namespace tanist {
 namespace {
@@ -388,4 +389,7 @@ int run(int argc, char** argv) {
 }  // namespace
 }  // namespace tanist
 
-int main(int argc, char** argv) { return tanist::run(argc, argv); }
+int main(int argc, char** argv) {
+    tanist::prepare_process();
+    return tanist::run(argc, argv);
+}

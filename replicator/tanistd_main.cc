@@ -27,6 +27,7 @@
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
+#include "replicator/os/this_process/program.h"
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/primary/last_close.h"
 #include "replicator/process/daemonize.h"
@@ -548,6 +549,7 @@ Result<int> serve(Arguments& arguments) {
 }  // namespace tanist
 
 int main(int argc, char** argv) {
+    tanist::prepare_process();
     tanist::Arguments arguments;
     CLI::App app(
         "Tanist daemon: keeps a live replica of an SQLite database, or ships a primary's "

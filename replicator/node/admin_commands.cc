@@ -1,6 +1,7 @@
 #include "replicator/node/admin_commands.h"
 
 #include "replicator/os/random.h"
+#include "replicator/os/this_process/limits.h"
 #include "replicator/peer/membership.h"
 #include "replicator/status/status.h"
 
@@ -96,8 +97,11 @@ void AdminCommands::begin(Result<OperatorCommand> command, node_order::Answer an
     if (!command) return answer(failure(command.error()));
     node_order::Command order{*std::move(command), std::move(answer)};
     if (!is_about_members(order.asked.kind)) return orders_.put(std::move(order));
-    std::call_once(members_begun_,
-                   [this] { members_thread_ = std::thread([this] { change_members(); }); });
+    const Status begun = try_thread([this] {
+        std::call_once(members_begun_,
+                       [this] { members_thread_ = std::thread([this] { change_members(); }); });
+    });
+    if (!begun) return order.answer(failure(begun.error()));
     about_members_.put(std::move(order));
 }
 

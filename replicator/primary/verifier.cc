@@ -6,6 +6,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/os/this_process/limits.h"
 
 namespace tanist {
 namespace {
@@ -62,14 +63,16 @@ void Verifier::stop() {
     if (thread_.joinable()) thread_.join();
 }
 
-void Verifier::begin() {
-    std::call_once(begun_, [this] { thread_ = std::thread([this] { run(); }); });
+Status Verifier::begin() {
+    return try_thread(
+        [this] { std::call_once(begun_, [this] { thread_ = std::thread([this] { run(); }); }); });
 }
 
 void Verifier::start() {
     if (every_ == Nanos(0)) return;
     next_ = boot_now() + until_first();
-    begin();
+    if (const Status begun = begin(); !begun)
+        note(NoteLevel::warning, "replicas are not verified", {{"reason", begun.error().message}});
 }
 
 // The interval spans restarts of the engine. A change of the wall clock shifts one comparison.
@@ -80,7 +83,7 @@ Nanos Verifier::until_first() const {
 }
 
 void Verifier::order(Order order) {
-    begin();
+    if (const Status begun = begin(); !begun) return order.answer(begun.error());
     orders_.put(std::move(order));
 }
 

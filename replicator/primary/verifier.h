@@ -85,7 +85,7 @@ class Verifier {
         Position end;  // up to which `changes` knows the log
     };
 
-    void begin();
+    Status begin();
     void run();
     Nanos until_first() const;
     void compare_as_usual();

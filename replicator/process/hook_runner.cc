@@ -1,6 +1,7 @@
 #include "replicator/process/hook_runner.h"
 
 #include "replicator/os/notes.h"
+#include "replicator/os/this_process/limits.h"
 #include "replicator/process/run_command.h"
 
 namespace tanist {
@@ -8,7 +9,11 @@ namespace tanist {
 void HookRunner::post(HookFacts facts) {
     if (command_of(settings_, facts.event).empty()) return;
     posted_.put(std::move(facts));
-    if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+    if (thread_.joinable()) return;
+    if (const Status begun = try_thread([this] { thread_ = std::thread([this] { run(); }); });
+        !begun)
+        note(NoteLevel::error, "hook waits for the next event",
+             {{"reason", begun.error().message}});
 }
 
 void HookRunner::stop() {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replicator/os/file.h"
+#include "replicator/os/this_process/limits.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/sqlite_query.h"
 
@@ -50,6 +51,8 @@ Error refusal(int rc, const std::string& path, const std::string& sqlite_says) {
         case SQLITE_READONLY:
         case SQLITE_CANTOPEN:
         case SQLITE_PERM:
+            if (const Status room = check_room_for_descriptors(3); !room)
+                return Error(room.error()).in("cannot open " + path);
             // A full xfs cannot create the WAL, and SQLite reports that like a missing permission.
             if (const auto room = free_bytes(directory_of(path)); room && *room < kRoomToCreate)
                 return {Errc::no_space, "the disk of " + path + " is full; make room there"};

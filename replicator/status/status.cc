@@ -425,8 +425,8 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
     if (group.problems_unsaved.load() != 0) {
         add_problem(json, "group",
                     layout.root() +
-                        " has problems that cannot be written down, so its disk may be full; "
-                        "make room, and see the daemon's log");
+                        " has problems that cannot be written down; see the daemon's log, and "
+                        "whether its disk is full");
     }
     for (const Json& peer : json.value("replicas", Json::array())) {
         if (!peer.value("lag", Json()).is_object() || peer["lag"]["seconds"] < kFileLagSeconds ||

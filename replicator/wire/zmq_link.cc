@@ -14,6 +14,7 @@
 #include "replicator/base/rate_limit.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
+#include "replicator/os/this_process/limits.h"
 #include "replicator/wire/limits/connection_limiter.h"
 #include "replicator/wire/limits/heap_guard.h"
 #include "replicator/wire/link.h"
@@ -98,7 +99,10 @@ std::string user_id_of(zmq::message_t& envelope) {
 
 class ZmqLink final : public Link {
   public:
-    ZmqLink() { context_.set(zmq::ctxopt::blocky, false); }
+    ZmqLink() {
+        context_.set(zmq::ctxopt::blocky, false);
+        zmq::socket_t(context_, zmq::socket_type::pair).close();  // starts libzmq's two threads
+    }
 
     Result<std::string> bind(const std::string& endpoint) override {
         if (!endpoint.starts_with("tcp://")) {
@@ -579,6 +583,9 @@ class ZmqLink final : public Link {
 }  // namespace
 
 Result<std::unique_ptr<Link>> Link::create() {
+    // libzmq aborts the process if its threads cannot start, or get no descriptors.
+    TANIST_TRY(check_room_for_descriptors(8));
+    TANIST_TRY(check_room_for_threads(2));
     try {
         return std::unique_ptr<Link>(std::make_unique<ZmqLink>());
     } catch (const zmq::error_t& error) {

@@ -1,0 +1,51 @@
+#include <sys/eventfd.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <system_error>
+#include <thread>
+#include <vector>
+
+#include "replicator/os/event.h"
+#include "replicator/os/file.h"
+#include "replicator/os/this_process/limits.h"
+
+namespace tanist {
+
+Status try_thread(const std::function<void()>& start) {
+    try {
+        start();
+        return ok_status();
+    } catch (const std::system_error&) {
+        return Error{Errc::io, kNoThread};
+    }
+}
+
+Status check_room_for_descriptors(size_t count) {
+    std::vector<OwnedFd> taken;
+    while (taken.size() < count) {
+        if (taken.emplace_back(::eventfd(0, EFD_CLOEXEC))) continue;
+        return Error{
+            Errc::io,
+            "this process has too many open files; raise its limit (LimitNOFILE, ulimit -n)"};
+    }
+    return ok_status();
+}
+
+Status check_room_for_threads(size_t count) {
+    if (count == 0) return ok_status();
+    Status rest = ok_status();
+    long id = 0;
+    TANIST_TRY(try_thread([&] {
+        std::thread([&] {
+            id = ::syscall(SYS_gettid);
+            rest = check_room_for_threads(count - 1);
+        }).join();
+    }));
+    // The kernel counts a thread until a moment after its join. Signal 0 only looks for it.
+    for (int polls = 0; polls < 1000 && ::syscall(SYS_tgkill, ::getpid(), id, 0) == 0; ++polls)
+        pause_for(std::chrono::microseconds(20));
+    return rest;
+}
+
+}  // namespace tanist

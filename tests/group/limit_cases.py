@@ -1,0 +1,111 @@
+"""Processes that lack something: threads, descriptors, standard streams, or a part of /proc."""
+import resource
+
+from groups import *
+
+
+def single_pair(lab):
+    """A single database whose replica runs. Its engine does not."""
+    create('a/x.db')
+    lab.must('init', 'a/x.db')
+    os.mkdir('b')
+    lab.serve('b', '--db', 'b/x.db')
+    lab.add('a/x.db', 'b')
+
+
+def engine_words(lab):
+    return [lab.build + '/tanistd', '--db', 'a/x.db', '--listen', lab.endpoint('a')]
+
+
+def application(lab, code, prepare=None, ship='daemon'):
+    """Runs the code in a process with the extension. `commit(v)` prints "ok" or the error."""
+    done = subprocess.run([sys.executable, '-c', f"""if 1:
+        import resource, sqlite3, time
+        (loader := sqlite3.connect(':memory:')).enable_load_extension(True)
+        loader.load_extension('{lab.build}/tanist.so')
+        def commit(value):
+            global db
+            try:
+                (db := sqlite3.connect('a/x.db', isolation_level=None)).execute('INSERT INTO t VALUES(?)', (value,))
+                print('ok')
+            except sqlite3.Error as error:
+                print(error)
+        {code}"""], capture_output=True, text=True, preexec_fn=prepare, timeout=PATIENCE,
+                          env=dict(os.environ, TANIST_SHIP=ship, MALLOC_ARENA_MAX='1'))
+    assert done.returncode == 0, done
+    return done.stdout
+
+
+def with_threads(count):
+    """A limit of tasks does not bind root. This one does: only so many stacks fit the address space."""
+    if resource.getrlimit(resource.RLIMIT_STACK)[1] != resource.RLIM_INFINITY:
+        raise Skipped('it must raise the limit of the stack')
+
+    def prepare():
+        resource.setrlimit(resource.RLIMIT_STACK, (1 << 30, resource.RLIM_INFINITY))
+        resource.setrlimit(resource.RLIMIT_AS, ((count << 30) + (900 << 20),) * 2)
+    return prepare
+
+
+def without_boot_id():
+    if not MAY_MOUNT:
+        raise Skipped('it must mount a file system')
+    return lambda: own_mounts() and LIBC.mount(b'none', b'/proc/sys', b'tmpfs', 0, None)
+
+
+@case
+def a_daemon_without_the_boot_id_does_not_start(lab):
+    single_pair(lab)
+    done = subprocess.run(engine_words(lab), capture_output=True, text=True, preexec_fn=without_boot_id(), timeout=PATIENCE)
+    assert done.returncode != 0 and 'ProcSubset' in done.stderr
+
+
+@case
+def an_application_without_the_boot_id_gets_no_confirmation_and_stops_no_other(lab):
+    single_pair(lab)
+    pathlib.Path('a/x.db-tanist/tanist.toml').write_text('ack = "durable:1"')
+    lab.serve('a', '--db', 'a/x.db')
+    insert(db := lab.connect('a/x.db'), 1)
+    said = application(lab, 'commit(2); print(db.execute("SELECT tanist_status()").fetchall())', without_boot_id())
+    assert 'readonly' in said and 'ProcSubset' in said, said
+    insert(db, 3), shows('b/x.db', 1, 3)
+
+
+@case
+def a_daemon_without_threads_names_the_limit(lab):
+    single_pair(lab)
+    done = subprocess.run(engine_words(lab), capture_output=True, text=True, preexec_fn=with_threads(1), timeout=PATIENCE)
+    assert done.returncode == 1 and 'TasksMax' in done.stderr, done
+
+
+@case
+def an_application_outlives_an_engine_without_threads(lab):
+    single_pair(lab)
+    for count in range(10):
+        application(lab, 'commit(1); time.sleep(0.1)', with_threads(count), ship='thread')
+
+
+@case
+def an_application_outlives_an_engine_without_descriptors(lab):
+    single_pair(lab)
+    for limit in range(5, 48):
+        application(lab, f'resource.setrlimit(resource.RLIMIT_NOFILE, ({limit}, {limit})); commit(1); time.sleep(0.1)', ship='thread')
+
+
+@case
+def a_daemon_gives_the_number_of_a_closed_stream_to_no_file(lab):
+    single_pair(lab)
+    engine = lab.spawn(engine_words(lab), 'a.log', preexec_fn=lambda: os.closerange(0, 3))
+    run('a/x.db', 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
+    assert [os.readlink(f'/proc/{engine.pid}/fd/{stream}') for stream in range(3)] == ['/dev/null'] * 3
+
+
+@case
+def a_log_that_nobody_reads_stops_no_replication(lab):
+    single_pair(lab)
+    unread, log = os.pipe()
+    os.write(log, bytes(fcntl.fcntl(log, fcntl.F_GETPIPE_SZ)))
+    lab.processes.append(subprocess.Popen(engine_words(lab), stdout=subprocess.DEVNULL, stderr=log))
+    run('a/x.db', 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
+    os.read(unread, 1 << 20), lab.kill('b')
+    assert b'lines_dropped=' in os.read(unread, 1 << 20)
