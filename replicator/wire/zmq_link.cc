@@ -135,6 +135,7 @@ class ZmqLink final : public Link {
         if (reason != 0) return bind_error(endpoint, reason, std::strerror(reason));
         try {
             binder.socket = make_binder(binder);
+            TANIST_TRY(check_room_for_descriptors(1));  // libzmq aborts if getifaddrs() gets none
             binder.socket.bind(endpoint);
             binder.endpoint = binder.socket.get(zmq::sockopt::last_endpoint);
             binders_.push_back(std::move(binder));
@@ -495,7 +496,7 @@ class ZmqLink final : public Link {
     static bool try_bind(Binder& binder) {
         ++binder.tries;
         binder.news.taken = true;
-        if (path_in_the_way(binder)) return false;
+        if (path_in_the_way(binder) || !check_room_for_descriptors(1)) return false;
         try {
             binder.socket.bind(binder.endpoint);
             binder.bound = true;

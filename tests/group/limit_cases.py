@@ -79,6 +79,16 @@ def a_daemon_without_threads_names_the_limit(lab):
 
 
 @case
+def a_daemon_without_descriptors_ends_with_a_sentence_or_starts(lab):
+    single_pair(lab)
+    for limit, endpoint in itertools.product(range(8, 40), ('tcp://127.0.0.1:*', lab.endpoint('a'))):
+        engine = lab.spawn([*engine_words(lab)[:-1], endpoint], 'a.log', stdout=subprocess.PIPE,
+                           preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit)))
+        assert engine.stdout.readline() or engine.wait() > 0, (limit, open('a.log').read()[-300:])
+        engine.kill(), engine.wait()
+
+
+@case
 def an_application_outlives_an_engine_without_threads(lab):
     single_pair(lab)
     for count in range(10):
