@@ -23,6 +23,12 @@ struct Chosen {
     TargetRules rules;
 };
 
+// An unset variable of a shell must not choose the default: the newest state, all databases, or the
+// best replica.
+std::string refuse_empty(const std::string& value) {
+    return value.empty() ? "the value is empty; give one, or leave the option out" : "";
+}
+
 // Defines a command, or a group of commands.
 struct Definition {
     CLI::App* app;
@@ -47,12 +53,8 @@ struct Definition {
     }
     template <class T>
     Definition& option(const char* name, T& into, const char* help, const char* type = "TEXT") {
-        app->add_option(name, into, help)->allow_extra_args(false)->type_name(type);
-        return *this;
-    }
-    Definition& option(const char* name, std::optional<std::string>& into, const char* help) {
-        app->add_option_function<std::string>(
-            name, [&into](const std::string& text) { into = text; }, help);
+        CLI::Option* added = app->add_option(name, into, help);
+        added->allow_extra_args(false)->type_name(type)->check(refuse_empty);
         return *this;
     }
     Definition& flag(const char* name, bool& into, const char* help) {

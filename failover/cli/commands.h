@@ -5,7 +5,6 @@
 // command prints its answer and returns the exit code. If it returns an error, main prints that.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -35,7 +34,7 @@ struct Options : OperatorCommand {
     bool check = false;                 // restore, verify: run integrity_check
     bool list = false;                  // restore
     // restore. An empty value is an error, as from a script's unset variable.
-    std::optional<std::string> to_time, to_position;
+    std::string to_time, to_position;
     std::vector<std::string> key_files;  // restore
     std::string key_file;                // log; "": as its settings say
 

@@ -16,14 +16,14 @@ namespace tanist {
 namespace {
 
 Result<RestoreTarget> goal_of(const Options& options) {
-    if (options.to_position) {
-        if (const auto position = parse_position(*options.to_position))
+    if (!options.to_position.empty()) {
+        if (const auto position = parse_position(options.to_position))
             return RestoreTarget(*position);
-        return invalid("\"" + *options.to_position +
+        return invalid("\"" + options.to_position +
                        "\" is no position; write EPOCH:LSN, as in 3:104512");
     }
-    if (!options.to_time) return RestoreTarget();
-    const std::string& text = *options.to_time;
+    if (options.to_time.empty()) return RestoreTarget();
+    const std::string& text = options.to_time;
     if (const auto time = parse_utc_time(text)) return RestoreTarget(*time);
     const auto age = parse_duration(text.ends_with(" ago") ? text.substr(0, text.size() - 4) : "");
     if (age) return RestoreTarget(utc_time_of(unix_now_ns()) - *age);
@@ -191,7 +191,7 @@ Exit run_restore(const Options& options) {
     }
     if (!plan) return plan.error();
     print_restored(options, *span, *plan);
-    if (options.to_time && plan->target == span->end && !options.json)
+    if (!options.to_time.empty() && plan->target == span->end && !options.json)
         print_line("That is the last commit in this history.");
     if (archive.histories.size() > 1 && !options.json) {
         print_line("The archive has the histories of other clusters, too: " + list);

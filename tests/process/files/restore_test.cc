@@ -158,10 +158,17 @@ TEST_CASE_FIXTURE(Archived, "restore: a position or a time within a file gives t
     CHECK(rows() == "3");
 }
 
+TEST_CASE_FIXTURE(Archived, "restore: an empty value does not choose the default") {
+    start();
+    for (const std::string option : {"--to-time", "--to-position", "--database"})
+        CHECK(restore(option + " ''").says("the value is empty"));
+    CHECK(tanist("switchover app.db --to ''").code == 2);
+    CHECK(files_in(dir.root(), "out.db").empty());
+}
+
 TEST_CASE_FIXTURE(Archived, "restore: a wrong request changes nothing and says what to do") {
     start();
     CHECK(restore("--to-time '2031-05-04 17:30'").code == 2);
-    CHECK(restore("--to-time ''").code == 2);
     CHECK(restore("--to-time '1d ago'").says("begins at 1:1"));
     CHECK(restore("--to-position 1:99").says("has no record 1:99"));
     CHECK(restore("--dry-run").says("would give"));
