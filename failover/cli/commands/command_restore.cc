@@ -169,6 +169,8 @@ void print_restored(const Options& options, const HistorySpan& span, const Resto
     print_line("  base       " + to_string(plan.base.last.position) + ", " +
                say_bytes(plan.base.bytes));
     print_line("  log files  " + std::to_string(plan.logs.size()));
+    if (options.dry_run && !options.only.empty())
+        print_line("Only a restore finds out whether a group had " + options.only + " then.");
 }
 
 }  // namespace
