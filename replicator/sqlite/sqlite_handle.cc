@@ -45,9 +45,10 @@ Error refusal(int rc, const std::string& path, const std::string& sqlite_says) {
             return {Errc::corrupt, not_a_database(path)};
         case SQLITE_BUSY:
         case SQLITE_PROTOCOL:
-            return {Errc::busy, path +
-                                    " is locked by another process; if that process uses PRAGMA "
-                                    "locking_mode=EXCLUSIVE, end it or set it to NORMAL"};
+            return {Errc::busy,
+                    path +
+                        " is locked by another process; let its transactions end, or if it uses "
+                        "PRAGMA locking_mode=EXCLUSIVE, end it or set it to NORMAL"};
         case SQLITE_READONLY:
         case SQLITE_CANTOPEN:
         case SQLITE_PERM:
