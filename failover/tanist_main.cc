@@ -23,12 +23,6 @@ struct Chosen {
     TargetRules rules;
 };
 
-// An unset variable of a shell must not choose the default: the newest state, all databases, or the
-// best replica.
-std::string refuse_empty(const std::string& value) {
-    return value.empty() ? "the value is empty; give one, or leave the option out" : "";
-}
-
 // Defines a command, or a group of commands.
 struct Definition {
     CLI::App* app;

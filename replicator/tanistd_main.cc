@@ -156,6 +156,7 @@ void define_options(CLI::App& app, Arguments& arguments) {
                        kSettingOptions[i].help)
             ->type_name("VALUE");
     }
+    for (CLI::Option* option : app.get_options()) option->check(refuse_empty);
     app.set_version_flag("--version", std::string("tanistd ") + TANIST_VERSION);
     app.footer(kFooter);
 }

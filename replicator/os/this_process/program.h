@@ -1,5 +1,7 @@
-// What `tanistd` and `tanist` change about their own process. The extension must not use it.
+// What `tanistd` and `tanist` share as programs. The extension must not use it.
 #pragma once
+
+#include <string>
 
 namespace tanist {
 
@@ -7,5 +9,11 @@ namespace tanist {
 // gets its number. From now on, a thread or memory that the system refuses ends the program with a
 // sentence and exit code 1.
 void prepare_process();
+
+// The check of every option's value: "" or a sentence. An unset variable of a shell must not choose
+// the default, such as no archive, the newest state, or the best replica.
+inline std::string refuse_empty(const std::string& value) {
+    return value.empty() ? "the value is empty; give one, or leave the option out" : "";
+}
 
 }  // namespace tanist
