@@ -142,6 +142,25 @@ bool packer_runs(const Layout& layout, const Control& control) {
            engine_lives(layout.ship_lock()) && !path_exists(layout.follows());
 }
 
+Status check_packer(const Layout& layout, const Control& control) {
+    const Nanos silent = boot_now() - Instant{control->group.beat_ns.load()};
+    if (packer_runs(layout, control) && silent <= kPackerHangsAfter) return ok_status();
+    return refused("the primary's daemon has stopped or hangs");
+}
+
+// The packer removes a deleted file from the pack, but keeps one whose directory is not mounted.
+Status await_removal(const Layout& layout, const Control& control, Pack& pack,
+                     const std::string& name, Instant began) {
+    for (; !path_exists(layout.path_of(name)); pause_for(kBetweenPolls)) {
+        TANIST_TRY(pack.commit());
+        TANIST_TRY(pack.begin_read());
+        if (!TANIST_TRY(pack.find(name))) break;
+        TANIST_TRY(refuse_problem(layout, name, began));
+        TANIST_TRY(check_packer(layout, control));
+    }
+    return ok_status();
+}
+
 // A file that is gone or empty has no commit. One that was replaced meanwhile gets no answer.
 Status await_answer(const Layout& layout, const Control& control, const std::string& name,
                     uint64_t inode, PackQuestion& question, Instant began) {
@@ -152,9 +171,7 @@ Status await_answer(const Layout& layout, const Control& control, const std::str
             break;
         TANIST_TRY(stamp ? check_name(name) : stamp.error());
         TANIST_TRY(refuse_problem(layout, name, began));
-        if (!packer_runs(layout, control) ||
-            boot_now().ns - control->group.beat_ns.load() > Nanos(kPackerHangsAfter).count())
-            return refused("the primary's daemon has stopped or hangs");
+        TANIST_TRY(check_packer(layout, control));
     }
     return ok_status();
 }
@@ -350,6 +367,12 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api,
             const Status packed = await_answer(layout, *control, name, inode, question, began);
             if (!packed) late[name] = packed.error().message;
         }
+    }
+    const auto pack = TANIST_TRY(open_to_read(api, layout.db));
+    const std::vector<std::string> packed = TANIST_TRY(pack->names());
+    for (const std::string& name : packed) {
+        const Status settled = await_removal(layout, *control, *pack, name, began);
+        if (!settled) late[name] = settled.error().message;
     }
     return late;
 }

@@ -144,3 +144,21 @@ def a_directory_that_is_not_accepted_yet_is_known_without_its_group(lab):
     os.rename('a/s', 'former'), shutil.copytree('former', 'copy'), os.rename('copy', 'a/s')
     lab.mount('inner', '--bind', 'a/s')
     eventually(lambda: 'apart from its group' in (why_not_opened(lab, 'inner/x.db') or ''))
+
+
+@case
+def a_backup_names_a_database_whose_directory_is_not_mounted(lab):
+    os.mkdir('a/s'), create('a/s/x.db', 1)
+    lab.must('init', 'a', '--pattern', 's/*.db')
+    lab.cluster(), lab.kill('a')
+    run('a/s/x.db', 'INSERT INTO t VALUES(2)')
+    os.rename('a/s', 'unmounted'), os.mkdir('a/s'), lab.start('a')
+    done = subprocess.run([lab.build + '/tanist', 'backup', 'a', 'copy'], capture_output=True, text=True, timeout=PATIENCE)
+    assert done.returncode == 3 and 's/x.db' in done.stderr, done
+
+
+@case
+def a_daemon_takes_no_empty_option_for_an_absent_one(lab):
+    lab.must('init', 'a')
+    for option in '--archive', '--failover', '--on-promote', '--config':
+        assert 'the value is empty' in lab.refusal('--db', 'a/', option, '')
