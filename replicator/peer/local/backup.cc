@@ -109,6 +109,8 @@ Result<uint64_t> copy_pages(PageReader& pages, File& out) {
         const uint32_t part = std::min(together, count - done);
         images.resize(part * page_bytes);
         TANIST_TRY(pages.read(done + 1, images));
+        if (done == 0 && images[kWriteVersionAt] == kWriteVersionMoved)
+            return refused("the database was moved to another group; back it up there");
         TANIST_TRY(out.write_at(uint64_t{done} * page_bytes, images));
         done += part;
     }
