@@ -17,6 +17,7 @@ constexpr ByteRange kSharedLock{0x40000002, 510};
 constexpr ByteRange kBackfillLock{123, 1};  // READ(0)
 constexpr ByteRange kRestartLock{127, 1};   // READ(4)
 constexpr ByteRange kWriteLock{120, 1};
+constexpr ByteRange kCheckpointLock{121, 1};
 constexpr ByteRange kConnectedLock{128, 1};
 constexpr size_t kIndexHeadBytes = 136;
 constexpr int kIndexReadsMax = 100;
@@ -209,6 +210,11 @@ Status FileView::read_file_state(LockKind users) {
 }
 
 bool FileView::has_other_users() const { return is_locked_by_other_process(file_, kDatabaseLocks); }
+
+bool FileView::has_blocking_checkpoint() const {
+    return lock_on(index_, kCheckpointLock) != LockKind::none &&
+           lock_on(index_, kWriteLock) != LockKind::none;
+}
 
 // -- reading it
 

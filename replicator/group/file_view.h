@@ -65,6 +65,9 @@ class FileView {
     bool is_left_over() const { return is_left_over_; }  // refresh() needs keep()
     bool is_closing() const { return lock_on(file_, kDatabaseLocks) == LockKind::exclusive; }
     bool has_other_users() const;
+    // Others hold WRITE and CHECKPOINT. For a moment, a writer beside a passive checkpoint does,
+    // too.
+    bool has_blocking_checkpoint() const;
 
     // At least the pages that were written since. Nothing: any page may differ.
     Result<std::optional<PageList>> changed_since(const FilePlace& known);

@@ -6,6 +6,7 @@
 #include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
 #include "replicator/shm/pack_request.h"
+#include "replicator/sqlite/database_header.h"
 
 namespace tanist {
 namespace {
@@ -13,6 +14,7 @@ namespace {
 constexpr int kMoveRoundsMax = 20;
 constexpr Nanos kQuickRound = 20ms;
 constexpr Nanos kWritersWaitLongest = 3s;
+constexpr Nanos kPassiveCheckpointGivesUp = 2ms;
 constexpr Nanos kReplicasFollowWithin = 1h;
 
 class ViewedPages final : public PageSource {
@@ -45,6 +47,7 @@ struct MoveSide {
     std::string path = file.group.path_of(file.name);
     Control control = {};
     uint64_t epoch = 0;
+    std::optional<FileStamp> first = {};  // of the file, when the move first had it
     std::string ack = {};
     AckRule rule = {};  // for the move: that of commits, but durable on some replica
 
@@ -62,7 +65,18 @@ struct MoveSide {
         if (!rule.waits()) rule.replicas = 1;
         rule.level = AckLevel::durable;
     }
+    Status check_file() const {
+        if (!first) return ok_status();
+        const Result<FileStamp> now = stamp_of(path);
+        if (!now && now.error().code != Errc::not_found) return now.error();
+        if (now && now->identity() == first->identity()) return ok_status();
+        return refused(path + " was removed or replaced during the move");
+    }
     Status check() const {
+        TANIST_TRY(check_file());
+        return check_group();
+    }
+    Status check_group() const {
         if (cancelled != nullptr && *cancelled) return refused("a signal has ended the move");
         if (control && static_cast<Role>(control->role.load()) == Role::fenced)
             return refused(file.group.root() + " is fenced; see: tanist status");
@@ -84,10 +98,9 @@ struct MoveSide {
                        " to protect the database; see: tanist status");
     }
     // Waits as a commit to the file would.
-    Status await(Nanos patience) const {
-        const FileStamp stamp = TANIST_TRY(stamp_of(path));
+    Status await(Nanos patience, const std::function<Status()>& meanwhile = ok_status) const {
         WakePipe pipe;
-        PackQuestion question(file.group, control, pipe, {file.name, stamp.inode});
+        PackQuestion question(file.group, control, pipe, {file.name, first->inode});
         std::optional<Lsn> lsn;
         for (const Instant began = boot_now(); boot_now() < began + patience; pause_for(500us)) {
             if (!lsn) lsn = question.answer(control);
@@ -97,6 +110,7 @@ struct MoveSide {
             if (lsn && (!rule.waits() || satisfied(rule, acks.all(), control->peers.load(), *lsn)))
                 return ok_status();
             TANIST_TRY(has_replicas());
+            TANIST_TRY(meanwhile());
         }
         return Error{Errc::busy, path + " was not replicated in time; see: tanist status"};
     }
@@ -116,31 +130,43 @@ struct Move {
     Status create();
     Status fill_and_lock(const std::string& path);
     Error abandon(const Error& why);
-    Status follow(Nanos patience);
+    Status remove_target();
+    Status copy_changes();
+    Status make_way_for_checkpoint();
     Status catch_up_and_hold();
 };
 
 Status Move::copy_newest(const std::function<Status(PageList)>& write) {
+    const Instant give_up = boot_now() + kWritersWaitLongest;  // a checkpoint keeps the pin away
     for (int tries = 1;; ++tries, pause_for(1ms)) {
         const Status viewed = view.refresh_steadily();
+        TANIST_TRY(from.check_file());
         auto pages = viewed ? view.changed_since(copied) : viewed.error();
         if (pages && !*pages) add_range(pages->emplace(), 0, view.pages());
         const Status done = pages ? write(std::move(**pages)) : pages.error();
-        if (done && view.is_moved()) return invalid(from.path + " was moved already; remove it");
         if (done) copied = view.place();
-        if (done || done.error().code != Errc::busy || tries == kMoveRoundsMax) return done;
+        if (done || done.error().code != Errc::busy) return done;
+        if (tries >= kMoveRoundsMax && boot_now() >= give_up) return done;
     }
 }
 
 Status Move::create() {
     const auto refuse_taken = [&]() -> Status {
-        if (!path_exists(to.path) && !path_exists(to.path + "-wal")) return ok_status();
-        return refused(to.path + " exists already; move it away");
+        for (const std::string& path : {to.path, to.path + "-wal"}) {
+            if (path_exists(path)) return refused(path + " exists already; move it away");
+        }
+        return ok_status();
     };
-    TANIST_TRY(refuse_taken());
     TANIST_TRY(SqliteHandle::open(api, from.path, {.switch_to_wal = true}));
+    from.first = TANIST_TRY(stamp_of(from.path));
     for (int tries = 0; tries < kMoveRoundsMax && !view.keep(); ++tries) pause_for(kQuickRound);
     TANIST_TRY(view.keep());
+    TANIST_TRY(copy_newest([&](const PageList&) -> Status {
+        if (!view.is_moved()) return view.check();
+        return invalid(from.path + " was moved already; remove it");
+    }));
+    copied = {};
+    TANIST_TRY(refuse_taken());
     const std::string unfinished = unfinished_path(to.path);
     Status done = fill_and_lock(unfinished);
     if (done) done = refuse_taken();
@@ -161,48 +187,82 @@ Status Move::fill_and_lock(const std::string& path) {
         TANIST_TRY(copy_newest([&](const PageList& pages) { return view.copy_to(out, pages); }));
         TANIST_TRY(out.sync_data());
     }
+    to.first = TANIST_TRY(stamp_of(path));
     first_page.resize(view.page_bytes());
     target = TANIST_TRY(SqliteHandle::open(api, path, {}));
     TANIST_TRY(target->read_db(0, first_page));
     return target->lock(kLockWrite, 1, true);
 }
 
-// A program may wait for our lock. It must not commit to the deleted file.
 Error Move::abandon(const Error& why) {
     view.release();
-    if (!path_exists(from.path))
+    view.unpin();
+    const Status is_ours = to.check_file();
+    if (is_ours && !from.check_file())
         return Error(why).in(from.path + " is gone, so its copy " + to.path + " stays");
-    static_cast<void>(commit_moved(*target, first_page));
-    const Status removed = remove_database(to.path);
-    to.cancelled = nullptr;
     Error error = Error(why).in("nothing was moved");
-    if (!removed || !to.check())
+    if (!is_ours && is_ours.error().code == Errc::refused) return error;
+    to.cancelled = nullptr;
+    if (!is_ours || !remove_target() || !to.check_group())
         error.message += "; if a node of the new group keeps " + to.file.name + ", remove it there";
     return error;
 }
 
-Status Move::follow(Nanos patience) {
-    TANIST_TRY(copy_newest([&](PageList list) {
+// A program may wait for our lock, so the WAL gets the mark. A program may also have opened the
+// file without reading it. That one will use the WAL of the next file with this name, so the
+// deleted file must be empty and marked, too.
+Status Move::remove_target() {
+    const Status marked = commit_moved(*target, first_page);
+    for (int tries = 0; marked && tries < kMoveRoundsMax; ++tries, pause_for(kQuickRound)) {
+        const auto written = target->checkpoint_passive();
+        if (written && written->backfilled == written->wal_frames) return remove_database(to.path);
+    }
+    if (Result<File> file = File::open_unchecked(to.path, File::Mode::write))
+        static_cast<void>(file->write_at(kWriteVersionAt, ByteView(&kWriteVersionMoved, 1)));
+    return remove_database(to.path);
+}
+
+Status Move::copy_changes() {
+    return copy_newest([&](PageList list) {
         ViewedPages pages(view, std::move(list));
         return pages.page_count() == 0 ? view.check()
                                        : WalWriter(*target, *target).commit_under_lock(pages, true);
-    }));
-    return to.await(patience);
+    });
+}
+
+// A FULL, RESTART or TRUNCATE checkpoint stops all writers while it waits for our pin. The WAL is
+// copied to its end first, so that the next WAL continues the copy.
+Status Move::make_way_for_checkpoint() {
+    const auto lasts = [&](Nanos time) {
+        for (const Instant end = boot_now() + time; boot_now() < end; pause_for(100us)) {
+            if (!view.has_blocking_checkpoint()) return false;
+        }
+        return true;
+    };
+    if (!lasts(kPassiveCheckpointGivesUp)) return ok_status();
+    TANIST_TRY(copy_changes());
+    view.unpin();
+    lasts(kWritersWaitLongest);
+    return copy_changes();
 }
 
 Status Move::catch_up_and_hold() {
+    const auto make_way = [&] { return make_way_for_checkpoint(); };
     TANIST_TRY(sync_directory(directory_of(to.path)));
     for (int rounds = 0; rounds < kMoveRoundsMax; ++rounds) {
         const Instant began = boot_now();
-        TANIST_TRY(follow(kReplicasFollowWithin));
-        TANIST_TRY(from.await(kReplicasFollowWithin));
+        TANIST_TRY(copy_changes());
+        TANIST_TRY(to.await(kReplicasFollowWithin, make_way));
+        TANIST_TRY(from.await(kReplicasFollowWithin, make_way));
         if (boot_now() - began < kQuickRound) break;
     }
     for (const Instant give_up = boot_now() + kWritersWaitLongest; !view.hold(); pause_for(50us)) {
+        TANIST_TRY(make_way());
         if (boot_now() >= give_up) TANIST_TRY(view.hold());
     }
     held = boot_now();
-    TANIST_TRY(follow(kWritersWaitLongest));
+    TANIST_TRY(copy_changes());
+    TANIST_TRY(to.await(kWritersWaitLongest));
     return from.check();
 }
 

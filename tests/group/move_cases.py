@@ -1,0 +1,86 @@
+"""`tanist move` beside programs that do the unexpected. role_cases.py has the plain moves."""
+import signal
+
+from groups import *
+
+
+def two_groups(lab):
+    create('a/x.db', 1)
+    lab.cluster('ab'), lab.cluster('cd')
+
+
+@contextlib.contextmanager
+def waiting_move(lab):
+    """The new file exists, and its replica does not answer. The move has ended after the block."""
+    lab.nodes['d'].send_signal(signal.SIGSTOP)
+    mover = lab.spawn([lab.build + '/tanist', 'move', 'a/x.db', '--to', 'c'], 'move.log')
+    eventually(lambda: os.path.exists('c/x.db'))
+    yield mover
+    lab.nodes['d'].send_signal(signal.SIGCONT)
+    mover.wait(PATIENCE)
+
+
+def replace(path, value):
+    create('other', value)
+    for name in glob.glob(path + '*'):
+        os.remove(name)
+    os.rename('other', path)
+
+
+@case
+def a_program_that_opened_the_file_of_a_failed_move_cannot_write_to_the_next_one(lab):
+    two_groups(lab)
+    with waiting_move(lab) as mover:
+        early = sqlite3.connect(f'file:c/x.db?vfs={stock_vfs()}', uri=True, isolation_level=None)
+        mover.terminate(), mover.wait()
+    run('a/x.db', 'INSERT INTO t VALUES(2)')
+    lab.must('move', 'a/x.db', '--to', 'c')
+    assert failure(early, 'INSERT INTO t VALUES(3)')
+    early.close(), shows('d/x.db', 1, 2)
+
+
+@case
+def a_move_whose_new_file_is_replaced_leaves_both_databases(lab):
+    two_groups(lab)
+    with waiting_move(lab) as mover:
+        replace('c/x.db', 7)
+    assert mover.returncode != 0 and 'c/x.db was removed or replaced' in open('move.log').read()
+    shows('b/x.db', 1), shows('d/x.db', 7)
+
+
+@case
+def a_move_whose_old_file_is_replaced_leaves_both_databases(lab):
+    two_groups(lab)
+    with waiting_move(lab) as mover:
+        replace('a/x.db', 7)
+    assert mover.returncode != 0 and 'c/x.db stays' in open('move.log').read()
+    shows('b/x.db', 7), shows('d/x.db', 1)
+
+
+@case
+def a_move_holds_up_no_checkpoint_that_stops_writers(lab):
+    two_groups(lab)
+    with stock('a/x.db') as db:
+        insert(db, 2), db.execute('PRAGMA busy_timeout=2000')
+        with waiting_move(lab) as mover:
+            for value, mode in enumerate(('TRUNCATE', 'RESTART', 'FULL'), 3):
+                insert(db, value)
+                assert db.execute(f'PRAGMA wal_checkpoint({mode})').fetchone()[0] == 0
+    assert mover.returncode == 0
+    shows('d/x.db', 1, 2, 3, 4, 5)
+
+
+@case
+def a_moved_database_is_neither_moved_again_nor_backed_up(lab):
+    two_groups(lab)
+    lab.must('move', 'a/x.db', '--to', 'c')
+    assert 'moved already' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+    assert 'moved to another group' in str(lab.tanist('backup', 'a/x.db', 'copy.db'))
+    assert values('c/x.db') == [1] and not os.path.exists('copy.db')
+
+
+@case
+def a_move_names_the_file_that_is_in_its_way(lab):
+    two_groups(lab)
+    pathlib.Path('c/x.db-wal').touch()
+    assert 'c/x.db-wal exists already' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
