@@ -384,8 +384,7 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
     // would displace the files that only the former primary has.
     if (const auto file = read_node_file(layout.node());
         arguments.patterns && file && file->role != Role::replica) {
-        if (Status written = change_patterns(linked_sqlite(), layout, *arguments.patterns);
-            !written)
+        if (Status written = add_patterns(linked_sqlite(), layout, *arguments.patterns); !written)
             return fail(written.error());
     }
     NodeOptions options{.db_path = layout.db,

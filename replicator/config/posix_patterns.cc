@@ -205,6 +205,14 @@ std::string Patterns::first_missing_in(const Patterns& others) const {
     return missing == patterns_.end() ? "" : *missing;
 }
 
+Result<Patterns> Patterns::with(const Patterns& more) const {
+    std::vector<std::string> all = patterns_;
+    for (const std::string& pattern : more.patterns_) {
+        if (std::ranges::find(all, pattern) == all.end()) all.push_back(pattern);
+    }
+    return of(std::move(all));
+}
+
 std::set<std::string> Patterns::directories() const {
     std::set<std::string> directories;
     for (const std::string& pattern : patterns_) directories.insert(directory_part(pattern));

@@ -5,6 +5,7 @@
 
 #include "replicator/group/unpacker.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/notes.h"
 
 namespace tanist {
 namespace {
@@ -33,6 +34,13 @@ Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
       watch_(layout.root(), std::move(patterns), true),
       ledger_(layout) {
     allow_many_descriptors();
+    const std::string extra = watch_.patterns().first_missing_in(configured);
+    if (extra.empty() || configured == Patterns()) return;
+    const std::string sentence = "the group keeps the pattern " + extra +
+                                 ", which the configuration lacks; add it there, or stop tanistd "
+                                 "and give the right ones to: tanist init --pattern";
+    note(NoteLevel::warning, "a pattern is not configured", {{"reason", sentence}});
+    control_.set_notice(sentence);
 }
 
 Packer::~Packer() {

@@ -24,7 +24,7 @@ class Packer {
     using Capture = std::function<std::optional<Lsn>(bool is_awaited)>;
 
     // `control` must outlive this object. If one of the `configured` patterns is not among
-    // `patterns`, the status shows a problem.
+    // `patterns`, the status shows a problem. In the reverse case it shows a notice.
     Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
            const Patterns& configured, Control& control, Capture capture);
     ~Packer();

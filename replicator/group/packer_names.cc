@@ -32,11 +32,10 @@ Status Packer::scan() {
         if (!listed) scan_due_ = boot_now() + kScanInTrouble;
     }
     if (!unused_pattern_.empty()) {
-        ledger_.set_problem(
-            ".patterns",
-            invalid("the group lacks the configured pattern " + unused_pattern_ +
-                    "; make the configuration cover every database, and restart this tanistd (with "
-                    "automatic failover: between tanist pause and tanist resume)"));
+        ledger_.set_problem(".patterns",
+                            invalid("the group lacks the configured pattern " + unused_pattern_ +
+                                    "; restart this tanistd (with "
+                                    "automatic failover: between tanist pause and tanist resume)"));
     }
     // Files that still wait keep their turn, or frequent scans would never reach the last ones.
     NameSet more(names.begin(), names.end());

@@ -250,6 +250,14 @@ Status change_patterns(const SqliteApi& api, const Layout& layout, const Pattern
     return patterns.write(layout);
 }
 
+Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& configured) {
+    if (!path_exists(layout.db)) return configured.write(layout);
+    const Result<Patterns> present = patterns_of_primary(api, layout);
+    if (!present) return ok_status();  // the engine meets this error, too, and may wait for its end
+    const Patterns all = TANIST_TRY(present->with(configured));
+    return all.write(layout);
+}
+
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name) {
     const auto pack = open_to_read(api, layout.db);
     const auto packed = TANIST_TRY(pack ? (*pack)->find(name) : pack.error());

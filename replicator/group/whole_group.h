@@ -23,6 +23,9 @@ Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout)
 Status refuse_inner_groups(const Layout& layout, const Patterns& patterns);
 // refused: the replicas would delete a database that the new patterns leave out.
 Status change_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns);
+// For a daemon's start. Its configuration may be older than the patterns that another primary has
+// added, so it removes none.
+Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& configured);
 // not_found: the pack has no database of this name.
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name);
 // refused: the directory has a database that a replica or a restore would displace.

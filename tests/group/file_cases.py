@@ -408,8 +408,6 @@ def new_patterns_delete_nothing_unless_told(lab):
     create('a/x.db')
     lab.must('init', 'a')
     assert 'leave out' in str(lab.tanist('init', 'a', '--pattern', '*.data'))
-    pathlib.Path('a.toml').write_text('[[directory]]\npath = "a"\npattern = "*.data"\n')
-    assert 'leave out' in lab.refusal('--config', 'a.toml')
 
 
 @case

@@ -162,3 +162,15 @@ def a_daemon_takes_no_empty_option_for_an_absent_one(lab):
     lab.must('init', 'a')
     for option in '--archive', '--failover', '--on-promote', '--config':
         assert 'the value is empty' in lab.refusal('--db', 'a/', option, '')
+
+
+@case
+def an_older_configuration_takes_no_pattern_from_the_group(lab):
+    os.mkdir('a/eu'), os.mkdir('a/us'), create('a/eu/x.db', 1)
+    lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db', '--pattern', 'us/*.db')
+    lab.cluster(), lab.must('switchover', 'a', '--to', 'b'), lab.streams('b'), lab.kill('b')
+    pathlib.Path('b.toml').write_text('[[directory]]\npath = "b"\n')
+    lab.serve('b', '--config', 'b.toml')
+    os.makedirs('b/us', exist_ok=True), create('b/us/y.db', 2)
+    shows('a/us/y.db', 2), shows('a/eu/x.db', 1)
+    assert 'keeps the pattern eu/*.db' in lab.must('status', 'b')['notice']
