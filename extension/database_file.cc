@@ -200,12 +200,12 @@ Status refuse_inherited_engine(const std::string& path) {
 thread_local char last_given_name[PATH_MAX];
 
 // A database may have been moved, and a link put in its place. Requires: `layout` has no node file.
-Status refuse_directory_left_behind(const Layout& layout) {
+Status refuse_link_left_behind(const Layout& layout) {
     const std::string given_name = last_given_name;
+    if (real_path(given_name) != layout.db) return ok_status();
     const std::string left = given_name + "-tanist";
-    if (!path_exists(left + "/node") || real_path(left) == real_path(layout.directory) ||
-        real_path(given_name) != layout.db)
-        return ok_status();
+    if (!path_exists(left + "/node") || real_path(left) == real_path(layout.directory))
+        return refuse_link_out_of_group(given_name, layout);
     return Error{Errc::refused, given_name + " is replicated, and is now a link to " + layout.db +
                                     "; stop its tanistd, then run: mv " + left + " " +
                                     layout.directory + " && tanist init --keep " + layout.db};
@@ -512,7 +512,7 @@ Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, con
     } else if (node.error().code != Errc::not_found) {
         return explain(file->layout, std::move(node).error());
     }
-    if (!node.ok()) TANIST_TRY(refuse_directory_left_behind(file->layout));
+    if (!node.ok()) TANIST_TRY(refuse_link_left_behind(file->layout));
     if (file->node_role == Role::unknown && !in_uri) {
         if (!in_environment) return std::unique_ptr<DatabaseFile>();
         file->only_if_main = true;

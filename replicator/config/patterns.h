@@ -65,6 +65,11 @@ std::optional<GroupFile> find_group(const Layout& file);
 // mark for it, and does not lie below the group's directory. A writer there would obey no rule.
 Status refuse_hidden_group(const Layout& file);
 
+// For a file without a group or a node. refused: the name that a program gave is in a group's
+// patterns, and leads to the file by a link. The program expects a replication that it does not
+// get.
+Status refuse_link_out_of_group(const std::string& given_name, const Layout& file);
+
 // A database has only one node. refused: the file belongs to a group. Also refused: the directory
 // is no node yet, and a group has patterns in it or below it.
 Status refuse_part_of_group(const Layout& layout);

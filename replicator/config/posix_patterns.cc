@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <map>
 #include <utility>
 
@@ -50,6 +51,8 @@ std::vector<std::string> split_lines(const std::string& text) {
         lines.push_back(text.substr(at, text.find('\n', at) - at));
     return lines;
 }
+
+bool matches(const Patterns& patterns, const std::string& name) { return patterns.match(name); }
 
 // The innermost group above `path` for which `covers` is true. A group without a node file comes
 // last, because the daemon of an outer group packs the files there.
@@ -221,9 +224,7 @@ std::set<std::string> Patterns::directories() const {
 
 std::optional<GroupFile> find_group(const Layout& file) {
     if (file.is_group() || path_exists(file.node())) return {};
-    return find_group_above(file.db, [](const Patterns& patterns, const std::string& name) {
-        return patterns.match(name);
-    });
+    return find_group_above(file.db, matches);
 }
 
 Status refuse_hidden_group(const Layout& file) {
@@ -236,6 +237,22 @@ Status refuse_hidden_group(const Layout& file) {
     if (!place || place->owner != mark->owner || !is_marked_apart(path, file)) return ok_status();
     return refused(directory + " was mounted or moved apart from its group; use it below the " +
                    "group's directory, or, if it has left the group, remove " + path);
+}
+
+Status refuse_link_out_of_group(const std::string& given_name, const Layout& file) {
+    const std::string as_given =
+        given_name.starts_with('/') ? given_name : as_directory(".") + given_name;
+    // The first name finds a linked directory, the second a link in a directory of any name.
+    for (const std::string& name :
+         {std::filesystem::path(as_given).lexically_normal().string(),
+          as_directory(directory_of(given_name)) + base_name(given_name)}) {
+        if (name == file.db || real_path(name) != file.db) continue;
+        const std::optional<GroupFile> found = find_group_above(name, matches);
+        if (!found || !path_exists(found->group.node())) continue;
+        return refused(name + " leads by a link to " + file.db +
+                       ", which its group does not replicate; put the real file or a mount there");
+    }
+    return ok_status();
 }
 
 Status refuse_part_of_group(const Layout& layout) {
