@@ -49,6 +49,14 @@ groups:
           summary: "{{ $labels.instance }} reports a problem"
           description: "Read the reason at http://{{ $labels.instance }}/."
 
+      - alert: TanistDatabaseNotReplicated
+        expr: tanist_databases_with_problem > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not replicate every database of its group"
+          description: "Run tanist status there: it names each file and the reason."
+
       - alert: TanistSecurityAlarm
         expr: tanist_alarm == 1
         labels: {severity: critical}

@@ -89,6 +89,7 @@ tests:
       - {series: 'up{job="tanist", database="app", instance="a"}', values: 1x60}
       - {series: 'tanist_takes_writes{job="tanist", database="app", instance="a"}', values: 1x60}
       - {series: 'tanist_problem{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_databases_with_problem{job="tanist", database="app", instance="a"}', values: 2x60}
       - {series: 'tanist_question{job="tanist", database="app", instance="a"}', values: 1x60}
       - {series: 'tanist_alarm{job="tanist", database="app", instance="a"}', values: 1x60}
       - {series: 'tanist_differing_pages{job="tanist", database="app", instance="a"}', values: 1x60}
@@ -98,6 +99,7 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: '{alertname="TanistProblem"}', value: 1}
+          - {labels: '{alertname="TanistDatabaseNotReplicated"}', value: 1}
           - {labels: '{alertname="TanistSecurityAlarm"}', value: 1}
           - {labels: '{alertname="TanistDivergedCommits"}', value: 1}
           - {labels: '{alertname="TanistCopiesDiffer"}', value: 1}
