@@ -170,7 +170,8 @@ Finding judge_plain_writer(const Program& program, const Layout& layout, const R
         finding.sentence = program.name + " has SQLite built in, which LD_PRELOAD does not reach";
     } else if (program.loaded_tanist) {
         finding.sentence = program.name + " opened " + program.database +
-                           " before it loaded the extension, or with another vfs or mount";
+                           " before it loaded the extension or the database was set up, or with "
+                           "another vfs or mount";
     }
     if (now.engine && now.obeyed.empty()) {
         if (program.sqlites_at_work > 0)
