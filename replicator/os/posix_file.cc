@@ -147,7 +147,8 @@ Status File::check_trusted() const {
         const std::string user = std::to_string(acting_user());
         return refused(path_ + " belongs to user " + std::to_string(found.owner) +
                        ", and this program runs as user " + user +
-                       "; run it as the owner, or: chown " + user + " " + path_);
+                       "; run it as the owner, or, if that user runs nothing here: chown " + user +
+                       " " + path_);
     }
     if ((found.mode & (S_IWGRP | S_IWOTH)) == 0) return ok_status();
     return refused(path_ + " can be written by others; run: chmod go-w " + path_);
