@@ -45,6 +45,8 @@ class Patterns {
     std::string lines() const;
     bool match(const std::string& name) const;
     std::string first_missing_in(const Patterns& others) const;  // "": they cover all of these
+    // The patterns that match none of the names, except the default ones.
+    std::vector<std::string> unused_by(const std::vector<std::string>& names) const;
     Result<Patterns> with(const Patterns& more) const;
     std::set<std::string> directories() const;  // "" or "tenants/"
     bool operator==(const Patterns&) const = default;

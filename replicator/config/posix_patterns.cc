@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <map>
 #include <utility>
@@ -19,6 +20,8 @@ constexpr const char* kPatternsTooLong = "the patterns of a group exceed 64 KiB;
 
 // Lines: birth and subvolume of this directory, birth of the group's, the group's patterns here.
 constexpr const char* kMark = ".group-part";
+
+constexpr std::array kDefaults{"*.db", "*.sqlite", "*.sqlite3"};
 
 constexpr size_t kPatternsBytesMax = 64u << 10;
 constexpr size_t kNamesBytesMax = 1u << 30;
@@ -50,6 +53,10 @@ std::vector<std::string> split_lines(const std::string& text) {
     for (size_t at = 0; at < text.size(); at += lines.back().size() + 1)
         lines.push_back(text.substr(at, text.find('\n', at) - at));
     return lines;
+}
+
+bool fits(const std::string& pattern, const std::string& name) {
+    return ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME | FNM_PERIOD) == 0;
 }
 
 bool matches(const Patterns& patterns, const std::string& name) { return patterns.match(name); }
@@ -153,7 +160,7 @@ Result<Patterns> Patterns::read(const Layout& group) {
     const Result<Bytes> lines = read_file(is_copy ? of_copy : group.patterns(), kPatternsBytesMax);
     if (lines) return parse({lines->begin(), lines->end()});
     if (lines.error().code != Errc::not_found) return lines.error();
-    return of({"*.db", "*.sqlite", "*.sqlite3"});
+    return of({kDefaults.begin(), kDefaults.end()});
 }
 
 Status Patterns::write(const Layout& group) const {
@@ -196,9 +203,17 @@ std::string Patterns::lines() const {
 }
 
 bool Patterns::match(const std::string& name) const {
-    return !is_beside_database(name) && std::ranges::any_of(patterns_, [&](const auto& pattern) {
-        return ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME | FNM_PERIOD) == 0;
+    return !is_beside_database(name) &&
+           std::ranges::any_of(patterns_, [&](const auto& one) { return fits(one, name); });
+}
+
+std::vector<std::string> Patterns::unused_by(const std::vector<std::string>& names) const {
+    std::vector<std::string> unused = patterns_;
+    std::erase_if(unused, [&](const std::string& one) {
+        return std::ranges::find(kDefaults, one) != kDefaults.end() ||
+               std::ranges::any_of(names, [&](const auto& name) { return fits(one, name); });
     });
+    return unused;
 }
 
 std::string Patterns::first_missing_in(const Patterns& others) const {

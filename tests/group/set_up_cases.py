@@ -1,4 +1,5 @@
 """Groups that are set up inside others, or a second time."""
+import re
 import shutil
 
 from groups import *
@@ -185,3 +186,10 @@ def a_name_in_the_patterns_takes_no_commit_for_a_file_elsewhere(lab):
         assert 'leads by a link' in why_not_opened(lab, name)
     os.symlink('y.db', 'a/inner.db')
     assert [why_not_opened(lab, name) for name in ('big/x.db', 'a/inner.db', 'alias/y.db')] == [None] * 3
+
+
+@case
+def doctor_names_a_pattern_that_matches_no_file(lab):
+    create('a/users.db', 1), create('a/main.db', 1)
+    lab.must('init', 'a', '--pattern', 'main.db', '--pattern', 'user.db', '--pattern', '*.sqlite')
+    assert re.findall(r'pattern (\S+) matches no file', str(lab.tanist('doctor', 'a'))) == ['user.db']

@@ -5,6 +5,7 @@
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
 #include "replicator/base/choice.h"
+#include "replicator/group/whole_group.h"
 #include "replicator/os/file.h"
 #include "replicator/status/status.h"
 
@@ -12,6 +13,18 @@ namespace tanist {
 namespace {
 
 const char* name_of(FindingLevel level) { return name_in(std::array{"ok", "warn", "fail"}, level); }
+
+void find_group_files(const Layout& layout, Findings& findings) {
+    for (const GroupProblem& problem : read_group_problems(layout))
+        findings.fails("group", problem.sentence, "the daemon tries again each second");
+    const Result<Patterns> patterns = Patterns::read(layout);
+    const Result<std::vector<std::string>> names = list_files(layout);
+    if (!patterns || !names) return;  // the daemon has reported that
+    for (const std::string& pattern : patterns->unused_by(*names)) {
+        findings.warns("group", "the pattern " + pattern + " matches no file",
+                       "if it is mistyped, correct it on the primary: tanist init --pattern");
+    }
+}
 
 void print_findings(const Findings& findings) {
     for (const Finding& finding : findings) {
@@ -46,8 +59,7 @@ Exit run_doctor(const Options& options) {
     findings.erase(std::remove_if(findings.begin() + of_place, findings.end(), misleads),
                    findings.end());
     find_replication(layout, findings);
-    for (const GroupProblem& problem : read_group_problems(layout))
-        findings.fails("group", problem.sentence, "the daemon tries again each second");
+    if (layout.is_group()) find_group_files(layout, findings);
     const size_t failures = std::ranges::count(findings, FindingLevel::fail, &Finding::level);
     const size_t warnings = std::ranges::count(findings, FindingLevel::warn, &Finding::level);
     if (options.json) {
