@@ -211,6 +211,7 @@ CaptureLoop::Use CaptureLoop::release(bool program_closes) {
     if (!stop || !*stop || file_use_.readers.load() != 0) return Use::unknown;
     if (auto synced = log_.sync(); synced) durable_through(log_.end().position.lsn);
     left_stat_ = {.bytes = (*stop)->db_bytes,
+                  .device = file_lock_.id().device,
                   .inode = (*stop)->db_inode,
                   .modified_ns = (*stop)->db_modified_ns};
     if (change == FileChange::unknown) left_stat_ = {};  // the next attach logs the gap

@@ -6,6 +6,7 @@
 #include "replicator/sqlite/shared_lock.h"
 #include "tests/support/application.h"
 #include "tests/support/cluster.h"
+#include "tests/support/daemons.h"
 #include "tests/support/stock_program.h"
 
 using namespace tanist;
@@ -99,6 +100,18 @@ TEST_CASE("file: a program without the extension makes no gap either") {
     CHECK(cluster.replica_answers("SELECT count(*) FROM t", "10"));
     CHECK(gaps(cluster) == before);
     CHECK(is_one_file(cluster.primary()));
+}
+
+TEST_CASE("file: an engine at rest keeps the WAL of a program that is faster than it") {
+    Pair pair("CREATE TABLE t(x)");
+    REQUIRE((pair.equal_soon() && is_one_file(pair.primary) && pair.engine_looks_again()));
+    const uint64_t before = pair.gaps();
+    REQUIRE(is_one_file(pair.primary));
+    ::kill(pair.engine.pid(), SIGSTOP);
+    stock(pair.primary, "INSERT INTO t VALUES(1)");
+    ::kill(pair.engine.pid(), SIGCONT);
+    CHECK(eventually([&] { return pair.ask_replica("SELECT count(*) FROM t") == "1"; }));
+    CHECK(pair.gaps() == before);
 }
 
 // It has no busy timeout, so one moment in which the engine locks the database would refuse it.
