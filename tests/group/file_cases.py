@@ -184,7 +184,7 @@ def a_large_commit_arrives_whole_or_not_at_all(lab):
     run('a/x.db', 'UPDATE ballast SET b = randomblob(1000000)')
     eventually(lambda: lab.must('status', 'a')['log']['end'] > end + 1)
     lab.kill('a')
-    lab.must('backup', 'a', 'half')
+    lab.tanist('backup', 'a', 'half')  # exits with 3 if the pack is behind
     assert digest('half/x.db') in (before, digest('a/x.db'))
     lab.nodes['b'].send_signal(signal.SIGCONT)
     run('a/x.db', 'DELETE FROM ballast WHERE rowid > 8; VACUUM')
@@ -450,7 +450,7 @@ def small_changes_are_patches_until_a_scan(lab):
     with stock('b/.group') as pack:
         has_secret = lambda: b'secret' in b''.join(image for image, in pack.execute('SELECT image FROM pages'))
         assert has_secret() and values('b/x.db') == [1]
-        os.rmdir('a/t')  # now the packer scans each second
+        shutil.rmtree('a/t')  # now the packer scans each second
         eventually(lambda: not has_secret())
     assert lab.must('verify', 'b')['files']['differing'] == {}
 
