@@ -490,6 +490,11 @@ Status FileView::commit_moved() {
     return tanist::commit_moved(*connection_, std::move(image));
 }
 
+Status FileView::commit_again() {
+    if (!connection_ || held_ != Held::wal) return changed();
+    return is_moved() ? commit_moved() : commit_mark(false);
+}
+
 // If the file was renamed or replaced, SQLite leaves its WAL under the old name. Without this
 // connection, the program's own close would have written that WAL back and deleted it.
 void FileView::close() {

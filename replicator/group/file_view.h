@@ -100,6 +100,9 @@ class FileView {
     Status set_mark(bool marked, FilePlace& known);
     // Makes the database empty and read-only for good. Requires: keep() and hold().
     Status commit_moved();
+    // Repeats page 1 in a durable commit. That overwrites a commit which a killed program has
+    // written and not published, and which a recovery would accept. Requires: keep() and hold().
+    Status commit_again();
     void close();
 
   private:

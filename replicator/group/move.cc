@@ -1,7 +1,8 @@
 // The new file is made first, and follows the old one under our WRITE lock until its replicas have
 // it. Writers pause only for the last few pages. The old file is the database until one
-// commit empties it.
+// commit empties it. After an interruption only the next move can tell whether that has happened.
 #include "replicator/apply/wal_writer.h"
+#include "replicator/config/state/moves.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/clock.h"
@@ -38,6 +39,15 @@ class ViewedPages final : public PageSource {
 Status remove_database(const std::string& path) {
     TANIST_TRY(remove_path(path));
     return remove_wal_of(path);
+}
+
+// A status takes the lock for a moment, to see whether a move is running.
+Result<File> take_move_lock(const std::string& path) {
+    File file = TANIST_TRY(File::open(path, File::Mode::create));
+    for (int tries = 0; tries < kMoveRoundsMax; ++tries, pause_for(1ms)) {
+        if (TANIST_TRY(file.try_lock(true))) return file;
+    }
+    return Error{Errc::busy, "another move uses " + directory_of(path) + "; try again"};
 }
 
 // One of the two files, and its group.
@@ -123,10 +133,16 @@ struct Move {
     FileView view{api, from.path};
     FilePlace copied = {};
     std::unique_ptr<SqliteHandle> target = {};
+    const std::string arguments = move_arguments(from.path, to.path);
     Bytes first_page = {};  // of the target
     Instant held = {};
 
+    std::string line() const { return std::to_string(from.first->identity()) + " " + arguments; }
     Status copy_newest(const std::function<Status(PageList)>& write);
+    Status open_old_file();
+    Status record(bool has_begun) const;
+    Result<bool> finish_interrupted();
+    Result<bool> decide_interrupted();
     Status create();
     Status fill_and_lock(const std::string& path);
     Error abandon(const Error& why);
@@ -150,6 +166,64 @@ Status Move::copy_newest(const std::function<Status(PageList)>& write) {
     }
 }
 
+Status Move::open_old_file() {
+    TANIST_TRY(SqliteHandle::open(api, from.path, {.switch_to_wal = true}));
+    from.first = TANIST_TRY(stamp_of(from.path));
+    for (int tries = 0; tries < kMoveRoundsMax && !view.keep(); ++tries) pause_for(kQuickRound);
+    return view.keep();
+}
+
+Status Move::record(bool has_begun) const {
+    for (const MoveSide* side : {&from, &to}) {
+        const std::string path = side->file.group.moves();
+        NameSet lines = TANIST_TRY(read_names(path));
+        std::erase_if(lines, [&](const auto& one) { return arguments_in(one) == arguments; });
+        if (has_begun) lines.insert(line());
+        TANIST_TRY(write_names(path, lines));
+    }
+    return ok_status();
+}
+
+// True: an earlier run has moved the database. False: this run may begin.
+Result<bool> Move::finish_interrupted() {
+    for (const MoveSide* side : {&from, &to}) {
+        const NameSet lines = TANIST_TRY(read_names(side->file.group.moves()));
+        const auto found = std::ranges::find(lines, arguments, arguments_in);
+        if (found == lines.end()) continue;
+        const Result<FileStamp> old = stamp_of(from.path);
+        if (!old && old.error().code != Errc::not_found) return old.error();
+        if (old) from.first = *old;
+        if (old && *found == line()) return decide_interrupted();
+        TANIST_TRY(record(false));
+        if (!path_exists(to.path)) break;
+        return refused(from.path + " was removed or replaced after an interrupted move, so " +
+                       to.path + " stays; it may lack the last commits");
+    }
+    return false;
+}
+
+Result<bool> Move::decide_interrupted() {
+    TANIST_TRY(open_old_file());
+    for (const Instant give_up = boot_now() + kWritersWaitLongest; !view.hold(); pause_for(50us)) {
+        if (boot_now() >= give_up) TANIST_TRY(view.hold());
+    }
+    const bool is_moved = view.is_moved();
+    const Status decided = view.commit_again();
+    view.release();
+    TANIST_TRY(decided);
+    TANIST_TRY(from.await(kWritersWaitLongest));
+    TANIST_TRY(remove_database(unfinished_path(to.path)));
+    TANIST_TRY(record(false));
+    if (is_moved == path_exists(to.path)) return is_moved;
+    if (is_moved) {
+        return refused(from.path + " was moved, and " + to.path +
+                       " is missing; the new group's replicas keep it for a while in removed/");
+    }
+    return refused("the interrupted move did not happen, and " + from.path +
+                   " is the database; unless a program has written its copy " + to.path +
+                   ", remove that, and move again");
+}
+
 Status Move::create() {
     const auto refuse_taken = [&]() -> Status {
         for (const std::string& path : {to.path, to.path + "-wal"}) {
@@ -157,10 +231,7 @@ Status Move::create() {
         }
         return ok_status();
     };
-    TANIST_TRY(SqliteHandle::open(api, from.path, {.switch_to_wal = true}));
-    from.first = TANIST_TRY(stamp_of(from.path));
-    for (int tries = 0; tries < kMoveRoundsMax && !view.keep(); ++tries) pause_for(kQuickRound);
-    TANIST_TRY(view.keep());
+    TANIST_TRY(open_old_file());
     TANIST_TRY(copy_newest([&](const PageList&) -> Status {
         if (!view.is_moved()) return view.check();
         return invalid(from.path + " was moved already; remove it");
@@ -168,14 +239,15 @@ Status Move::create() {
     copied = {};
     TANIST_TRY(refuse_taken());
     const std::string unfinished = unfinished_path(to.path);
-    Status done = fill_and_lock(unfinished);
+    Status done = record(true);
+    if (done) done = fill_and_lock(unfinished);
     if (done) done = refuse_taken();
     if (done) done = remove_wal_of(to.path);
     // The file comes last, so whoever finds it also finds our lock.
     for (const char* suffix : {"-shm", "-wal", ""}) {
         if (done) done = rename_to_new(unfinished + suffix, to.path + suffix);
     }
-    if (!done) static_cast<void>(remove_database(unfinished));
+    if (!done && remove_database(unfinished)) static_cast<void>(record(false));
     return done;
 }
 
@@ -279,14 +351,15 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     TANIST_TRY(move.to.has_replicas());
     // Two moves would share the unfinished file, or make two databases of one.
     std::vector<File> locks;
-    for (const std::string& directory : std::set{from.group.directory, to.group.directory}) {
-        Result<File> file = File::open(directory + "/move.lock", File::Mode::create);
-        if (!TANIST_TRY(file ? file->try_lock(true) : file.error()))
-            return Error{Errc::busy, "another move uses " + directory + "; try again"};
-        locks.push_back(std::move(*file));
-    }
+    for (const std::string& path : std::set{from.group.move_lock(), to.group.move_lock()})
+        locks.push_back(TANIST_TRY(take_move_lock(path)));
+    if (TANIST_TRY(move.finish_interrupted())) return Moved{{}, move.from.ack, move.to.ack};
     TANIST_TRY(move.create());
-    if (const Status ready = move.catch_up_and_hold(); !ready) return move.abandon(ready.error());
+    if (const Status ready = move.catch_up_and_hold(); !ready) {
+        const Error error = move.abandon(ready.error());
+        static_cast<void>(move.record(false));  // a line that stays only costs another run
+        return error;
+    }
     move.from.cancelled = nullptr;
     // After a failover of the old group, a replica without this commit would take writes again.
     Status gone = move.view.commit_moved();
@@ -302,6 +375,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     // SQLite writes no WAL back for a connection whose file has another name now.
     move.target.reset();
     if (const auto last = SqliteHandle::open(api, move.to.path, {})) (*last)->leave_no_wal();
+    static_cast<void>(move.record(false));
     return Moved{pause, move.from.ack, move.to.ack};
 }
 

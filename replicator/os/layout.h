@@ -52,6 +52,8 @@
 //   doubted       replica: files that must be saved first   group/unpacker.h
 //   behind        primary: files that still follow the pack group/unpacker.h
 //   directories   primary: the identity of each directory   group/packer.h
+//   move.lock     flock: the move that is running           group/move.cc
+//   moves         moves that have not ended                 config/state/moves.h
 //   removed/      replica: deleted and replaced databases   group/file_copy.h
 #pragma once
 
@@ -120,6 +122,8 @@ struct Layout {
     std::string doubted() const { return directory + "/doubted"; }
     std::string behind() const { return directory + "/behind"; }
     std::string directories() const { return directory + "/directories"; }
+    std::string move_lock() const { return directory + "/move.lock"; }
+    std::string moves() const { return directory + "/moves"; }
     std::string removed() const { return directory + "/removed"; }
     std::string diverged_files() const { return diverged() + "/files"; }
 };

@@ -10,6 +10,7 @@
 #include "replicator/config/primary_synced.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/diverged.h"
+#include "replicator/config/state/moves.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
@@ -568,6 +569,8 @@ Json status_document(const Layout& layout) {
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
     if (!listed) add_problem(json, "members", listed.error().message);
     add_diverged(json, layout, node->role);
+    if (const std::string move = describe_interrupted_move(layout); !move.empty())
+        json["notice"] = move;
     json.erase("operators");  // the status may be open to strangers
     return json;
 }

@@ -84,3 +84,57 @@ def a_move_names_the_file_that_is_in_its_way(lab):
     two_groups(lab)
     pathlib.Path('c/x.db-wal').touch()
     assert 'c/x.db-wal exists already' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+
+
+def kill_move_at_its_last_commit(lab):
+    """That commit is in the old file's WAL and not in its wal-index. Returns a program that has the file open."""
+    two_groups(lab)
+    lab.program('a/x.db', 'INSERT INTO t VALUES(2)')
+    program = lab.processes[-1]
+    os.symlink('/a/x.db-wal', 'STOPS')
+    with lab.failing_disk(SYNCS_STOP='STOPS'):
+        mover = lab.spawn([lab.build + '/tanist', 'move', 'a/x.db', '--to', 'c'], 'move.log')
+    os.waitpid(mover.pid, os.WUNTRACED)
+    assert not reporting(lab)
+    mover.kill(), mover.wait()
+    assert reporting(lab) == ['a', 'c']
+    return program
+
+
+def reporting(lab):
+    return [group for group in 'ac' if 'a move was interrupted' in lab.must('status', group)['notice']]
+
+
+@case
+def an_interrupted_move_that_did_not_happen_never_happens(lab):
+    program = kill_move_at_its_last_commit(lab)
+    assert 'a/x.db is the database' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+    program.kill(), program.wait()
+    assert not reporting(lab)
+    assert values('a/x.db') == [1, 2]
+    [os.remove(path) for path in glob.glob('c/x.db*')]
+    lab.must('move', 'a/x.db', '--to', 'c'), shows('d/x.db', 1, 2)
+
+
+@case
+def an_interrupted_move_that_a_recovery_has_decided_is_finished(lab):
+    program = kill_move_at_its_last_commit(lab)
+    program.kill(), program.wait()
+    lab.must('move', 'a/x.db', '--to', 'c')
+    assert values('c/x.db') == [1, 2] and not reporting(lab)
+
+
+@case
+def a_new_database_under_the_name_of_an_interrupted_move_costs_no_copy(lab):
+    program = kill_move_at_its_last_commit(lab)
+    program.kill(), program.wait(), replace('a/x.db', 7)
+    assert 'c/x.db stays' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+    assert values('c/x.db') == [1, 2] and not reporting(lab)
+
+
+@case
+def an_interrupted_move_whose_copy_is_gone_begins_anew(lab):
+    kill_move_at_its_last_commit(lab)
+    [os.remove(path) for path in glob.glob('c/x.db*')]
+    lab.must('move', 'a/x.db', '--to', 'c'), shows('d/x.db', 1, 2)
+    assert not reporting(lab)

@@ -3,6 +3,7 @@
 //   $TANIST_READS_FAIL and $TANIST_STATS_FAIL name links. While one exists, pread or stat fails for
 //   the paths that end like its target. Each failure creates `<link>.seen`.
 //   $TANIST_RENAMES_STOP is such a link, too. The process stops after a rename to such a path.
+//   With $TANIST_SYNCS_STOP it stops before an fdatasync of such a path.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -48,6 +49,7 @@ Function* real(Function*, const char* name) {
 #pragma GCC visibility push(default)
 
 extern "C" int fdatasync(int fd) {
+    if (is_ordered("TANIST_SYNCS_STOP", path_of(fd))) ::raise(SIGSTOP);
     const char* order = std::getenv("TANIST_SYNC_FAILS");
     const bool fails = order != nullptr && path_of(fd).find("-tanist/log/") != std::string::npos &&
                        ::unlink(order) == 0;

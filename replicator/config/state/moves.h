@@ -1,0 +1,27 @@
+// The moves that have begun and not ended. Both groups keep a line from before the new file appears
+// until only one of the two files is the database. group/move.cc writes them.
+#pragma once
+
+#include "replicator/config/patterns.h"
+#include "replicator/os/file.h"
+
+namespace tanist {
+
+// A line is the old file's identity, a space, and these arguments of `tanist move`.
+inline std::string move_arguments(const std::string& from, const std::string& to) {
+    return from + " --to " + to;
+}
+inline std::string arguments_in(const std::string& line) { return line.substr(line.find(' ') + 1); }
+
+// "": there is none, or a move is running.
+inline std::string describe_interrupted_move(const Layout& group) {
+    const Result<NameSet> lines = read_names(group.moves());
+    if (!lines || lines->empty()) return lines ? "" : lines.error().message;
+    if (Result<File> lock = File::open(group.move_lock(), File::Mode::read)) {
+        if (const Result<bool> free = lock->try_lock(false); free && !*free) return "";
+    }
+    return "a move was interrupted; remove neither file, and run: tanist move " +
+           arguments_in(*lines->begin());
+}
+
+}  // namespace tanist
