@@ -59,7 +59,7 @@ struct MoveSide {
     uint64_t epoch = 0;
     std::optional<FileStamp> first = {};  // of the file, when the move first had it
     std::string ack = {};
-    AckRule rule = {};  // for the move: that of commits, but durable on some replica
+    AckRule rule = {};  // for the move: that of commits, but durable on replicas
 
     Status open() {
         Result<Control> opened = Control::open(file.group.control(), false, true);
@@ -72,7 +72,9 @@ struct MoveSide {
         return ok_status();
     }
     void make_durable() {
-        if (!rule.waits()) rule.replicas = 1;
+        // An election knows no rule of ours, so it asks any majority.
+        if (!rule.waits()) rule.majority = control->lease_deadline_ns.load() != 0;
+        if (!rule.waits() && !rule.majority) rule.replicas = 1;
         rule.level = AckLevel::durable;
     }
     Status check_file() const {

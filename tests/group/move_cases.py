@@ -138,3 +138,12 @@ def an_interrupted_move_whose_copy_is_gone_begins_anew(lab):
     [os.remove(path) for path in glob.glob('c/x.db*')]
     lab.must('move', 'a/x.db', '--to', 'c'), shows('d/x.db', 1, 2)
     assert not reporting(lab)
+
+
+@case
+def a_group_that_elects_takes_a_database_only_with_a_majority(lab):
+    create('a/x.db', 1)
+    lab.cluster('ab'), lab.cluster('cdef', *AUTOMATIC)
+    eventually(lambda: (lab.must('status', 'c')['failover'] or {}).get('gate') == 'open')
+    lab.kill('e', 'f')
+    assert 'error' in lab.tanist('move', 'a/x.db', '--to', 'c') and values('a/x.db') == [1]
