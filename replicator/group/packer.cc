@@ -312,6 +312,30 @@ void Packer::answer() {
     if (lsn) answer_requests(control_, tickets, *lsn);
 }
 
+Status Packer::flush(Nanos patience) {
+    const Instant give_up = boot_now() + patience;
+    const auto lock = enter();
+    if (!leads_.load() || !writable_ || draining_) return ok_status();
+    listen();
+    Instant began = boot_now();
+    const auto is_late = [&](const auto& one) {
+        const Work& work = one.second;
+        return (work.changed || work.job) && work.pending_since <= began &&
+               !ledger_.problems().contains(one.first);
+    };
+    for (;; pause_for(std::min<Nanos>(until_due(), 1ms)), listen()) {
+        const bool finds_files = !backlog_.empty() || boot_now() >= scan_due_;
+        round();
+        if (finds_files) began = boot_now();
+        if (!pack_) return Error{Errc::busy, layout_.db + " cannot be written"};
+        const auto late = std::ranges::find_if(work_, is_late);
+        if (late == work_.end() && backlog_.empty()) return ok_status();
+        if (boot_now() < give_up) continue;
+        return Error{Errc::busy, (late == work_.end() ? layout_.root() : late->first) +
+                                     " is still being written or read"};
+    }
+}
+
 // The operator may have removed the cause a moment ago.
 Status Packer::may_drain() {
     const auto lock = enter();

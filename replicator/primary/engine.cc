@@ -445,6 +445,11 @@ void Engine::stop(Nanos patience) {
     state_->stopped = true;
     if (state_->control)
         state_->control->engine_state.store(static_cast<uint32_t>(EngineState::draining));
+    if (state_->packer && patience > Nanos(0)) {
+        if (const Status packed = state_->packer->flush(patience / 2); !packed)
+            note(NoteLevel::warning, "some commits are replicated only after the next start",
+                 {{"reason", packed.error().message}});
+    }
     state_->packer.reset();
     if (state_->verifier) state_->verifier->stop();
     if (state_->archive) state_->archive->stop();

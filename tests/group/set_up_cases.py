@@ -193,3 +193,14 @@ def doctor_names_a_pattern_that_matches_no_file(lab):
     create('a/users.db', 1), create('a/main.db', 1)
     lab.must('init', 'a', '--pattern', 'main.db', '--pattern', 'user.db', '--pattern', '*.sqlite')
     assert re.findall(r'pattern (\S+) matches no file', str(lab.tanist('doctor', 'a'))) == ['user.db']
+
+
+@case
+def a_stop_archives_the_commits_that_came_just_before_it(lab):
+    create('a/x.db', 1)
+    lab.cluster('a', archive=lab.folder + '/archive')
+    lab.wait_archived('a')
+    create('a/y.db', 2, megabytes=30)
+    lab.nodes['a'].terminate(), lab.nodes['a'].wait()
+    lab.must('restore', 'archive', 'all')
+    assert digests('all') == digests('a')
