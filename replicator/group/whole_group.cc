@@ -296,10 +296,17 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
     return names;
 }
 
-Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout) {
-    TANIST_TRY(extract_all(api, pack, layout.root(), ""));
+Status expect_restored(const SqliteApi& api, const std::string& pack, const Layout& layout) {
     const Result<Patterns> patterns = patterns_in(api, pack);
-    return patterns ? patterns->write(layout) : patterns.error();
+    TANIST_TRY(patterns ? patterns->write(layout) : patterns.error());
+    TANIST_TRY(refuse_databases(layout));
+    return replace_file(layout.follows(), {});
+}
+
+Status extract_restored(const SqliteApi& api, const Layout& layout) {
+    TANIST_TRY(extract_all(api, layout.db, layout.root(), ""));
+    TANIST_TRY(remove_path(layout.follows()));
+    return sync_directory(layout.directory);
 }
 
 Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions) {

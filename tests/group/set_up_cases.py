@@ -204,3 +204,17 @@ def a_stop_archives_the_commits_that_came_just_before_it(lab):
     lab.nodes['a'].terminate(), lab.nodes['a'].wait()
     lab.must('restore', 'archive', 'all')
     assert digests('all') == digests('a')
+
+
+@case
+def an_interrupted_restore_of_a_missing_group_goes_on(lab):
+    [create(f'a/{name}.db', 1) for name in 'xyz']
+    lab.cluster('a', archive=lab.folder + '/archive')
+    lab.wait_archived('a'), lab.kill('a'), os.symlink('/b/y.db', 'STOPS')
+    options = '--archive', 'archive', '--restore-if-missing', 'true'
+    with lab.failing_disk(RENAMES_STOP='STOPS'):
+        first = lab.spawn([lab.build + '/tanistd', '--db', 'b/', *options], 'first.log')
+    os.waitpid(first.pid, os.WUNTRACED), first.kill(), first.wait()
+    lab.daemon('b', *options), become_equal('a', 'b')
+    eventually(lambda: not is_read_only('b/z.db'))
+    assert not lab.saved('b')

@@ -41,10 +41,13 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
     if (layout.is_group() && !path_exists(layout.db) && node.role != Role::replica)
         TANIST_TRY(refuse_databases(layout));
     if (node.role == Role::primary || (node.role == Role::unknown && settings.listen.empty())) {
-        TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary, [&](const auto& copy) {
-            return layout.is_group() ? extract_restored(linked_sqlite(), copy, layout)
-                                     : ok_status();
-        }));
+        const auto accept = [&](const std::string& copy) {
+            return layout.is_group() ? expect_restored(linked_sqlite(), copy, layout) : ok_status();
+        };
+        const Missing found =
+            TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary, accept));
+        if (found == Missing::restored && layout.is_group())
+            TANIST_TRY(extract_restored(linked_sqlite(), layout));
         Result<NodeFile> primary = set_up_primary(layout);
         if (primary && layout.is_group()) TANIST_TRY(make_pack(linked_sqlite(), layout));
         return primary;
