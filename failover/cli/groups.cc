@@ -14,14 +14,27 @@
 #include "replicator/os/random.h"
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/process/unfinished_file.h"
+#include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/integrity.h"
 
 namespace tanist {
 namespace {
 
+bool is_moved_file(const std::string& path) {
+    uint8_t version = 0;
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    return file && file->read_exactly_at(kWriteVersionAt, MutableBytes(&version, 1)) &&
+           version == kWriteVersionMoved;
+}
+
 Status extract_copy(const GroupCopy& copy, const std::string& directory) {
     const std::string pack = directory + Layout::kPack;
     const auto names = TANIST_TRY(extract_all(linked_sqlite(), pack, directory, copy.only));
+    if (!copy.only.empty() && is_moved_file(directory + "/" + copy.only)) {
+        return refused(copy.only +
+                       " had been moved to another group by then; restore it from "
+                       "there, or choose an earlier time");
+    }
     std::string damaged;
     for (const std::string& name : copy.check ? names : std::vector<std::string>()) {
         const auto damage = find_damage_in_copy(linked_sqlite(), directory + "/" + name);

@@ -147,3 +147,15 @@ def a_group_that_elects_takes_a_database_only_with_a_majority(lab):
     eventually(lambda: (lab.must('status', 'c')['failover'] or {}).get('gate') == 'open')
     lab.kill('e', 'f')
     assert 'error' in lab.tanist('move', 'a/x.db', '--to', 'c') and values('a/x.db') == [1]
+
+
+@case
+def a_moved_database_is_restored_only_from_before_its_move(lab):
+    create('a/x.db', 1)
+    lab.cluster('a', archive=lab.folder + '/archive', archive_every='1s'), lab.cluster('c')
+    lab.wait_archived('a')
+    before = lab.must('status', 'a')['position']
+    lab.must('move', 'a/x.db', '--to', 'c'), lab.wait_archived('a')
+    assert 'moved to another group' in str(lab.tanist('restore', 'archive', 'one', '--database', 'x.db'))
+    lab.must('restore', 'archive', 'one', '--database', 'x.db', '--to-position', before)
+    assert values('one') == [1]
