@@ -517,7 +517,7 @@ Result<int> serve(Arguments& arguments) {
         return restore_for_extension(layout, *settings, arguments.restore_only == "path");
     }
     if (settings->archive.restore_if_missing && !arguments.engine && !arguments.witness) {
-        node = TANIST_TRY(fill_empty_machine(layout, node, *settings));
+        node = TANIST_TRY(fill_empty_machine(layout, node, *settings, arguments.patterns));
     }
     if (std::optional<Error> unfit = why_unfit(layout, node, arguments, *settings)) {
         return fail(*unfit, unfit->code == Errc::refused ? kExitRefused : kExitUsage);

@@ -193,7 +193,16 @@ Result<std::vector<std::string>> list_files(const Layout& layout) {
 }
 
 Status make_pack(const SqliteApi& api, const Layout& layout) {
-    if (path_exists(layout.db)) return check_pack(api, layout.db);
+    if (path_exists(layout.db)) {
+        TANIST_TRY(remove_path(layout.restoring()));
+        return check_pack(api, layout.db);
+    }
+    if (path_exists(layout.restoring())) {
+        return refused("a restore of " + layout.root() +
+                       " was interrupted, so databases may be missing; start tanistd again with "
+                       "restore_if_missing, or remove " +
+                       layout.directory);
+    }
     const std::string unfinished = layout.db + "-new";
     TANIST_TRY(remove_path(unfinished));
     TANIST_TRY(remove_wal_of(unfinished));
@@ -296,17 +305,15 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
     return names;
 }
 
-Status expect_restored(const SqliteApi& api, const std::string& pack, const Layout& layout) {
+Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout) {
     const Result<Patterns> patterns = patterns_in(api, pack);
     TANIST_TRY(patterns ? patterns->write(layout) : patterns.error());
+    // The files of the first try may be torn or written since. The packer saves those that differ.
+    if (path_exists(layout.restoring())) return replace_file(layout.follows(), {});
     TANIST_TRY(refuse_databases(layout));
-    return replace_file(layout.follows(), {});
-}
-
-Status extract_restored(const SqliteApi& api, const Layout& layout) {
-    TANIST_TRY(extract_all(api, layout.db, layout.root(), ""));
-    TANIST_TRY(remove_path(layout.follows()));
-    return sync_directory(layout.directory);
+    TANIST_TRY(replace_file(layout.restoring(), {}));
+    TANIST_TRY(extract_all(api, pack, layout.root(), ""));
+    return ok_status();
 }
 
 Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions) {

@@ -35,11 +35,10 @@ Status refuse_databases(const Layout& layout);
 // one name, or "" for all. Replaces no file. Returns the names.
 Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::string& pack,
                                              const std::string& directory, const std::string& only);
-// For a new primary whose pack comes from an archive. The first is called before `pack` gets its
-// name, and the second after it. In between the files follow the pack, so after an interruption the
-// packer completes them as for a promotion. refused: the directory has a database.
-Status expect_restored(const SqliteApi& api, const std::string& pack, const Layout& layout);
-Status extract_restored(const SqliteApi& api, const Layout& layout);
+// For a new primary whose pack comes from an archive, before that has its name: writes its patterns
+// and its databases. A second try leaves the databases to the packer, as a promotion does.
+// make_pack() ends the restore.
+Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout);
 // Copies at least the databases that the pack's last `transactions` have changed to
 // Layout::diverged_files().
 Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions);

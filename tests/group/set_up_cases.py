@@ -215,6 +215,17 @@ def an_interrupted_restore_of_a_missing_group_goes_on(lab):
     with lab.failing_disk(RENAMES_STOP='STOPS'):
         first = lab.spawn([lab.build + '/tanistd', '--db', 'b/', *options], 'first.log')
     os.waitpid(first.pid, os.WUNTRACED), first.kill(), first.wait()
+    assert 'was interrupted' in str(lab.tanist('init', 'b'))
     lab.daemon('b', *options), become_equal('a', 'b')
     eventually(lambda: not is_read_only('b/z.db'))
     assert not lab.saved('b')
+
+
+@case
+def a_first_start_with_an_empty_archive_takes_only_the_configured_patterns(lab):
+    os.mkdir('archive')
+    pathlib.Path('a.toml').write_text(f'[group]\narchive = "{lab.folder}/archive"\nrestore_if_missing = true\n'
+                                      '[[database]]\npath = "a/main.db"\n')
+    daemon = lab.spawn([lab.build + '/tanistd', '--config', 'a.toml'], 'a.log', stdout=subprocess.PIPE)
+    assert 'ready' in daemon.stdout.readline()
+    assert open('a/.group-tanist/patterns').read() == 'main.db\n'

@@ -37,19 +37,20 @@ Result<NodeFile> become_new_replica(const Layout& layout, bool replace) {
 }
 
 Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
-                                    const Settings& settings) {
-    if (layout.is_group() && !path_exists(layout.db) && node.role != Role::replica)
+                                    const Settings& settings,
+                                    const std::optional<Patterns>& patterns) {
+    if (layout.is_group() && !path_exists(layout.db) && node.role != Role::replica &&
+        !path_exists(layout.restoring()))
         TANIST_TRY(refuse_databases(layout));
     if (node.role == Role::primary || (node.role == Role::unknown && settings.listen.empty())) {
-        const auto accept = [&](const std::string& copy) {
-            return layout.is_group() ? expect_restored(linked_sqlite(), copy, layout) : ok_status();
-        };
-        const Missing found =
-            TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary, accept));
-        if (found == Missing::restored && layout.is_group())
-            TANIST_TRY(extract_restored(linked_sqlite(), layout));
+        TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary, [&](const auto& copy) {
+            return layout.is_group() ? extract_restored(linked_sqlite(), copy, layout)
+                                     : ok_status();
+        }));
         Result<NodeFile> primary = set_up_primary(layout);
-        if (primary && layout.is_group()) TANIST_TRY(make_pack(linked_sqlite(), layout));
+        if (!primary || !layout.is_group()) return primary;
+        if (patterns && !path_exists(layout.db)) TANIST_TRY(patterns->write(layout));
+        TANIST_TRY(make_pack(linked_sqlite(), layout));
         return primary;
     }
     if (node.role != Role::unknown) return node;

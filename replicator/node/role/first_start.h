@@ -2,6 +2,7 @@
 #pragma once
 
 #include "replicator/config/node_file.h"
+#include "replicator/config/patterns.h"
 #include "replicator/config/settings.h"
 
 namespace tanist {
@@ -11,6 +12,7 @@ Result<NodeFile> become_new_replica(const Layout& layout, bool replace);
 // For restore_if_missing. A new node that listens joins a cluster, whose primary may be running. So
 // it never becomes a primary here, and the archive only shortens its first sync.
 Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
-                                    const Settings& settings);
+                                    const Settings& settings,
+                                    const std::optional<Patterns>& patterns);
 
 }  // namespace tanist
