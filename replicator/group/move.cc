@@ -41,6 +41,15 @@ Status remove_database(const std::string& path) {
     return remove_wal_of(path);
 }
 
+std::string key_of(const FileStamp& file) { return std::to_string(file.identity()) + ":"; }
+
+Result<std::string> key_at(const std::string& path) {
+    const Result<FileStamp> file = stamp_of(path);
+    if (file) return key_of(*file);
+    if (file.error().code != Errc::not_found) return file.error();
+    return std::string("none");
+}
+
 // A status takes the lock for a moment, to see whether a move is running.
 Result<File> take_move_lock(const std::string& path) {
     File file = TANIST_TRY(File::open(path, File::Mode::create));
@@ -139,12 +148,11 @@ struct Move {
     Bytes first_page = {};  // of the target
     Instant held = {};
 
-    std::string line() const { return std::to_string(from.first->identity()) + " " + arguments; }
     Status copy_newest(const std::function<Status(PageList)>& write);
     Status open_old_file();
     Status record(bool has_begun) const;
     Result<bool> finish_interrupted();
-    Result<bool> decide_interrupted();
+    Result<bool> decide_interrupted(bool has_copy);
     Status create();
     Status fill_and_lock(const std::string& path);
     Error abandon(const Error& why);
@@ -175,12 +183,13 @@ Status Move::open_old_file() {
     return view.keep();
 }
 
+// The old group's line comes first and goes last, because only that one is believed.
 Status Move::record(bool has_begun) const {
-    for (const MoveSide* side : {&from, &to}) {
+    for (const MoveSide* side : has_begun ? std::array{&from, &to} : std::array{&to, &from}) {
         const std::string path = side->file.group.moves();
         NameSet lines = TANIST_TRY(read_names(path));
         std::erase_if(lines, [&](const auto& one) { return arguments_in(one) == arguments; });
-        if (has_begun) lines.insert(line());
+        if (has_begun) lines.insert(key_of(*from.first) + key_of(*to.first) + " " + arguments);
         TANIST_TRY(write_names(path, lines));
     }
     return ok_status();
@@ -188,23 +197,24 @@ Status Move::record(bool has_begun) const {
 
 // True: an earlier run has moved the database. False: this run may begin.
 Result<bool> Move::finish_interrupted() {
-    for (const MoveSide* side : {&from, &to}) {
-        const NameSet lines = TANIST_TRY(read_names(side->file.group.moves()));
-        const auto found = std::ranges::find(lines, arguments, arguments_in);
-        if (found == lines.end()) continue;
-        const Result<FileStamp> old = stamp_of(from.path);
-        if (!old && old.error().code != Errc::not_found) return old.error();
-        if (old) from.first = *old;
-        if (old && *found == line()) return decide_interrupted();
-        TANIST_TRY(record(false));
-        if (!path_exists(to.path)) break;
-        return refused(from.path + " was removed or replaced after an interrupted move, so " +
-                       to.path + " stays; it may lack the last commits");
+    const std::string old_key = TANIST_TRY(key_at(from.path));
+    for (const std::string& line : TANIST_TRY(read_names(from.file.group.moves()))) {
+        if (!line.starts_with(old_key)) continue;
+        // A second move would empty the old file, and the first would seem to have happened.
+        if (arguments_in(line) != arguments) return refused(advice_for(line));
+        const std::string keys = old_key + TANIST_TRY(key_at(to.path));
+        return decide_interrupted(line.starts_with(keys));
     }
-    return false;
+    const NameSet lines = TANIST_TRY(read_names(to.file.group.moves()));
+    const bool has_left_copy =
+        std::ranges::count(lines, arguments, arguments_in) != 0 && path_exists(to.path);
+    TANIST_TRY(record(false));
+    if (!has_left_copy) return false;
+    return refused(from.path + " is no longer the file of the interrupted move, so " + to.path +
+                   " stays; it may lack the last commits");
 }
 
-Result<bool> Move::decide_interrupted() {
+Result<bool> Move::decide_interrupted(bool has_copy) {
     TANIST_TRY(open_old_file());
     for (const Instant give_up = boot_now() + kWritersWaitLongest; !view.hold(); pause_for(50us)) {
         if (boot_now() >= give_up) TANIST_TRY(view.hold());
@@ -214,12 +224,13 @@ Result<bool> Move::decide_interrupted() {
     view.release();
     TANIST_TRY(decided);
     TANIST_TRY(from.await(kWritersWaitLongest));
-    TANIST_TRY(remove_database(unfinished_path(to.path)));
+    if (!is_moved && !path_exists(to.path)) TANIST_TRY(remove_wal_of(to.path));
     TANIST_TRY(record(false));
-    if (is_moved == path_exists(to.path)) return is_moved;
+    if (is_moved == has_copy) return is_moved;
     if (is_moved) {
-        return refused(from.path + " was moved, and " + to.path +
-                       " is missing; the new group's replicas keep it for a while in removed/");
+        return refused(from.path + " was moved, and then " + to.path +
+                       " was removed or replaced; the new group's replicas keep it for a while in "
+                       "removed/");
     }
     return refused("the interrupted move did not happen, and " + from.path +
                    " is the database; unless a program has written its copy " + to.path +
@@ -241,8 +252,8 @@ Status Move::create() {
     copied = {};
     TANIST_TRY(refuse_taken());
     const std::string unfinished = unfinished_path(to.path);
-    Status done = record(true);
-    if (done) done = fill_and_lock(unfinished);
+    Status done = fill_and_lock(unfinished);
+    if (done) done = record(true);
     if (done) done = refuse_taken();
     if (done) done = remove_wal_of(to.path);
     // The file comes last, so whoever finds it also finds our lock.

@@ -159,3 +159,16 @@ def a_moved_database_is_restored_only_from_before_its_move(lab):
     assert 'moved to another group' in str(lab.tanist('restore', 'archive', 'one', '--database', 'x.db'))
     lab.must('restore', 'archive', 'one', '--database', 'x.db', '--to-position', before)
     assert values('one') == [1]
+
+
+@case
+def a_file_takes_no_other_move_before_the_interrupted_one_is_decided(lab):
+    kill_move_at_its_last_commit(lab)
+    assert 'a move was interrupted' in str(lab.tanist('move', 'a/x.db', '--to', 'c/y.db'))
+
+
+@case
+def an_interrupted_move_takes_no_other_database_for_its_copy(lab):
+    program = kill_move_at_its_last_commit(lab)
+    program.kill(), program.wait(), replace('c/x.db', 7)
+    assert 'c/x.db was removed or replaced' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))

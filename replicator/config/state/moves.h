@@ -7,11 +7,15 @@
 
 namespace tanist {
 
-// A line is the old file's identity, a space, and these arguments of `tanist move`.
+// A line has the identities of both files, a space, and these arguments of `tanist move`.
 inline std::string move_arguments(const std::string& from, const std::string& to) {
     return from + " --to " + to;
 }
 inline std::string arguments_in(const std::string& line) { return line.substr(line.find(' ') + 1); }
+inline std::string advice_for(const std::string& line) {
+    return "a move was interrupted; remove neither file, and run: tanist move " +
+           arguments_in(line);
+}
 
 // "": there is none, or a move is running.
 inline std::string describe_interrupted_move(const Layout& group) {
@@ -20,8 +24,7 @@ inline std::string describe_interrupted_move(const Layout& group) {
     if (Result<File> lock = File::open(group.move_lock(), File::Mode::read)) {
         if (const Result<bool> free = lock->try_lock(false); free && !*free) return "";
     }
-    return "a move was interrupted; remove neither file, and run: tanist move " +
-           arguments_in(*lines->begin());
+    return advice_for(*lines->begin());
 }
 
 }  // namespace tanist
