@@ -202,9 +202,9 @@ thread_local char last_given_name[PATH_MAX];
 // A database may have been moved, and a link put in its place. Requires: `layout` has no node file.
 Status refuse_link_left_behind(const Layout& layout) {
     const std::string given_name = last_given_name;
-    if (real_path(given_name) != layout.db) return ok_status();
     const std::string left = given_name + "-tanist";
-    if (!path_exists(left + "/node") || real_path(left) == real_path(layout.directory))
+    if (!path_exists(left + "/node") || real_path(left) == real_path(layout.directory) ||
+        real_path(given_name) != layout.db)
         return refuse_link_out_of_group(given_name, layout);
     return Error{Errc::refused, given_name + " is replicated, and is now a link to " + layout.db +
                                     "; stop its tanistd, then run: mv " + left + " " +

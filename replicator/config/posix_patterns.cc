@@ -23,6 +23,7 @@ constexpr const char* kMark = ".group-part";
 
 constexpr std::array kDefaults{"*.db", "*.sqlite", "*.sqlite3"};
 
+constexpr int kLinksMax = 40;  // as in Linux
 constexpr size_t kPatternsBytesMax = 64u << 10;
 constexpr size_t kNamesBytesMax = 1u << 30;
 
@@ -88,6 +89,24 @@ std::optional<GroupFile> find_group_above(const std::string& path,
         if (!without_node) without_node = std::move(found);
     }
     return without_node;
+}
+
+// The absolute names that lead from `name` to its file, link by link. The last one is the real
+// path. The file may be absent.
+std::vector<std::string> names_on_the_way(std::string name) {
+    std::vector<std::string> names;
+    if (!name.starts_with('/')) name = as_directory(".") + name;
+    for (int links = 0; links <= kLinksMax; ++links) {
+        const std::string directory = as_directory(directory_of(name));
+        const std::string as_written = std::filesystem::path(name).lexically_normal();
+        // It may pass a linked directory. After one, ".." does not lead where it seems to.
+        if (as_directory(directory_of(as_written)) == directory) names.push_back(as_written);
+        names.push_back(directory + base_name(name));
+        const std::string target = link_target(name);
+        if (target.empty()) break;
+        name = target.starts_with('/') ? target : directory + target;
+    }
+    return names;
 }
 
 // Whether the mark at `path` is true of its directory, and covers `file`. A process that cannot
@@ -255,13 +274,10 @@ Status refuse_hidden_group(const Layout& file) {
 }
 
 Status refuse_link_out_of_group(const std::string& given_name, const Layout& file) {
-    const std::string as_given =
-        given_name.starts_with('/') ? given_name : as_directory(".") + given_name;
-    // The first name finds a linked directory, the second a link in a directory of any name.
-    for (const std::string& name :
-         {std::filesystem::path(as_given).lexically_normal().string(),
-          as_directory(directory_of(given_name)) + base_name(given_name)}) {
-        if (name == file.db || real_path(name) != file.db) continue;
+    const std::vector<std::string> names = names_on_the_way(given_name);
+    if (names.back() != file.db) return ok_status();  // the name of some other open
+    for (const std::string& name : names) {
+        if (name == file.db) continue;
         const std::optional<GroupFile> found = find_group_above(name, matches);
         if (!found || !path_exists(found->group.node())) continue;
         return refused(name + " leads by a link to " + file.db +

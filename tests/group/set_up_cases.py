@@ -182,7 +182,8 @@ def a_name_in_the_patterns_takes_no_commit_for_a_file_elsewhere(lab):
     os.mkdir('big'), create('big/x.db', 1), create('a/y.db', 1)
     lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db')
     os.symlink('../big/x.db', 'a/x.db'), os.symlink('../big', 'a/eu'), os.symlink('a', 'alias')
-    for name in 'a/x.db', './a/eu/x.db', 'alias/x.db', lab.folder + '/a/x.db':
+    os.symlink('../big/absent.db', 'a/new.db'), os.symlink('a/x.db', 'outer.db')
+    for name in 'a/x.db', './a/eu/x.db', 'alias/x.db', lab.folder + '/a/x.db', 'a/new.db', 'outer.db':
         assert 'leads by a link' in why_not_opened(lab, name)
     os.symlink('y.db', 'a/inner.db')
     assert [why_not_opened(lab, name) for name in ('big/x.db', 'a/inner.db', 'alias/y.db')] == [None] * 3
