@@ -329,11 +329,15 @@ Status Packer::flush(Nanos patience) {
         if (finds_files) began = boot_now();
         if (!pack_) return Error{Errc::busy, layout_.db + " cannot be written"};
         const auto late = std::ranges::find_if(work_, is_late);
-        if (late == work_.end() && backlog_.empty()) return ok_status();
+        if (late == work_.end() && backlog_.empty()) break;
         if (boot_now() < give_up) continue;
         return Error{Errc::busy, (late == work_.end() ? layout_.root() : late->first) +
                                      " is still being written or read"};
     }
+    for (const auto& [name, work] : work_) {
+        if (work.pending_since.ns != 0 && work.failing_since.ns != 0) return work.failure;
+    }
+    return ok_status();
 }
 
 // The operator may have removed the cause a moment ago.

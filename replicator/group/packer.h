@@ -33,8 +33,8 @@ class Packer {
     // to the pack and durable. That may end after this call, because an election cannot wait for
     // it. If one file cannot be made equal, only its writers go on waiting.
     Status start(bool writable);
-    // Packs what was committed before this call, and stops no writer. busy: some file took too
-    // long.
+    // Packs what was committed before this call, and stops no writer. An error: some file cannot be
+    // read, or took too long.
     Status flush(Nanos patience);
     // refused: a database may have commits that the packer cannot take.
     Status may_drain();
