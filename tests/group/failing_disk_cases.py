@@ -244,3 +244,16 @@ def diverged_commits_are_not_exported_while_the_database_still_has_them(lab):
     lab.serve('a', '--db', 'a/x.db')
     name = eventually(lambda: lab.must('diverged', 'list', 'a/x.db')['diverged'])[0]['name']
     assert 'after the sync' in str(lab.tanist('diverged', 'export', 'a/x.db', name, 'out.db'))
+
+
+@case
+def a_restored_file_is_read_only_before_it_is_a_replica(lab):
+    os.mkdir('b'), create('a/x.db', 1), lab.must('init', 'a/x.db')
+    lab.daemon('a/x.db', '--archive', 'archive'), lab.wait_archived('a/x.db')
+    lab.must('restore', 'archive', 'b/x.db'), os.symlink('/b/x.db-tanist/node', 'STOPS')
+    options = '--listen', 'ipc://b.sock'
+    with lab.failing_disk(RENAMES_STOP='STOPS'):
+        first = lab.spawn([lab.build + '/tanistd', '--db', 'b/x.db', *options], 'first.log')
+    os.waitpid(first.pid, os.WUNTRACED), first.kill(), first.wait()
+    lab.daemon('b/x.db', *options)
+    assert is_read_only('b/x.db')

@@ -17,13 +17,15 @@ bool holds_replica(const std::string& db) {
     return marked && *marked;
 }
 
-// Without the mark, the file would take writes that its first sync then undoes.
+// Without the mark, the file would take writes that its first sync then undoes. It comes before the
+// role, because only a first start gets here.
 Result<NodeFile> follow_with_restored(const Layout& layout) {
+    TANIST_TRY(check_place(layout));
+    TANIST_TRY(mark_read_only(linked_sqlite(), layout.db, kFirstMarkPatience));
     NodeFile node = TANIST_TRY(set_up_replica(layout, true));
     note(NoteLevel::info, "a restored database waits for its primary",
          {{"otherwise", "to begin a new cluster, stop this, remove " + layout.directory +
                             " and run: tanist init " + layout.db}});
-    TANIST_TRY(mark_read_only(linked_sqlite(), layout.db, kFirstMarkPatience));
     return node;
 }
 
