@@ -97,22 +97,27 @@ Result<std::string> rotate(const Layout& layout) {
     Identity present = TANIST_TRY(Identity::load(layout.identity()));
     Result<MemberList> list = read_member_list(layout);
     if (!list) return std::move(list).error();
-    if (path_exists(layout.next_identity())) {
+    // A replica with the right to admit has no members to hand its list to. It asks like any other
+    // node.
+    const bool announces = (node.role == Role::primary || node.role == Role::fenced) &&
+                           list->rights_of(present.key()).has(Right::admit);
+    // A key that the list lacks is left from an interrupted command, or from a time as a replica.
+    const Result<Identity> next_identity = Identity::load(layout.next_identity());
+    const bool is_left_over =
+        announces && next_identity && list->node_of(next_identity->key()) == nullptr;
+    if (path_exists(layout.next_identity()) && !is_left_over) {
         return refused(
             "a rotation is going on already: it ends when every member has answered; "
             "bring them up, or remove those that are gone (tanist members remove)");
     }
-    Identity fresh = TANIST_TRY(Identity::create());
+    Identity fresh = TANIST_TRY(is_left_over ? next_identity : Identity::create());
     if (!list->binds(present.key())) {
         node.name = own_name(layout, present.key());  // to find its list entry again
         TANIST_TRY(replace_identity(layout, fresh, node));
         return "new key " + to_string(fresh.key());
     }
     TANIST_TRY(fresh.save(layout.next_identity()));
-    // A replica with the right to admit has no members to hand its list to. It asks like any other
-    // node.
-    const bool primary = node.role == Role::primary || node.role == Role::fenced;
-    if (primary && list->rights_of(present.key()).has(Right::admit)) {
+    if (announces) {
         list = draft_member_list(layout, [&](MemberList& next, const NodeKey& self) {
             return begin_rotation(next, self, fresh.key());
         });

@@ -346,6 +346,17 @@ TEST_CASE("security: keys are rotated under load, of the primary and of a replic
     CHECK_FALSE(cluster.status_says("app.db", "alarm"));
 }
 
+TEST_CASE("security: a rotation that ended before it changed the list goes on") {
+    Cluster cluster;
+    cluster.start_engine();
+    Node node(cluster.dir, "b.db", kAnyPort);
+    cluster.must_add(node);
+    const Identity next = Identity::create().value();
+    REQUIRE(next.save(Layout(cluster.db).next_identity()).ok());
+    REQUIRE(cluster.tanist("keys rotate app.db").code == 0);
+    CHECK(eventually([&] { return cluster.identity_of(cluster.db).key() == next.key(); }));
+}
+
 TEST_CASE("security: a rotation waits for a member that is away, and loses nobody") {
     Cluster cluster;
     cluster.start_engine();
