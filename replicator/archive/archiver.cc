@@ -70,13 +70,13 @@ void Archiver::start() {
 void Archiver::drain(Nanos patience) {
     Lock lock(mutex_);
     const Lsn end = committed();
-    const uint64_t failures = failures_;
     urgent_ = std::max(urgent_, end);
-    drains_ = true;
-    changed_.notify_all();
     const auto is_safe = [&] { return through_ >= end.value && surveyed_ == breaks_ && base_; };
-    changed_.wait_for(lock, patience, [&] { return is_safe() || failures_ != failures; });
-    if (is_safe()) return;
+    for (const Instant give_up = boot_now() + patience; boot_now() < give_up;) {
+        drains_ = true;
+        changed_.notify_all();
+        if (changed_.wait_for(lock, kLogRetryFirst, is_safe)) return;
+    }
     note(NoteLevel::warning, "the archive lacks the last commits; the next start adds them",
          {{"database", options_.db}});
 }

@@ -45,7 +45,8 @@ class Archiver {
     Archiver(ArchiverOptions options, Control& control);
     ~Archiver() { stop(); }
     void start();
-    // Waits until everything that is committed in the log now can be restored, or archiving fails.
+    // Waits until everything that is committed in the log now can be restored. A failure is tried
+    // again.
     void drain(Nanos patience);
     void stop();  // cancels the work in progress
     // The oldest record that is not known to be archived. Retention of the log keeps it.

@@ -9,7 +9,6 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kBarrierPatience = std::chrono::minutes(1);
-constexpr Nanos kLastBarrierPatience = std::chrono::seconds(1);
 
 // If another file takes the database's place meanwhile, the log gets a GAP between the two points.
 // No plan uses such a base.
@@ -70,11 +69,14 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
 }
 
 void drain_archiver(Archiver& archiver, CaptureLoop& capture, Nanos patience) {
-    static_cast<void>(
-        capture.await_barrier(std::min(patience, kLastBarrierPatience), [](Nanos time) {
-            pause_for(time);
-            return ok_status();
-        }));
+    const Status captured = capture.await_barrier(patience, [](Nanos time) {
+        pause_for(time);
+        return ok_status();
+    });
+    if (!captured) {
+        note(NoteLevel::warning, "the archive may lack the last commits; the next start adds them",
+             {{"reason", captured.error().message}});
+    }
     archiver.drain(patience);
 }
 
