@@ -251,7 +251,7 @@ def a_restored_file_is_read_only_before_it_is_a_replica(lab):
     os.mkdir('b'), create('a/x.db', 1), lab.must('init', 'a/x.db')
     lab.daemon('a/x.db', '--archive', 'archive'), lab.wait_archived('a/x.db')
     lab.must('restore', 'archive', 'b/x.db'), os.symlink('/b/x.db-tanist/node', 'STOPS')
-    options = '--listen', 'ipc://b.sock'
+    options = '--listen', lab.endpoint('b')
     with lab.failing_disk(RENAMES_STOP='STOPS'):
         first = lab.spawn([lab.build + '/tanistd', '--db', 'b/x.db', *options], 'first.log')
     os.waitpid(first.pid, os.WUNTRACED), first.kill(), first.wait()
