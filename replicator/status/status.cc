@@ -570,7 +570,7 @@ Json status_document(const Layout& layout) {
     if (!listed) add_problem(json, "members", listed.error().message);
     add_diverged(json, layout, node->role);
     if (const std::string move = describe_interrupted_move(layout); !move.empty())
-        json["notice"] = move;
+        json["notice"] = json["notice"] == "" ? move : text(json, "notice") + "; also, " + move;
     json.erase("operators");  // the status may be open to strangers
     return json;
 }

@@ -172,3 +172,11 @@ def an_interrupted_move_takes_no_other_database_for_its_copy(lab):
     program = kill_move_at_its_last_commit(lab)
     program.kill(), program.wait(), replace('c/x.db', 7)
     assert 'c/x.db was removed or replaced' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+
+
+@case
+def the_notice_of_an_interrupted_move_hides_no_other(lab):
+    kill_move_at_its_last_commit(lab), lab.kill('a')
+    pathlib.Path('a.toml').write_text('[[directory]]\npath = "a"\n')
+    lab.serve('a', '--config', 'a.toml')
+    assert 'a' in reporting(lab) and 'keeps the pattern' in lab.must('status', 'a')['notice']
