@@ -150,6 +150,7 @@ struct Move {
 
     Status copy_newest(const std::function<Status(PageList)>& write);
     Status open_old_file();
+    Status hold_old_file(const std::function<Status()>& meanwhile);
     Status record(bool has_begun) const;
     Result<bool> finish_interrupted();
     Result<bool> decide_interrupted(bool has_copy);
@@ -183,7 +184,15 @@ Status Move::open_old_file() {
     return view.keep();
 }
 
-// The old group's line comes first and goes last, because only that one is believed.
+Status Move::hold_old_file(const std::function<Status()>& meanwhile) {
+    for (const Instant give_up = boot_now() + kWritersWaitLongest; !view.hold(); pause_for(50us)) {
+        TANIST_TRY(meanwhile());
+        if (boot_now() >= give_up) return view.hold();
+    }
+    return ok_status();
+}
+
+// Only the old group's line is believed, so that line is written first and removed last.
 Status Move::record(bool has_begun) const {
     for (const MoveSide* side : has_begun ? std::array{&from, &to} : std::array{&to, &from}) {
         const std::string path = side->file.group.moves();
@@ -216,9 +225,7 @@ Result<bool> Move::finish_interrupted() {
 
 Result<bool> Move::decide_interrupted(bool has_copy) {
     TANIST_TRY(open_old_file());
-    for (const Instant give_up = boot_now() + kWritersWaitLongest; !view.hold(); pause_for(50us)) {
-        if (boot_now() >= give_up) TANIST_TRY(view.hold());
-    }
+    TANIST_TRY(hold_old_file(ok_status));
     const bool is_moved = view.is_moved();
     const Status decided = view.commit_again();
     view.release();
@@ -341,10 +348,7 @@ Status Move::catch_up_and_hold() {
         TANIST_TRY(from.await(kReplicasFollowWithin, make_way));
         if (boot_now() - began < kQuickRound) break;
     }
-    for (const Instant give_up = boot_now() + kWritersWaitLongest; !view.hold(); pause_for(50us)) {
-        TANIST_TRY(make_way());
-        if (boot_now() >= give_up) TANIST_TRY(view.hold());
-    }
+    TANIST_TRY(hold_old_file(make_way));
     held = boot_now();
     TANIST_TRY(copy_changes());
     TANIST_TRY(to.await(kWritersWaitLongest));
