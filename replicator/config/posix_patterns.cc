@@ -99,7 +99,7 @@ std::vector<std::string> names_on_the_way(std::string name) {
     for (int links = 0; links <= kLinksMax; ++links) {
         const std::string directory = as_directory(directory_of(name));
         const std::string as_written = std::filesystem::path(name).lexically_normal();
-        // It may pass a linked directory. After one, ".." does not lead where it seems to.
+        // The written name may pass a linked directory. A ".." after such a link leads elsewhere.
         if (as_directory(directory_of(as_written)) == directory) names.push_back(as_written);
         names.push_back(directory + base_name(name));
         const std::string target = link_target(name);

@@ -1,6 +1,6 @@
 // The new file is made first, and follows the old one under our WRITE lock until its replicas have
 // it. Writers pause only for the last few pages. The old file is the database until one
-// commit empties it. After an interruption only the next move can tell whether that has happened.
+// commit empties it. After an interruption, only the next run can tell whether that commit counts.
 #include "replicator/apply/wal_writer.h"
 #include "replicator/config/state/moves.h"
 #include "replicator/group/file_copy.h"
@@ -81,7 +81,7 @@ struct MoveSide {
         return ok_status();
     }
     void make_durable() {
-        // An election knows no rule of ours, so it asks any majority.
+        // Under async, any majority can elect a primary. So a majority must have the move.
         if (!rule.waits()) rule.majority = control->lease_deadline_ns.load() != 0;
         if (!rule.waits() && !rule.majority) rule.replicas = 1;
         rule.level = AckLevel::durable;

@@ -24,7 +24,7 @@ class Packer {
     using Capture = std::function<std::optional<Lsn>(bool is_awaited)>;
 
     // `control` must outlive this object. If one of the `configured` patterns is not among
-    // `patterns`, the status shows a problem. In the reverse case it shows a notice.
+    // `patterns`, the status shows a problem. If `patterns` has more, the status shows a notice.
     Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
            const Patterns& configured, Control& control, Capture capture);
     ~Packer();
@@ -33,7 +33,7 @@ class Packer {
     // to the pack and durable. That may end after this call, because an election cannot wait for
     // it. If one file cannot be made equal, only its writers go on waiting.
     Status start(bool writable);
-    // Packs what was committed before this call, and stops no writer. An error: some file cannot be
+    // Packs all commits from before this call, and stops no writer. An error: some file cannot be
     // read, or took too long.
     Status flush(Nanos patience);
     // refused: a database may have commits that the packer cannot take.

@@ -262,7 +262,7 @@ Status change_patterns(const SqliteApi& api, const Layout& layout, const Pattern
 Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& configured) {
     if (!path_exists(layout.db)) return configured.write(layout);
     const Result<Patterns> present = patterns_of_primary(api, layout);
-    if (!present) return ok_status();  // the engine meets this error, too, and may wait for its end
+    if (!present) return ok_status();  // the engine meets the same error, and reports it
     const Patterns all = TANIST_TRY(present->with(configured));
     return all.write(layout);
 }

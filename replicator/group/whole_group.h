@@ -23,8 +23,8 @@ Result<Patterns> patterns_of_primary(const SqliteApi& api, const Layout& layout)
 Status refuse_inner_groups(const Layout& layout, const Patterns& patterns);
 // refused: the replicas would delete a database that the new patterns leave out.
 Status change_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns);
-// For a daemon's start. Its configuration may be older than the patterns that another primary has
-// added, so it removes none.
+// For a daemon's start. Another primary may have added patterns since the configuration was
+// written, so no pattern is removed.
 Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& configured);
 // not_found: the pack has no database of this name.
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name);
@@ -35,8 +35,8 @@ Status refuse_databases(const Layout& layout);
 // one name, or "" for all. Replaces no file. Returns the names.
 Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::string& pack,
                                              const std::string& directory, const std::string& only);
-// For a new primary whose pack comes from an archive, before that has its name: writes its patterns
-// and its databases. A second try leaves the databases to the packer, as a promotion does.
+// For a new primary whose pack comes from an archive, before the pack has its name. Writes the
+// patterns and the databases. A second try leaves the databases to the packer, as a promotion does.
 // make_pack() ends the restore.
 Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout);
 // Copies at least the databases that the pack's last `transactions` have changed to

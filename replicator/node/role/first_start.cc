@@ -17,8 +17,8 @@ bool holds_replica(const std::string& db) {
     return marked && *marked;
 }
 
-// Without the mark, the file would take writes that its first sync then undoes. It comes before the
-// role, because only a first start gets here.
+// Without the mark, the file would take writes that its first sync then undoes. The mark precedes
+// the role, because only a first start gets here.
 Result<NodeFile> follow_with_restored(const Layout& layout) {
     TANIST_TRY(check_place(layout));
     TANIST_TRY(mark_read_only(linked_sqlite(), layout.db, kFirstMarkPatience));
