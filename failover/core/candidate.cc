@@ -141,7 +141,8 @@ void Candidate::begin_round() {
                       now_ < give_up_;
     if (!same) {
         would_.clear();
-        refusals_.clear();
+        std::erase_if(refusals_,
+                      [&](const auto& one) { return one.second.nonce != ask_.terms.nonce; });
         ask_.pre = true;
         ask_.terms = terms_for(*epoch);
         give_up_ = now_ + kVoteRounds * timing_.round;
@@ -187,7 +188,7 @@ bool Candidate::can_still_win() const {
     Token token = token_;
     for (const NodeKey& voter : config_.voters()) {
         const auto refused = refusals_.find(voter);
-        if (refused != refusals_.end() && refused->second == RefuseReason::stale) continue;
+        if (refused != refusals_.end() && refused->second.reason == RefuseReason::stale) continue;
         if (std::ranges::count(token.grants, voter, &Grant::voter) != 0) continue;
         token.grants.push_back({voter, config_.find(voter)->syncs(), {}, {}});
     }
@@ -226,7 +227,7 @@ void Candidate::on_grant(const NodeKey& from, const VoteGrant& grant) {
 void Candidate::on_refuse(const NodeKey& from, const Refuse& refuse) {
     answered_ = true;
     if (phase_ == CandidatePhase::idle || refuse.nonce != ask_.terms.nonce) return;
-    refusals_[from] = refuse.reason;
+    refusals_[from] = refuse;
     would_.erase(from);
     const Nanos round = timing_.round;
     if (refuse.pre) {
@@ -283,6 +284,12 @@ void Candidate::stop() {
     would_.clear();
     failures_ = 0;
     unanswered_ = 0;
+}
+
+std::map<NodeKey, RefuseReason> Candidate::refusals() const {
+    std::map<NodeKey, RefuseReason> reasons;
+    for (const auto& [voter, refuse] : refusals_) reasons[voter] = refuse.reason;
+    return reasons;
 }
 
 Instant Candidate::deadline() const {

@@ -45,8 +45,9 @@ class Candidate : NodePart {
     CandidatePhase phase() const { return phase_; }
     // Whether this grant would complete the present vote or pre-vote.
     bool would_win_with(const Grant& grant) const;
-    // Refusals in the last round, by voter; for status.
-    const std::map<NodeKey, RefuseReason>& refusals() const { return refusals_; }
+    // The voters whose last answer was a refusal, unless they were silent for a whole pre-vote.
+    // They outlast the campaign, so that the answer to an operator's order can name them.
+    std::map<NodeKey, RefuseReason> refusals() const;
     Instant deadline() const;
 
   private:
@@ -70,7 +71,7 @@ class Candidate : NodePart {
     Token token_;  // being assembled
     std::optional<Token> won_;
     std::map<NodeKey, Grant> would_;  // pre-votes; the signatures are empty
-    std::map<NodeKey, RefuseReason> refusals_;
+    std::map<NodeKey, Refuse> refusals_;
     struct SeenEnd {
         Position end;
         Instant at{0};

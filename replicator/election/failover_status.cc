@@ -188,9 +188,11 @@ std::string failover_status(const FailoverFacts& facts) {
                " replicas have confirmed its first record";
     }
     Json refusals = Json::array();
-    for (const auto& [node, reason] : view.refusals)
+    for (const auto& [node, reason] : view.refusals) {
+        if (view.candidate == failover::CandidatePhase::idle) break;  // that campaign is over
         refusals.push_back(
             {{"name", facts.list.name_of(node)}, {"reason", failover::to_string(reason)}});
+    }
     Json json{
         {"mode", "automatic"},
         {"role", failover::to_string(view.role)},

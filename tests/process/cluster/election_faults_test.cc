@@ -72,6 +72,8 @@ void lose_hard_state(Electorate& group, const std::function<void()>& damage) {
     const Voter* next = group.elected({&group.a, &group.b, &group.c});
     REQUIRE_MESSAGE(next != nullptr, group.story());
     CHECK(eventually([&] { return group.failover(group.b)["lost_ballot"] == false; }));
+    for (const Voter* node : {&group.a, &group.b, &group.c})
+        CHECK(eventually([&] { return group.failover(*node)["refusals"].empty(); }));
     CHECK_MESSAGE(group.writes_soon(*next, "after"), group.writes(*next, "again"), group.story());
     CHECK(next->ask("SELECT count(*) FROM t WHERE x = 'kept'") == "1");
 }

@@ -51,6 +51,11 @@ struct CandidateFixture : VoterFixture {
         refuse.remaining = remaining;
         candidate->on_refuse(key_of(from), refuse);
     }
+    void tick_until_next_pre_vote() {
+        const uint64_t nonce = asked()->terms.nonce;
+        do tick_for(1s);
+        while (asked()->terms.nonce == nonce);
+    }
     VoteAsk campaign_by_order() {
         actions.clear();
         candidate->campaign_with(order_of(config, VoteKind::ordered, 0, 0));
@@ -106,6 +111,15 @@ TEST_CASE_FIXTURE(CandidateFixture, "candidate: refusals of a pre-vote use no ep
     pre_grant(0, pre);
     CHECK(candidate->phase() == CandidatePhase::asking);
     CHECK(candidate->refusals().at(key_of(1)) == RefuseReason::lease);
+}
+
+TEST_CASE_FIXTURE(CandidateFixture, "candidate: a refusal stands until its voter is silent") {
+    tick_for(1s);
+    refuse(1, *asked(), RefuseReason::lease);
+    tick_until_next_pre_vote();
+    CHECK(candidate->refusals().contains(key_of(1)));
+    tick_until_next_pre_vote();
+    CHECK(candidate->refusals().empty());
 }
 
 TEST_CASE_FIXTURE(CandidateFixture,
