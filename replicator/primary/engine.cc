@@ -445,8 +445,11 @@ void Engine::stop(Nanos patience) {
     state_->stopped = true;
     if (state_->control)
         state_->control->engine_state.store(static_cast<uint32_t>(EngineState::draining));
+    // Each wait may take half of the time that is left, so one slow stage starves no later one.
+    const Instant give_up = boot_now() + patience;
+    const auto time_left = [&] { return std::max(give_up - boot_now(), Nanos(0)); };
     if (state_->packer && patience > Nanos(0)) {
-        if (const Status packed = state_->packer->flush(patience / 2); !packed)
+        if (const Status packed = state_->packer->flush(time_left() / 2); !packed)
             note(NoteLevel::warning, "some commits are replicated only after the next start",
                  {{"reason", packed.error().message}});
     }
@@ -454,7 +457,8 @@ void Engine::stop(Nanos patience) {
     if (state_->verifier) state_->verifier->stop();
     if (state_->archive) state_->archive->stop();
     if (state_->archiver && patience > Nanos(0)) {
-        drain_archiver(*state_->archiver, *state_->capture, patience / 2);
+        capture_for_archive(*state_->capture, time_left() / 2);
+        state_->archiver->drain(time_left() / 2);
     }
     if (state_->archiver) state_->archiver->stop();
     if (state_->capture) state_->capture->stop();
@@ -465,7 +469,8 @@ void Engine::stop(Nanos patience) {
             note(NoteLevel::warning, "the log could not be synced at the stop",
                  {{"reason", synced.error().message}});
     }
-    if (state_->ship) state_->ship->stop(patience, state_->rests);
+    if (state_->ship) state_->ship->stop(time_left(), state_->rests);
+    if (state_->ship && patience > Nanos(0)) state_->ship->warn_of_replicas_behind();
     if (state_->control)
         state_->control->engine_state.store(static_cast<uint32_t>(EngineState::none));
     state_->life.withdraw();

@@ -68,7 +68,7 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
         control);
 }
 
-void drain_archiver(Archiver& archiver, CaptureLoop& capture, Nanos patience) {
+void capture_for_archive(CaptureLoop& capture, Nanos patience) {
     const Status captured = capture.await_barrier(patience, [](Nanos time) {
         pause_for(time);
         return ok_status();
@@ -77,7 +77,6 @@ void drain_archiver(Archiver& archiver, CaptureLoop& capture, Nanos patience) {
         note(NoteLevel::warning, "the archive may lack the last commits; the next start adds them",
              {{"reason", captured.error().message}});
     }
-    archiver.drain(patience);
 }
 
 }  // namespace tanist

@@ -59,6 +59,7 @@ class ShipLoop {
     // Ships what the log holds to streaming members, for at most `patience`. `rests`: nobody uses
     // the database, so replicas need not hear this node to know that they have everything.
     void stop(Nanos patience, bool rests = false);
+    void warn_of_replicas_behind() const;  // after stop()
     void log_grew() { wake_.signal(); }
     // Sends a message within the session with a member. If there is no session, the message is
     // lost. NeedSync is not sent: it begins a delta sync. Any thread.

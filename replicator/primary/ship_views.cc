@@ -58,6 +58,18 @@ void ShipLoop::publish_views() {
     present_served_to_.store(present_served ? end.value : 0);
 }
 
+void ShipLoop::warn_of_replicas_behind() const {
+    const Lsn end = log_.end().position.lsn;
+    const AckPoints acks = control_.acks();
+    for (const auto& peer : peers_) {
+        const ReplicaProgressView view = peer->progress->view();
+        const Lsn has = std::max(view.reached(), acks.point[peer->slot].durable);
+        if (has >= end && view.state != PeerState::syncing) continue;
+        note(NoteLevel::warning, "a replica may lack commits until this primary starts again",
+             {{"name", peer->member.name}, {"state", to_string(view.state)}});
+    }
+}
+
 // The last engine has left what no replica had, and max_lag must go on counting it. After a reboot
 // only the wall clock tells the age.
 void ShipLoop::resume_risk() {

@@ -155,6 +155,16 @@ TEST_CASE("SIGTERM: the engine ends when what was committed is applied on the re
     ::kill(pair.replica_daemon.pid(), SIGCONT);
     CHECK(pair.engine.wait() == 0);
     CHECK(pair.ask_replica("SELECT count(*) FROM t") == "1");
+    CHECK_FALSE(pair.engine.says("may lack commits"));
+}
+
+TEST_CASE("SIGTERM: the engine names a replica that lacks commits") {
+    Pair pair("CREATE TABLE t(x)");
+    REQUIRE(pair.equal_soon());
+    pair.replica_daemon.kill();
+    Application(pair.primary).run("INSERT INTO t VALUES(1)");
+    CHECK(pair.engine.stop() == 0);
+    CHECK_MESSAGE(pair.engine.says("a replica may lack commits"), pair.engine.said());
 }
 
 TEST_CASE("members: a replica that was added with two addresses confirms once") {

@@ -271,6 +271,17 @@ TEST_CASE_FIXTURE(Archived,
     CHECK(restore("--to-position 1:2").says("are missing"));
 }
 
+TEST_CASE_FIXTURE(Archived, "archive: SIGTERM archives a commit that is not captured yet") {
+    every = "1h";
+    start();
+    ::kill(engine.pid(), SIGSTOP);
+    StockSqlite(db).must("PRAGMA wal_autocheckpoint=0; INSERT INTO t VALUES(zeroblob(100000000))");
+    ::kill(engine.pid(), SIGTERM);
+    ::kill(engine.pid(), SIGCONT);
+    CHECK(engine.wait() == 0);
+    CHECK(rows() == "1");
+}
+
 TEST_CASE_FIXTURE(Archived, "archive: an emptied store is filled again without a commit") {
     start();
     archive_commit();
