@@ -50,8 +50,8 @@ Result<std::vector<Json>> read_diverged(const Layout& layout) {
     return all;
 }
 
-std::string log_of(const Options& options) {
-    return Layout(options.target).diverged() + "/" + options.name + "/log";
+std::string tail_of(const Options& options) {
+    return Layout(options.target).diverged() + "/" + options.name;
 }
 
 std::string say_age(int64_t unix_ns) {
@@ -124,10 +124,10 @@ Exit run_diverged_show(const Options& options) {
     Json facts = TANIST_TRY(find(options));
     Json commits = Json::array();
     std::vector<std::vector<std::string>> rows = {{"POSITION", "PAGES", "WRITTEN"}};
-    auto cipher = TANIST_TRY(log_cipher_of(log_of(options)));
-    Result<LogWalk> walk = walk_log(
-        log_of(options), cipher, false,
-        [&](const std::string&, uint64_t, const RecordHeader& record) {
+    const std::string log = tail_of(options) + "/log";
+    auto cipher = TANIST_TRY(log_cipher_of(log));
+    Result<LogWalk> walk =
+        walk_log(log, cipher, false, [&](const std::string&, uint64_t, const RecordHeader& record) {
             if (record.kind == RecordKind::abort && !commits.empty()) {
                 commits.erase(commits.size() - 1);
                 rows.pop_back();
@@ -170,7 +170,7 @@ Exit run_diverged_export(const Options& options) {
     Json facts = TANIST_TRY(find(options));
     if (path_exists(options.out))
         return invalid(options.out + " exists already; name another file");
-    TANIST_TRY(export_diverged(Layout(options.target), log_of(options), options.out));
+    TANIST_TRY(export_diverged(Layout(options.target), tail_of(options), options.out));
     facts["out"] = options.out;
     return print_done(
         facts,

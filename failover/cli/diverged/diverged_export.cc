@@ -23,11 +23,10 @@ constexpr const char* kSchema =
     " now BLOB);"
     "CREATE TABLE tanist_row(tbl TEXT, key INTEGER, kind TEXT, col TEXT, here, now,"
     " doubted INTEGER)";
-constexpr size_t kReservedBytesAt = 20;  // offset in page 1
-constexpr size_t kEncodingAt = 56;
+constexpr size_t kEncodingAt = 56;  // offset in page 1
 constexpr uint32_t kUtf8 = 1;
 
-// The place of a page's last image in the log of the tail.
+// The place of a page's last image in a saved log.
 struct LastImage {
     RecordHeader record;
     uint32_t index = 0;
@@ -56,32 +55,62 @@ Status write_commits(SqliteHandle& out, Log& tail, LastImages& last) {
     return ok_status();
 }
 
+// The pages of a saved log.
+struct SavedPages {
+    std::unique_ptr<Log> log;  // null: there is none
+    std::unique_ptr<LogReader> reader;
+    LastImages last;
+
+    Status open(const std::string& directory) {
+        LogOptions options;
+        options.cipher = TANIST_TRY(log_cipher_of(directory));
+        log = TANIST_TRY(Log::open(directory, GroupId{}, options));
+        reader = log->reader();
+        return ok_status();
+    }
+    // Requires: `last` has the page.
+    std::optional<Bytes> image(uint32_t pgno) const {
+        const auto& [record, index] = last.at(pgno);
+        Bytes page(record.page_bytes);
+        if (!reader->read_image(record, index, page)) return std::nullopt;
+        return page;
+    }
+};
+
+// A context that cannot be read is empty, and the rows are doubted.
+SavedPages read_context(const std::string& directory) {
+    SavedPages context;
+    if (!context.open(directory)) return {};
+    const Result<RecordHeader> record = context.reader->header_of(context.log->end().position.lsn);
+    if (!record || !context.reader->check_payload(*record) ||
+        !record_pages(*context.reader, *record, context.last))
+        return {};
+    return context;
+}
+
 // Both histories: `here` with the discarded commits, `now` as in the present database.
 class TwoHistories {
   public:
-    TwoHistories(Log& tail, PageReader& present, const LastImages& last)
-        : log_(tail.reader()), present_(present), last_(last) {}
+    TwoHistories(const SavedPages& tail, SavedPages context, PageReader& present)
+        : tail_(tail), context_(std::move(context)), present_(present) {}
 
+    bool has_context() const { return !context_.last.empty(); }
     std::optional<Bytes> now(uint32_t pgno) const {
         if (pgno > present_.db_pages()) return std::nullopt;
         Bytes page(present_.page_bytes());
         if (!present_.read(pgno, page)) return std::nullopt;
         return page;
     }
-    // A page that the tail did not change is read from the present database.
+    // A page that was not saved is read from the present database.
     std::optional<Bytes> here(uint32_t pgno) const {
-        const auto found = last_.find(pgno);
-        if (found == last_.end()) return now(pgno);
-        const RecordHeader& record = found->second.record;
-        Bytes page(record.page_bytes);
-        if (!log_->read_image(record, found->second.index, page)) return std::nullopt;
-        return page;
+        if (tail_.last.contains(pgno)) return tail_.image(pgno);
+        return context_.last.contains(pgno) ? context_.image(pgno) : now(pgno);
     }
 
   private:
-    std::unique_ptr<LogReader> log_;
+    const SavedPages& tail_;
+    const SavedPages context_;
     PageReader& present_;
-    const LastImages& last_;
 };
 
 // A scratch database that yields the columns of one table. The table's SQL is never run, because
@@ -128,7 +157,7 @@ class Scratch {
     sqlite3* db_ = nullptr;
 };
 
-RowSide side_of(PageSource pages, uint32_t usable_bytes) {
+RowSide side_of(PageImages pages, uint32_t usable_bytes) {
     RowSide side{std::move(pages), {}};
     for (const SchemaEntry& entry : tables_in_schema(side.pages, usable_bytes)) {
         Scratch scratch;
@@ -143,7 +172,7 @@ Status write_rows(SqliteHandle& out, const TwoHistories& pages, const LastImages
     const auto first = pages.here(1);
     if (!first || first->size() < 100) return ok_status();
     if ((*first)[kEncodingAt + 3] != kUtf8) return ok_status();  // other encodings: pages only
-    const auto usable = static_cast<uint32_t>(first->size()) - (*first)[kReservedBytesAt];
+    const uint32_t usable = usable_bytes_of(*first);
     std::set<uint32_t> changed;
     for (const auto& [pgno, image] : last) changed.insert(pgno);
     const RowSide here = side_of([&](uint32_t pgno) { return pages.here(pgno); }, usable);
@@ -153,7 +182,8 @@ Status write_rows(SqliteHandle& out, const TwoHistories& pages, const LastImages
         TANIST_TRY(out.run("INSERT INTO tanist_row VALUES(" + sql_literal(SqlText{one.table}) +
                            "," + std::to_string(one.rowid) + ",'" + one.kind + "'," +
                            sql_literal(SqlText{one.column}) + "," + sql_literal(one.here) + "," +
-                           sql_literal(one.now) + "," + std::to_string(one.doubted) + ")"));
+                           sql_literal(one.now) + "," +
+                           (one.doubted || !pages.has_context() ? "1)" : "0)")));
     }
     understood = std::move(compared.understood);
     return ok_status();
@@ -192,10 +222,9 @@ Status refuse_before_sync(const Layout& layout, Log& tail) {
 
 Status export_diverged(const Layout& layout, const std::string& directory,
                        const std::string& path) {
-    LogOptions log_options;
-    log_options.cipher = TANIST_TRY(log_cipher_of(directory));
-    std::unique_ptr<Log> tail = TANIST_TRY(Log::open(directory, GroupId{}, log_options));
-    TANIST_TRY(refuse_before_sync(layout, *tail));
+    SavedPages tail;
+    TANIST_TRY(tail.open(directory + "/log"));
+    TANIST_TRY(refuse_before_sync(layout, *tail.log));
     std::unique_ptr<SqliteHandle> database =
         TANIST_TRY(SqliteHandle::open(linked_sqlite(), layout.db, {}));
     PageReader present = TANIST_TRY(PageReader::open(*database));
@@ -203,14 +232,13 @@ Status export_diverged(const Layout& layout, const std::string& directory,
     TANIST_TRY(File::open(path, File::Mode::create_new));
     std::unique_ptr<SqliteHandle> out = TANIST_TRY(SqliteHandle::open(
         linked_sqlite(), path, {.create = true, .switch_to_wal = true, .busy_timeout_ms = 0}));
-    LastImages last;
     TANIST_TRY(out->run(kSchema));
     TANIST_TRY(out->run("BEGIN"));
-    TANIST_TRY(write_commits(*out, *tail, last));
-    const TwoHistories pages(*tail, present, last);
+    TANIST_TRY(write_commits(*out, *tail.log, tail.last));
+    const TwoHistories pages(tail, read_context(directory + "/context"), present);
     std::set<uint32_t> understood;
-    TANIST_TRY(write_rows(*out, pages, last, understood));
-    TANIST_TRY(write_pages(*out, pages, last, understood));
+    TANIST_TRY(write_rows(*out, pages, tail.last, understood));
+    TANIST_TRY(write_pages(*out, pages, tail.last, understood));
     TANIST_TRY(out->run("COMMIT"));
     // Leaves a single file, without a WAL.
     return out->run("PRAGMA journal_mode=DELETE");

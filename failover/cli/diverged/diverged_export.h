@@ -8,7 +8,7 @@
 
 namespace tanist {
 
-// Writes the commits of the log in `directory` and their page images into a new database, beside
+// Writes the commits of the tail in `directory` and their page images into a new database, beside
 // the present content of those pages.
 Status export_diverged(const Layout& layout, const std::string& directory, const std::string& path);
 

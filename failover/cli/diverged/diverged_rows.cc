@@ -5,8 +5,6 @@
 namespace tanist {
 namespace {
 
-constexpr size_t kSchemaColumns = 5;  // type, name, tbl_name, rootpage, sql
-
 const TableShape* shape_of(const RowSide& side, const std::string& name) {
     const auto found = std::ranges::find(side.tables, name, &TableShape::name);
     return found == side.tables.end() ? nullptr : &*found;
@@ -46,9 +44,9 @@ void compare_table(const TableShape& shape, const TableTree* here, const TableTr
     }
     for (const auto& [rowid, row] : new_rows) {
         if (old_rows.count(rowid) != 0) continue;
-        // The row may be on a leaf that the tail did not change.
-        const auto other = here != nullptr ? here->find(rowid) : std::nullopt;
-        if (!other || *other != row) differ(rowid, other ? &*other : nullptr, &row);
+        // The tail did not delete a row whose leaf it did not change.
+        if (here == nullptr || out.understood.contains(here->leaf_of(rowid)))
+            differ(rowid, nullptr, &row);
     }
 }
 
@@ -73,24 +71,6 @@ RowComparison compare_rows(const RowSide& here, const RowSide& now, uint32_t usa
                       out);
     }
     return out;
-}
-
-std::vector<SchemaEntry> tables_in_schema(const PageSource& pages, uint32_t usable_bytes) {
-    std::vector<SchemaEntry> tables;
-    std::set<uint32_t> seen;
-    for (const auto& [rowid, row] : TableTree(pages, usable_bytes, 1).rows(nullptr, seen)) {
-        if (row.size() < kSchemaColumns) continue;
-        const auto* type = std::get_if<SqlText>(&row[0]);
-        const auto* name = std::get_if<SqlText>(&row[1]);
-        const auto* root = std::get_if<int64_t>(&row[3]);
-        const auto* sql = std::get_if<SqlText>(&row[4]);
-        if (type == nullptr || type->bytes != "table" || name == nullptr || root == nullptr ||
-            sql == nullptr || *root < 2 || *root > UINT32_MAX) {
-            continue;
-        }
-        tables.push_back({name->bytes, static_cast<uint32_t>(*root), sql->bytes});
-    }
-    return tables;
 }
 
 }  // namespace tanist

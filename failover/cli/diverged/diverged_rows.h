@@ -1,12 +1,12 @@
 // Finds the rows that differ between the discarded history and the present database. It covers
 // tables with rowids, and only the rows on leaf pages that the discarded commits changed.
 //
-// Of the discarded history, only the changed pages are known. For all other pages of its trees, the
-// present pages are read. If the two do not fit together, pages are left out here. The export still
-// has them as pages.
+// Of the discarded history, only the changed pages and their context are known. Without a context
+// the present pages stand in. If those do not fit, pages are left out here. The export still has
+// them as pages.
 #pragma once
 
-#include "failover/cli/diverged/table_tree.h"
+#include "replicator/peer/local/table_tree.h"
 
 namespace tanist {
 
@@ -28,7 +28,7 @@ struct TableShape {
 };
 
 struct RowSide {
-    PageSource pages;
+    PageImages pages;
     std::vector<TableShape> tables;
 };
 
@@ -39,13 +39,5 @@ struct RowComparison {
 
 RowComparison compare_rows(const RowSide& here, const RowSide& now, uint32_t usable_bytes,
                            const std::set<uint32_t>& changed);
-
-// Name, root and SQL of the tables in a schema, without virtual tables.
-struct SchemaEntry {
-    std::string name;
-    uint32_t root = 0;
-    std::string sql;
-};
-std::vector<SchemaEntry> tables_in_schema(const PageSource& pages, uint32_t usable_bytes);
 
 }  // namespace tanist

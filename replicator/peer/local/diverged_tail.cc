@@ -9,7 +9,9 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/file.h"
+#include "replicator/os/notes.h"
 #include "replicator/peer/local/log_options.h"
+#include "replicator/peer/local/table_tree.h"
 #include "replicator/sqlite/sqlite_handle.h"
 #include "replicator/sync/page_reader.h"
 
@@ -60,14 +62,9 @@ Status has_room_for_pages(const Layout& layout, uint64_t bytes) {
                                      layout.db + " to another disk while its tanistd is stopped"};
 }
 
-// Appends the database as one commit. Pages that `to` has are left out: a replica's database may
-// have older images of them.
-Status append_database(PageReader& pages, const Layout& layout, Log& to) {
-    auto logged = TANIST_TRY(pages_in(to));
-    std::vector<uint32_t> wanted;
-    for (uint32_t pgno = 1; pgno <= pages.db_pages(); ++pgno) {
-        if (!logged.contains(pgno)) wanted.push_back(pgno);
-    }
+// Appends the `wanted` pages as one commit.
+Status append_pages(PageReader& pages, const std::vector<uint32_t>& wanted, const Layout& layout,
+                    Log& to) {
     if (wanted.empty()) return ok_status();
     const auto count = static_cast<uint32_t>(wanted.size());
     const uint32_t page_bytes = pages.page_bytes();
@@ -102,8 +99,38 @@ Result<SavedDatabase> save_database(const SqliteApi& api, const Layout& layout, 
     if (!handle) return std::move(handle).error();
     auto pages = TANIST_TRY(PageReader::open(**handle));
     if (pages.db_pages() <= 1) return SavedDatabase::lost;  // emptied: a table needs a page
-    TANIST_TRY(append_database(pages, layout, to));
+    // Pages that `to` has are left out: a replica's database may have older images of them.
+    auto logged = TANIST_TRY(pages_in(to));
+    std::vector<uint32_t> wanted;
+    for (uint32_t pgno = 1; pgno <= pages.db_pages(); ++pgno) {
+        if (!logged.contains(pgno)) wanted.push_back(pgno);
+    }
+    TANIST_TRY(append_pages(pages, wanted, layout, to));
     return found;
+}
+
+// A database from before `common` may have other trees than those that the tail has changed.
+Status save_context(const SqliteApi& api, const Layout& layout, const LogPoint& common, Log& to) {
+    TANIST_TRY(to.reset({}));
+    const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
+    if (TANIST_TRY(database_to_save(layout)) != SavedDatabase::own || !last ||
+        last->done.position.lsn < common.position.lsn)
+        return refused(layout.db + " is not known to have the commits before these");
+    auto handle = TANIST_TRY(SqliteHandle::open(api, layout.db, {.switch_to_wal = true}));
+    auto pages = TANIST_TRY(PageReader::open(*handle));
+    Bytes image(pages.page_bytes());
+    Status read = pages.read(1, image);
+    const uint32_t usable_bytes = usable_bytes_of(image);
+    const PageImages source = [&](uint32_t pgno) {
+        if (pgno > pages.db_pages()) return std::optional<Bytes>();
+        if (read) read = pages.read(pgno, image);
+        return read ? std::optional(image) : std::nullopt;
+    };
+    const std::set<uint32_t> context = context_pages(source, usable_bytes);
+    TANIST_TRY(read);
+    TANIST_TRY(append_pages(pages, {context.begin(), context.end()}, layout, to));
+    TANIST_TRY(to.sync());
+    return ok_status();
 }
 
 // Writes the log of a tail that has no `facts` yet.
@@ -211,6 +238,17 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
         tail.bytes += record.record_bytes();
     }
     if (saved_before) return tail;
+    // The commits are saved without their context, so a failure must not keep the node from
+    // syncing.
+    if (tail.commits > 0 && !layout.is_group()) {
+        const auto context = Log::open(directory + "/context", log.group(), wanted);
+        const Status saved =
+            context ? save_context(api, layout, tail.common, **context) : context.error();
+        if (!saved) {
+            note(NoteLevel::warning, "an export of the diverged commits will doubt every row",
+                 {{"reason", saved.error().message}});
+        }
+    }
     // Only a tail with commits is a question to the operator. A group has its commits in its files,
     // too. The alarm precedes `facts`, so that no crash hides it.
     if (tail.database == SavedDatabase::lost && tail.commits == 0 && !layout.is_group()) {

@@ -1,9 +1,12 @@
 // Commits that a failover discarded, kept for the operator in <db>-tanist/diverged/<epoch>-<lsn>/,
 // named after the last record. If that name is taken, "-2", "-3", ... is added.
-//   facts   text (TOML): the fields below
-//   log/    the records, in the format of the replication log; `tanist log dump` reads them. With a
-//           GAP among them, or without a proved common record, some changes are in no record. Then
-//           a last COMMIT has all other pages of the database.
+//   facts     text (TOML): the fields below
+//   log/      the records, in the format of the replication log; `tanist log dump` reads them. With
+//             a GAP among them, or without a proved common record, some changes are in no record.
+//             Then a last COMMIT has all other pages of the database.
+//   context/  a log with one COMMIT: the database's context_pages() before the sync. It is absent
+//   or
+//             empty if the database was not at a point of the tail. A group has none.
 // A directory without `facts` is incomplete and is written anew.
 #pragma once
 

@@ -22,6 +22,7 @@ constexpr const char* kRows =
 // a had commits that only it knows, then b was promoted, wrote, and a came back.
 struct Discarded {
     Trio trio;
+    std::string name;
     std::string out;
 
     Discarded(const std::string& by_a, const std::string& by_b, bool encrypted = false,
@@ -48,8 +49,12 @@ struct Discarded {
         REQUIRE(Trio::equal_soon(trio.b, {&trio.a}));
         const auto list = trio.json("diverged list a.db")["diverged"];
         REQUIRE(list.size() == 1);
-        trio.must("diverged export a.db " + list[0]["name"].get<std::string>() + " lost.db");
-        out = trio.dir.path("lost.db");
+        name = list[0]["name"];
+        export_to("lost.db");
+    }
+    void export_to(const std::string& file) {
+        trio.must("diverged export a.db " + name + " " + file);
+        out = trio.dir.path(file);
     }
     std::string ask(const std::string& sql) const { return StockSqlite(out).ask(sql); }
 };
@@ -117,4 +122,33 @@ TEST_CASE("diverged export: a page that the primary gave to another table is no 
         " AS SELECT zeroblob(1000) FROM person LIMIT 100");
     CHECK(export_of.ask(
               "SELECT count(*) FROM tanist_row WHERE tbl = 'other' AND kind = 'only here'") == "0");
+    CHECK(export_of.ask("SELECT here FROM tanist_row WHERE key = 2500 AND col = 'score'") == "-1");
+}
+
+TEST_CASE("diverged export: without the saved context every row is doubted") {
+    Discarded export_of("UPDATE person SET name = 'lost' WHERE id = 5", "SELECT 1");
+    CHECK(export_of.ask("SELECT doubted FROM tanist_row WHERE here = 'lost'") == "0");
+    std::filesystem::remove_all(Layout(export_of.trio.a.db).diverged() + "/" + export_of.name +
+                                "/context");
+    export_of.export_to("again.db");
+    CHECK(export_of.ask("SELECT doubted FROM tanist_row WHERE here = 'lost'") == "1");
+}
+
+TEST_CASE("diverged export: a new page of both histories belongs to the table that got it here") {
+    const auto fill = [](const std::string& table) {
+        return "INSERT INTO " + table + " SELECT printf('%1000s', '" + table +
+               "') FROM person LIMIT 12;";
+    };
+    std::string before = "CREATE TABLE one(x); CREATE TABLE two(x);", by_a, by_b = fill("two");
+    SUBCASE("a leaf of each") { before += fill("one") + fill("two"); }
+    SUBCASE("a root here") { before = "CREATE TABLE two(x)", by_a = "CREATE TABLE one(x);"; }
+    SUBCASE("a root now") {
+        by_b = "CREATE TABLE three(x); CREATE TABLE four(x);" + fill("four");
+        for (int i = 0; i < 100; ++i)
+            before += "CREATE TABLE long_name_" + std::to_string(i) + "(x);";
+    }
+    const Discarded export_of(by_a + fill("one"), by_b, false, before);
+    CHECK(export_of.ask("SELECT group_concat(DISTINCT tbl) FROM tanist_row WHERE here NOTNULL") ==
+          "one");
+    CHECK(export_of.ask("SELECT count(*) FROM tanist_row WHERE tbl = 'one'") == "12");
 }

@@ -1,4 +1,4 @@
-#include "failover/cli/diverged/table_tree.h"
+#include "replicator/peer/local/table_tree.h"
 
 #include <algorithm>
 #include <array>
@@ -12,6 +12,8 @@ namespace {
 constexpr uint8_t kInterior = 0x05;
 constexpr uint8_t kLeaf = 0x0d;
 constexpr int kDepthMax = 20;
+constexpr size_t kReservedBytesAt = 20;  // offset in page 1
+constexpr size_t kSchemaColumns = 5;     // type, name, tbl_name, rootpage, sql
 constexpr uint64_t kPayloadBytesMax = 64u << 20;
 
 // Big-endian; Requires: at + count <= bytes.size().
@@ -108,15 +110,15 @@ std::optional<int> TableTree::depth() const {
 
 // Goes level by level. The pages of two histories may form no tree at all, so no page is entered
 // twice.
-std::vector<uint32_t> TableTree::leaves(const std::set<uint32_t>* wanted) const {
-    std::vector<uint32_t> level;
+std::vector<uint32_t> TableTree::level(int height) const {
+    std::vector<uint32_t> pages;
     const auto levels = depth();
-    if (!levels) return level;
-    level.push_back(root_);
+    if (!levels) return pages;
+    pages.push_back(root_);
     std::set<uint32_t> entered = {root_};
-    for (int above = *levels; above > 0; --above) {
+    for (int above = *levels; above > height; --above) {
         std::vector<uint32_t> next;
-        for (const uint32_t pgno : level) {
+        for (const uint32_t pgno : pages) {
             const auto here = page(pgno);
             if (!here || here->leaf) continue;
             for (size_t i = 0; i <= here->cells(); ++i) {
@@ -124,18 +126,16 @@ std::vector<uint32_t> TableTree::leaves(const std::set<uint32_t>* wanted) const 
                 if (child && entered.insert(*child).second) next.push_back(*child);
             }
         }
-        level = std::move(next);
+        pages = std::move(next);
     }
-    if (wanted != nullptr) {
-        std::erase_if(level, [&](uint32_t pgno) { return wanted->count(pgno) == 0; });
-    }
-    return level;
+    return pages;
 }
 
 SqlRows TableTree::rows(const std::set<uint32_t>* wanted, std::set<uint32_t>& seen,
                         std::set<int64_t>* mixed) const {
     SqlRows rows;
-    for (const uint32_t pgno : leaves(wanted)) {
+    for (const uint32_t pgno : level(0)) {
+        if (wanted != nullptr && !wanted->contains(pgno)) continue;
         const auto leaf = page(pgno);
         if (!leaf || !leaf->leaf) continue;
         Overflows overflows;
@@ -229,6 +229,43 @@ std::optional<SqlRow> TableTree::find(int64_t rowid) const {
     const SqlRows rows = leaf ? read_leaf(*leaf, unused) : SqlRows();
     const auto found = rows.find(rowid);
     return found == rows.end() ? std::nullopt : std::optional(found->second);
+}
+
+std::vector<SchemaEntry> tables_in_schema(const PageImages& pages, uint32_t usable_bytes) {
+    std::vector<SchemaEntry> tables;
+    std::set<uint32_t> seen;
+    for (const auto& [rowid, row] : TableTree(pages, usable_bytes, 1).rows(nullptr, seen)) {
+        if (row.size() < kSchemaColumns) continue;
+        const auto* type = std::get_if<SqlText>(&row[0]);
+        const auto* name = std::get_if<SqlText>(&row[1]);
+        const auto* root = std::get_if<int64_t>(&row[3]);
+        const auto* sql = std::get_if<SqlText>(&row[4]);
+        if (type == nullptr || type->bytes != "table" || name == nullptr || root == nullptr ||
+            sql == nullptr || *root < 2 || *root > UINT32_MAX) {
+            continue;
+        }
+        tables.push_back({name->bytes, static_cast<uint32_t>(*root), sql->bytes});
+    }
+    return tables;
+}
+
+std::set<uint32_t> context_pages(const PageImages& pages, uint32_t usable_bytes) {
+    std::set<uint32_t> context;
+    const PageImages noting = [&](uint32_t pgno) {
+        std::optional<Bytes> image = pages(pgno);
+        if (image) context.insert(pgno);
+        return image;
+    };
+    for (const SchemaEntry& table : tables_in_schema(noting, usable_bytes)) {
+        if (context.contains(table.root)) continue;
+        for (const uint32_t pgno : TableTree(noting, usable_bytes, table.root).level(1))
+            noting(pgno);
+    }
+    return context;
+}
+
+uint32_t usable_bytes_of(ByteView first_page) {
+    return static_cast<uint32_t>(first_page.size()) - first_page[kReservedBytesAt];
 }
 
 std::optional<SqlRow> decode_sql_record(ByteView record) {

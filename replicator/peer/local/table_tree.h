@@ -26,12 +26,11 @@ using SqlRow = std::vector<SqlValue>;
 using SqlRows = std::map<int64_t, SqlRow>;  // by rowid
 
 // Returns the image of a page, or nothing if there is no such page.
-using PageSource = std::function<std::optional<Bytes>(uint32_t pgno)>;
+using PageImages = std::function<std::optional<Bytes>(uint32_t pgno)>;
 
 class TableTree {
   public:
-    // `usable_bytes`: the page size without the bytes that the header reserves.
-    TableTree(PageSource source, uint32_t usable_bytes, uint32_t root)
+    TableTree(PageImages source, uint32_t usable_bytes, uint32_t root)
         : source_(std::move(source)), usable_bytes_(usable_bytes), root_(root) {}
 
     // The rows on the leaves that `wanted` names; null: on all leaves. Other leaves are not read,
@@ -40,22 +39,38 @@ class TableTree {
     SqlRows rows(const std::set<uint32_t>* wanted, std::set<uint32_t>& seen,
                  std::set<int64_t>* mixed = nullptr) const;
     std::optional<SqlRow> find(int64_t rowid) const;
+    // The leaf that would have the row. 0: the way to it is broken.
+    uint32_t leaf_of(int64_t rowid) const;
+    // The pages that are `height` levels above the leaves, or the root. Reads all pages above them.
+    std::vector<uint32_t> level(int height) const;
 
   private:
     struct Page;
     std::optional<Page> page(uint32_t pgno) const;
     std::optional<int> depth() const;
-    std::vector<uint32_t> leaves(const std::set<uint32_t>* wanted) const;
-    uint32_t leaf_of(int64_t rowid) const;               // 0: none
     using Overflows = std::multimap<int64_t, uint32_t>;  // the pages of each rowid
     SqlRows read_leaf(const Page& leaf, Overflows& overflows) const;
     std::optional<Bytes> payload(ByteView cell, size_t at, uint64_t bytes, int64_t rowid,
                                  Overflows& overflows) const;
 
-    PageSource source_;
+    PageImages source_;
     uint32_t usable_bytes_;
     uint32_t root_;
 };
+
+// Name, root and SQL of the tables in a schema, without virtual tables.
+struct SchemaEntry {
+    std::string name;
+    uint32_t root = 0;
+    std::string sql;
+};
+std::vector<SchemaEntry> tables_in_schema(const PageImages& pages, uint32_t usable_bytes);
+
+// The schema, and the pages that lead to each table's leaves. They tell to which table a leaf
+// belongs. Large tables have one such page for some hundred leaves.
+std::set<uint32_t> context_pages(const PageImages& pages, uint32_t usable_bytes);
+// Of a database whose page 1 this is: the page size without the bytes that the header reserves.
+uint32_t usable_bytes_of(ByteView first_page);
 
 // Nothing: the record is damaged.
 std::optional<SqlRow> decode_sql_record(ByteView record);
