@@ -149,6 +149,7 @@ Result<Origin> HistoryFolder::read_origin() const {
     origin.began = utc_time_of(in.i64());
     in.into(origin.parent.bytes);
     origin.database = in.text(kPathBytesMax);
+    if (in.left() > 0) origin.parent_end = {Epoch(in.u64()), Lsn(in.u64())};
     if (!has_content || !in.ok()) return corrupt(where(kOriginName) + " is damaged");
     return origin;
 }
@@ -159,6 +160,7 @@ Status HistoryFolder::write_origin(const Origin& origin) const {
     ByteWriter out(content);
     out.fields(int64_t{Nanos(origin.began.time_since_epoch()).count()}, origin.parent);
     out.text(origin.database);
+    out.fields(origin.parent_end.epoch.value, origin.parent_end.lsn.value);
     PartBuilder part(kBaseLevel);
     TANIST_TRY(part.add(content));
     return HistoryFolder(*store_, archive_, group_, {}).write_part(kOriginName, part);

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "replicator/config/patterns.h"
+#include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
@@ -49,12 +50,40 @@ Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& hi
             note(NoteLevel::warning, origin.error().message + "; it holds no data");
             origin = Origin{(has_base ? catalog.bases : catalog.logs).front().time, "", {}};
         }
+        if (origin->began > utc_time_of(unix_now_ns())) {
+            for (const ArchivedFile& file : catalog.logs)
+                origin->began = std::min(origin->began, file.time);
+        }
         const ArchivedFile& last = catalog.logs.empty() ? catalog.bases.back() : *catalog.tip();
         spans.push_back(
             {history, *origin, std::max(last.time, origin->began), has_base, last.last.position});
     }
-    std::ranges::sort(spans, {}, [](const HistorySpan& span) { return span.origin.began; });
+    order_by_descent(spans, utc_time_of(unix_now_ns()));
     return spans;
+}
+
+void order_by_descent(std::vector<HistorySpan>& spans, UtcTime now) {
+    std::vector<std::pair<HistorySpan*, HistorySpan*>> descents;
+    for (HistorySpan& parent : spans) {
+        for (HistorySpan& child : spans) {
+            if (child.origin.parent == parent.history.group() &&
+                child.origin.parent_end == parent.end && parent.end != Position{})
+                descents.emplace_back(&parent, &child);
+        }
+    }
+    for (const auto& [parent, child] : descents) {
+        if (parent->ended <= now) continue;
+        parent->ended = std::min(parent->ended, child->origin.began);
+        parent->origin.began = std::min(parent->origin.began, parent->ended);
+    }
+    // Each pass settles at least one generation.
+    for (size_t pass = 0; pass < descents.size(); ++pass) {
+        for (const auto& [parent, child] : descents) {
+            child->origin.began = std::max(child->origin.began, parent->ended + 1ms);
+            child->ended = std::max(child->ended, child->origin.began);
+        }
+    }
+    std::ranges::sort(spans, {}, [](const HistorySpan& span) { return span.origin.began; });
 }
 
 // A history whose origin is damaged may be of any database.

@@ -235,6 +235,26 @@ TEST_CASE_FIXTURE(Archive,
     CHECK(!choose_history(spans, Latest{}));
 }
 
+TEST_CASE_FIXTURE(Archive, "lineage: a child of a parent that has not grown wins by any clock") {
+    std::vector<HistorySpan> spans = {span(3, 70, 80), span(2, 50, 60), span(1, 30, 40)};
+    SUBCASE("the child was behind") { spans[0] = span(3, 1, 2); }
+    SUBCASE("both were behind") { spans[0] = span(3, 1, 2), spans[1] = span(2, 3, 4); }
+    SUBCASE("the parent was ahead") { spans[1] = span(2, 5000, 6000); }
+    for (HistorySpan& one : spans) one.end = one.origin.parent_end = position("1:9");
+    order_by_descent(spans, at(1000));
+    CHECK((*choose_history(spans, Latest{}))->history.group() == group_of(3));
+    CHECK((*choose_history(spans, at(999)))->history.group() == group_of(3));
+    CHECK((*choose_history(spans, at(35)))->history.group() == group_of(1));
+}
+
+TEST_CASE_FIXTURE(Archive, "lineage: a parent that has grown beside its child is still refused") {
+    std::vector<HistorySpan> spans = {span(1, 10, 31), span(2, 30, 40)};
+    spans[0].end = position("1:10");
+    spans[1].origin.parent_end = position("1:9");
+    order_by_descent(spans, at(1000));
+    CHECK(choose_history(spans, Latest{}).error().code == Errc::refused);
+}
+
 TEST_CASE_FIXTURE(Archive, "lineage: a history expires when its successor reaches the horizon") {
     std::vector<HistorySpan> spans = {span(1, 10, 20), span(2, 30, 40), span(3, 50, 60)};
     CHECK(expired_histories(spans, spans[2], at(29)).empty());
