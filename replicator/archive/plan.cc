@@ -55,14 +55,24 @@ class Planner {
     }
 
     Result<RestorePlan> operator()(UtcTime wanted) const {
+        std::vector<std::pair<const Timeline*, RecordMark>> found;  // the latest first
         const Timeline* later = nullptr;
         for (const Timeline& timeline : timelines_) {
             if (timeline.shared != 0) continue;
-            if (later != nullptr && timeline.logs.back()->time < wanted) break;
-            if (const auto mark = TANIST_TRY(find(timeline, wanted))) return plan(timeline, *mark);
+            if (found.empty() && later != nullptr && timeline.logs.back()->time < wanted) break;
+            for (const RecordMark& mark : TANIST_TRY(passings(timeline, wanted, found.empty())))
+                found.emplace_back(&timeline, mark);
             later = &timeline;
         }
-        return later == nullptr ? missing("has no log files") : gap_before(*later);
+        if (found.empty())
+            return later == nullptr ? missing("has no log files") : gap_before(*later);
+        const auto [timeline, nearest] =
+            std::ranges::max(found, {}, [](const auto& one) { return one.second.time; });
+        RestorePlan chosen = TANIST_TRY(plan(*timeline, nearest));
+        for (const auto& [unused, mark] : found) {
+            if (mark.point != nearest.point) chosen.rivals.push_back(mark.point.position);
+        }
+        return chosen;
     }
 
   private:
@@ -85,16 +95,31 @@ class Planner {
         return found;
     }
 
-    // Searches from the end, so that a clock that was once far ahead does not hide later records.
-    Result<std::optional<RecordMark>> find(const Timeline& timeline, UtcTime wanted) const {
-        size_t count = timeline.logs.size();
-        while (count > 0 && timeline.logs[count - 1]->time > wanted) --count;
-        std::optional<RecordMark> found;
-        if (count > 0) found = end_of(*timeline.logs[count - 1]);
-        if (count == timeline.logs.size()) return found;
-        TANIST_TRY(read_marks(*timeline.logs[count], [&](const RecordMark& mark) {
-            if (mark.time <= wanted) found = mark;
-        }));
+    // The records that may be the last one up to `wanted`, the latest first: those whose next
+    // record is after it, and those after which the clock went back until then. `at_end`: the
+    // timeline's end counts, too. Reads only the files whose names show such a step.
+    Result<std::vector<RecordMark>> passings(const Timeline& timeline, UtcTime wanted,
+                                             bool at_end) const {
+        std::vector<RecordMark> found;
+        std::optional<RecordMark> before, nearest;
+        const auto pass = [&] {
+            if (!nearest) return;
+            if (nearest->point != before->point) found.push_back(*nearest);
+            found.push_back(*before);
+            nearest.reset();
+        };
+        const auto visit = [&](const RecordMark& mark) {
+            if (mark.time > wanted) pass();
+            if (mark.time <= wanted && (!nearest || mark.time >= nearest->time)) nearest = mark;
+            before = mark;
+        };
+        for (const ArchivedFile* file : timeline.logs) {
+            const bool begins_after = before && wanted < before->time && before->time <= file->time;
+            if (wanted < file->time && !begins_after) TANIST_TRY(read_marks(*file, visit));
+            visit(end_of(*file));
+        }
+        if (at_end) pass();
+        std::ranges::reverse(found);
         return found;
     }
 

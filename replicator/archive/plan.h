@@ -26,7 +26,8 @@ struct Timeline {
 std::vector<Timeline> timelines_of(const Catalog& catalog);
 
 // The end of the history; the last record up to a time; or a position. Commits that a failover
-// discarded are found only by their position.
+// discarded are found only by their position. If a clock has gone back, the history may pass a time
+// more than once. The record that is nearest before that time counts then.
 struct Latest {};
 using RestoreTarget = std::variant<Latest, UtcTime, Position>;
 
@@ -37,6 +38,7 @@ struct RestorePlan {
     UtcTime time;  // of the record at `target`
     // The first of `logs`, or else the file with `target`. No later target needs an earlier file.
     ArchivedFile oldest_log = {};
+    std::vector<Position> rivals = {};  // the history passes the wanted time after these, too
 };
 
 // Reads the log files in which the target and the base lie. not_found: the archive cannot lead

@@ -151,12 +151,15 @@ Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
 }
 
 void print_restored(const Options& options, const HistorySpan& span, const RestorePlan& plan) {
+    std::vector<std::string> rivals;
+    for (const Position position : plan.rivals) rivals.push_back(to_string(position));
     if (options.json) {
         return print_json({{"out", options.dry_run ? Json() : Json(options.out)},
                            {"database", span.origin.database},
                            {"folder", span.history.where()},
                            {"position", to_string(plan.target)},
                            {"time", to_string(plan.time)},
+                           {"same_time", rivals},
                            {"base", moment_json(plan.base)},
                            {"log_files", plan.logs.size()},
                            {"checked", options.check}});
@@ -169,6 +172,8 @@ void print_restored(const Options& options, const HistorySpan& span, const Resto
     print_line("  base       " + to_string(plan.base.last.position) + ", " +
                say_bytes(plan.base.bytes));
     print_line("  log files  " + std::to_string(plan.logs.size()));
+    for (const std::string& position : rivals)
+        print_line("A clock has gone back, so that time may also mean: --to-position " + position);
     if (options.dry_run && !options.only.empty())
         print_line("Only a restore finds out whether a group had " + options.only + " then.");
 }

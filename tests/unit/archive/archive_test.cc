@@ -23,12 +23,14 @@ std::shared_ptr<const LogCipher> key_of(uint8_t fill) {
     return std::make_shared<const LogCipher>(key);
 }
 
-// A log and its archive. Record n is written in second n. A commit fills page 1 with one letter.
+// A log and its archive. Record n is written in second n + `clock`. A commit fills page 1 with one
+// letter.
 struct Archive : LogFixture {
     Location place = *parse_location(dir.path("archive"));
     std::unique_ptr<Store> store = open_store(place, -1);
     HistoryFolder history{*store, place, group_of(7), {}};
     Epoch epoch{1};
+    int clock = 0;
     Position archived;
     uint64_t sequence = 0;
     DamagedBases damaged;
@@ -43,7 +45,7 @@ struct Archive : LogFixture {
         header.kind = kind;
         header.epoch = epoch;
         header.subject = Lsn(kind == RecordKind::abort ? end_lsn() : 0);
-        header.commit_time_ns = static_cast<int64_t>(next_lsn()) * 1'000'000'000;
+        header.commit_time_ns = (static_cast<int64_t>(next_lsn()) + clock) * 1'000'000'000;
         const Bytes payload = commit_payload(header.page_count, 512, static_cast<uint8_t>(letter));
         REQUIRE((log->begin(payload.size()) && log->write(payload) && log->finish(header) &&
                  log->publish()));
@@ -63,7 +65,8 @@ struct Archive : LogFixture {
         FileWriter out(history, ArchivedFile::Kind::base);
         REQUIRE(out.write(Bytes(512, static_cast<uint8_t>(letter))));
         REQUIRE(out.finish(ArchivePoint::of(from.value_or(log->end())),
-                           ArchivePoint::of(log->end()), at(static_cast<int>(end_lsn())), 0));
+                           ArchivePoint::of(log->end()), at(static_cast<int>(end_lsn()) + clock),
+                           0));
     }
     void go_back_to(LogPoint point, uint64_t new_epoch) {
         REQUIRE(log->reset(point));
@@ -148,6 +151,28 @@ TEST_CASE_FIXTURE(Archive, "plan: the later branch wins, and takes no base of th
         CHECK(restored_from(1) + restored() == (later == 1 ? "0abcc" : "0adee"));
     }
     CHECK(restored(position("1:5")) == 'z');
+}
+
+TEST_CASE_FIXTURE(Archive, "plan: a clock that was wrong for a while hides no other moment") {
+    commit("abc");
+    SUBCASE("behind") { clock = -4; }
+    SUBCASE("ahead") { clock = 500; }
+    commit("x");
+    clock = 0;
+    commit("de");
+    CHECK(std::string{restored(at(2)), restored(at(3)), restored(at(6)), restored(at(7))} ==
+          "abde");
+    CHECK(plan_restore(history, catalog(), at(3))->rivals.size() +
+              plan_restore(history, catalog(), at(6))->rivals.size() ==
+          1);
+}
+
+TEST_CASE_FIXTURE(Archive, "plan: a last commit from a clock that is behind is only a rival") {
+    commit("a");
+    clock = -3;
+    commit("x");
+    CHECK(restored(at(50)) == 'a');
+    CHECK(plan_restore(history, catalog(), at(50))->rivals == std::vector{position("1:3")});
 }
 
 TEST_CASE_FIXTURE(Archive, "retention: each moment from the horizon on is restored as before") {
