@@ -63,7 +63,8 @@ Archiver::Archiver(ArchiverOptions options, Control& control)
       control_(control),
       store_(open_store(options_.settings.location_for(options_.db), stop_.fd())),
       history_(*store_, options_.settings.location_for(options_.db), options_.group, options_.keys),
-      schedule_(options_.settings.base_every) {
+      schedule_(options_.settings.base_every),
+      clock_(options_.settings.keep) {
     publish();
 }
 

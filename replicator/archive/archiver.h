@@ -14,6 +14,7 @@
 #include <thread>
 
 #include "replicator/archive/base_file.h"
+#include "replicator/archive/retention.h"
 #include "replicator/log/log.h"
 #include "replicator/os/event.h"
 #include "replicator/shm/control_block.h"
@@ -95,6 +96,7 @@ class Archiver {
     Lsn skipped_;                    // the end of the last gap that was reported
     // Base thread only.
     BaseSchedule schedule_;
+    RetentionClock clock_;
     int surveys_ = 0;       // since the last retention
     size_t histories_ = 1;  // their number at the last check without a conflict
     DamagedBases damaged_;

@@ -3,7 +3,6 @@
 
 #include "replicator/archive/archiver.h"
 #include "replicator/archive/lineage.h"
-#include "replicator/archive/retention.h"
 #include "replicator/base/hash.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
@@ -184,7 +183,7 @@ Result<LogPoint> Archiver::end_of_reading() {
 // Also chooses a history as restore_if_missing would, so that the operator sees a conflict early.
 Status Archiver::maintain_histories(const Survey& found, bool expires) {
     const UtcTime now = utc_now();
-    const UtcTime horizon = now - options_.settings.keep;
+    const UtcTime horizon = clock_.horizon(found.catalog, now, boot_now());
     if (expires) TANIST_TRY(remove_expired(history_, found.catalog, horizon, now, damaged_));
     if (expires) surveys_ = 0;
     if (!found.latest) return ok_status();

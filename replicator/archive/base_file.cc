@@ -23,12 +23,15 @@ constexpr uint64_t kNegligibleCost = 128u << 20;
 bool is_due(const RestorePlan& latest, std::chrono::milliseconds every, UtcTime today) {
     if (latest.target == latest.base.last.position) return false;
     uint64_t cost = 0;
+    UtcTime made = latest.base.time;
     for (const ArchivedFile& file : latest.logs) {
         // The next base would overlap as many commits, so these do not count.
         if (file.last.lsn() <= latest.base.last.lsn()) continue;
         cost += kLogFileCost + file.bytes / kLogBytesPerBaseByte;
+        // A base from a clock that was ahead is as old as the files after it.
+        if (latest.base.time > today) made = std::min(made, file.time);
     }
-    return today - latest.base.time >= every || cost > std::max(latest.base.bytes, kNegligibleCost);
+    return today - made >= every || cost > std::max(latest.base.bytes, kNegligibleCost);
 }
 
 Status read_in_steps(PageReader& pages, uint64_t offset, MutableBytes images) {

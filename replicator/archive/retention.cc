@@ -2,11 +2,26 @@
 
 #include <algorithm>
 
+#include "replicator/os/notes.h"
+
 namespace tanist {
 namespace {
 
 // A living writer adds a part much more often.
 constexpr std::chrono::hours kAbandonedAfter{1};
+constexpr std::chrono::milliseconds kClockIsBelievedAfter = 24h;
+constexpr std::chrono::milliseconds kClockStep = 1min;
+
+// The time of the last file that is not dated after `limit`.
+UtcTime latest_shown(const Catalog& catalog, UtcTime limit) {
+    std::vector<ArchivedFile> files = catalog.bases;
+    files.insert(files.end(), catalog.logs.begin(), catalog.logs.end());
+    std::ranges::sort(files, {}, [](const auto& one) { return std::pair(one.last, one.time); });
+    for (auto file = files.rbegin(); file != files.rend(); ++file) {
+        if (file->time <= limit) return file->time;
+    }
+    return UtcTime();
+}
 
 Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, UtcTime before) {
     const auto is_old = [&](const StoredObject& object) { return object.written < before; };
@@ -29,6 +44,14 @@ Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, U
 
 }  // namespace
 
+UtcTime RetentionClock::horizon(const Catalog& recent, UtcTime today, Instant now) {
+    const UtcTime booted = today - std::chrono::floor<std::chrono::milliseconds>(Nanos(now.ns));
+    if (!booted_ || std::chrono::abs(booted - *booted_) > kClockStep) steady_since_ = now;
+    booted_ = booted;
+    const std::chrono::milliseconds proof = std::min(keep_, kClockIsBelievedAfter);
+    return (now - steady_since_ >= proof ? today : latest_shown(recent, today - proof)) - keep_;
+}
+
 std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePlan& oldest,
                                         UtcTime horizon, UtcTime now) {
     Catalog kept;
@@ -43,7 +66,10 @@ std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePla
     std::vector<ArchivedFile> expired;
     for (const ArchivedFile& base : catalog.bases) {
         const auto spans = [&](const Timeline& timeline) { return timeline.spans(base); };
-        if (base.time <= horizon && std::ranges::none_of(timelines, spans)) expired.push_back(base);
+        // A replica dates its bases by its own clock.
+        const bool is_old =
+            base.time <= horizon || (base.time > now && base.last < oldest.base.last);
+        if (is_old && std::ranges::none_of(timelines, spans)) expired.push_back(base);
     }
     std::ranges::sort(logs, precedes);
     expired.insert(expired.end(), logs.begin(), logs.end());
@@ -59,7 +85,8 @@ Status check_base(const HistoryFolder& history, const ArchivedFile& base, Damage
 // Only a full listing proves that a part belongs to no file.
 Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTime horizon,
                       UtcTime now, DamagedBases& damaged) {
-    const bool has_old_base = recent.bases.size() > 1 && recent.bases[1].time <= horizon;
+    const bool has_old_base =
+        recent.bases.size() > 1 && (recent.bases[1].time <= horizon || recent.bases[1].time > now);
     if (!has_old_base && recent.unfinished().empty() && recent.temporary.empty() &&
         recent.hashes.empty())
         return ok_status();
@@ -72,6 +99,8 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
     if (expired.empty()) return ok_status();
     const Status checked = check_base(history, oldest->base, damaged);
     if (!checked) return checked.error().code == Errc::refused ? ok_status() : checked;
+    note(NoteLevel::info, "files of the archive expire",
+         {{"files", std::to_string(expired.size())}, {"before", to_string(horizon)}});
     for (const ArchivedFile& file : expired) TANIST_TRY(history.remove(file));
     return ok_status();
 }

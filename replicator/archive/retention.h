@@ -3,8 +3,24 @@
 #pragma once
 
 #include "replicator/archive/plan.h"
+#include "replicator/base/instant.h"
 
 namespace tanist {
+
+// Gives the horizon. A clock that jumps ahead must not expire the archive. So a reading is believed
+// only when the clock has shown such times for a day, or for `keep` if that is shorter. This object
+// or the archive's files may have seen that. Pure.
+class RetentionClock {
+  public:
+    explicit RetentionClock(std::chrono::milliseconds keep) : keep_(keep) {}
+    // `today` and `now` are readings of one moment. Call it at least hourly, because clocks drift.
+    UtcTime horizon(const Catalog& recent, UtcTime today, Instant now);
+
+  private:
+    std::chrono::milliseconds keep_;
+    std::optional<UtcTime> booted_;  // by the last reading
+    Instant steady_since_;
+};
 
 // The files that are not needed if `oldest` is the plan for `horizon`: bases first, then log files
 // from the oldest on. If their removal is cut short, the rest has no gap. Pure.

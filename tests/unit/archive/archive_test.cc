@@ -216,6 +216,34 @@ TEST_CASE_FIXTURE(Archive,
     CHECK(path_exists(part + ".txt"));
 }
 
+TEST_CASE_FIXTURE(Archive, "retention: a clock that jumps is believed when it has lasted") {
+    commit("a");
+    RetentionClock watched(100s);
+    CHECK(watched.horizon(catalog(), at(200), Instant()) == at(2 - 100));
+    CHECK(watched.horizon(catalog(), at(300), Instant() + 100s) == at(200));
+    CHECK(watched.horizon(catalog(), at(9000), Instant() + 110s) == at(2 - 100));
+    CHECK(watched.horizon(catalog(), at(9100), Instant() + 210s) == at(9000));
+    clock = 9000;
+    commit("b");
+    CHECK(RetentionClock(100s).horizon(catalog(), at(9050), Instant()) == at(2 - 100));
+    CHECK(RetentionClock(100s).horizon(catalog(), at(9200), Instant()) == at(9003 - 100));
+}
+
+TEST_CASE_FIXTURE(Archive, "base: one that is dated ahead is followed by another, and expires") {
+    for (const char letter : {'a', 'b'}) {
+        commit({&letter, 1});
+        clock = 5000;
+        add_base(letter);
+        clock = 0;
+    }
+    commit("c");
+    CHECK(BaseSchedule(10s).step(*survey(history, {}, 0), 0s, at(99), {}) ==
+          BaseSchedule::Verdict::make);
+    REQUIRE(remove_expired(history, catalog(), at(4), at(1000), damaged));
+    CHECK(catalog().bases.size() == 1);
+    CHECK(restored() == 'c');
+}
+
 TEST_CASE_FIXTURE(Archive, "base: it is due by age if the database changed, and by a long replay") {
     using enum BaseSchedule::Verdict;
     commit("");
