@@ -58,11 +58,11 @@ Packer::~Packer() {
     ledger_.save();
 }
 
-Status Packer::start(bool writable) {
+Status Packer::start(Gate gate) {
     requests_ = TANIST_TRY(WakePipe::make(layout_.requests()));
     control_->group.pending.store(1);
     control_->group.writers_wait.store(0);
-    writable_ = writable;
+    gate_ = gate;
     control_->group.beat_ns.store(boot_now().ns);
     if (!path_exists(layout_.follows())) TANIST_TRY(take_files_over());
     thread_ = std::thread([this] { run(); });
@@ -84,7 +84,7 @@ Status Packer::take_files_over() {
     behind_ = *behind;
     directories_ = *directories;
     // The first scan tries again for a file that keeps its mark, and reports it.
-    if (writable_) static_cast<void>(mark_all());
+    if (is_writable()) static_cast<void>(mark_all());
     control_->group.name_changes.fetch_add(1);
     control_->group.files_lead.store(behind_.empty());
     leads_.store(true);
@@ -187,8 +187,8 @@ bool Packer::listen() {
 
 // After a failure the ledger has tags that the pack never got, so those files are compared whole.
 void Packer::round() {
-    // A fenced node packs nothing. It marks the files that programs without the extension create.
-    const bool packs = writable_ || draining_;
+    // Behind a closed gate, only the files that programs without the extension create get marks.
+    const bool packs = gate_ != Gate::closed || draining_;
     round_at_ = boot_now();
     if (!packs) work_.clear();
     const Status done = packs ? pack_what_is_due() : mark_all();
@@ -214,7 +214,7 @@ void Packer::round() {
 
 void Packer::show() {
     ControlGroup& shown = control_->group;
-    const bool fails = writable_ && !pack_;
+    const bool fails = gate_ != Gate::closed && !pack_;
     size_t pending = backlog_.size() + fails;
     Instant oldest{fails ? shown.pending_since_ns.load() : 0};
     if (fails && oldest.ns == 0) oldest = boot_now();
@@ -315,7 +315,7 @@ void Packer::answer() {
 Status Packer::flush(Nanos patience) {
     const Instant give_up = boot_now() + patience;
     const auto lock = enter();
-    if (!leads_.load() || !writable_ || draining_) return ok_status();
+    if (!leads_.load() || gate_ == Gate::closed || draining_) return ok_status();
     listen();
     Instant began = boot_now();
     const auto is_late = [&](const auto& one) {
@@ -362,7 +362,7 @@ Status Packer::drain(Nanos patience) {
     for (const std::string& directory : watch_.patterns().directories()) {
         if (!watch_.list(directory, "-shm", open)) scan_due_ = {};
     }
-    if (!writable_) scan_due_ = {};
+    if (!is_writable()) scan_due_ = {};
     for (const std::string& name : open) touch(name);
     // Only a lock stops a program without the extension. It will most likely write these files.
     std::multimap<int64_t, const std::string*> newest;
@@ -403,7 +403,8 @@ void Packer::resume() {
 
 Status Packer::set_writable(bool writable) {
     const auto lock = enter();
-    writable_ = writable;
+    if (!writable && gate_ == Gate::packing) return ok_status();  // or long jobs would never end
+    if (writable || gate_ == Gate::open) gate_ = writable ? Gate::open : Gate::marking;
     // The files that a drain holds get their marks before their writers go on.
     for (auto& [name, work] : work_) {
         if (draining_ && !writable) static_cast<void>(set_mark(name, work.view, true));
@@ -412,7 +413,22 @@ Status Packer::set_writable(bool writable) {
     work_.clear();
     pack_.reset();  // a connection that has seen the pack's own mark never writes again
     wake_.signal();
-    return leads_.load() ? mark_all() : ok_status();
+    if (leads_.load()) TANIST_TRY(mark_all());
+    if (gate_ == Gate::marking) gate_ = Gate::packing;
+    return ok_status();
+}
+
+// The status reports a file that cannot be read. Waiting would not mend it.
+Status Packer::close_gate(Nanos patience) {
+    if (Status packed = flush(patience); !packed && packed.error().code == Errc::busy)
+        return packed;
+    const auto lock = enter();
+    gate_ = Gate::closed;
+    work_.clear();
+    pack_.reset();
+    scan_due_ = {};
+    wake_.signal();
+    return ok_status();
 }
 
 Status Packer::mark_all() {
@@ -422,13 +438,13 @@ Status Packer::mark_all() {
     for (const std::string& directory : watch_.patterns().directories()) {
         if (const Status listed = watch_.list(directory, "", names); !listed) outcome = listed;
     }
-    if (writable_ && names.size() > kUnmarkedAtOnce) return outcome;
+    if (is_writable() && names.size() > kUnmarkedAtOnce) return outcome;
     for (const std::string& name : names) {
         FileView view(api_, layout_.path_of(name));
-        if (const Status set = set_mark(name, view, !writable_); !set) outcome = set;
+        if (const Status set = set_mark(name, view, !is_writable()); !set) outcome = set;
     }
     std::vector<DirectoryWatch::Change> own;
-    if (writable_) watch_.take(own);  // the scan finds the changes of others
+    if (is_writable()) watch_.take(own);  // the scan finds the changes of others
     return outcome;
 }
 

@@ -29,10 +29,18 @@ class Packer {
            const Patterns& configured, Control& control, Capture capture);
     ~Packer();
 
-    // `writable`: the node is not fenced. After a promotion, writers wait until the files are equal
+    // A fence takes three steps, so that the commits from before it reach the replicas.
+    enum class Gate {
+        open,
+        marking,  // some file may lack the mark
+        packing,  // the pack may lack commits
+        closed,   // nothing is packed, so the pack can have the mark, too
+    };
+
+    // After a promotion, writers wait until the files are equal
     // to the pack and durable. That may end after this call, because an election cannot wait for
     // it. If one file cannot be made equal, only its writers go on waiting.
-    Status start(bool writable);
+    Status start(Gate gate);
     // Packs all commits from before this call, and stops no writer. An error: some file cannot be
     // read, or took too long.
     Status flush(Nanos patience);
@@ -45,6 +53,9 @@ class Packer {
     // Marks all files read-only for SQLite, or takes the marks off. Returns the last failure. If
     // there are many files, their marks go afterwards.
     Status set_writable(bool writable);
+    // Packs what the marked files have, and then nothing more. busy: call it again; the packer goes
+    // on meanwhile. Requires: set_writable(false) has succeeded.
+    Status close_gate(Nanos patience);
 
   private:
     // A file that has changed, or to which the packer has a connection.
@@ -69,6 +80,7 @@ class Packer {
         std::map<uint32_t, uint64_t> covered;  // before it
     };
 
+    bool is_writable() const { return gate_ == Gate::open; }
     void run();
     Status take_files_over();
     Status mark_all();
@@ -137,7 +149,7 @@ class Packer {
     Instant long_step_at_;
     size_t jobs_ = 0;
     size_t in_background_ = 0;
-    bool writable_ = false;
+    Gate gate_ = Gate::closed;
     bool draining_ = false;
     std::thread thread_;
 };

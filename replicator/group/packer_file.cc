@@ -168,7 +168,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
             if (inode == view.place().stamp.inode) tickets_.push_back(ticket);
         }
     }
-    if (writable_ && !draining_ && ledger_.get(name).marked)
+    if (is_writable() && !draining_ && ledger_.get(name).marked)
         TANIST_TRY(set_mark(name, view, false));
     work.failing_since = {};
     work.broken_reads = 0;

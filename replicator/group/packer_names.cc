@@ -135,7 +135,7 @@ Status Packer::take_backlog() {
         const KnownFile known = ledger_.get(name);
         const auto packed = pack_->find(name);
         if (pack_->failed()) return packed.error();
-        if (packed && *packed && (*packed)->tag == known.tag && !known.marked &&
+        if (packed && *packed && (*packed)->tag == known.tag && !(known.marked && is_writable()) &&
             watch_.patterns().match(name) && is_at_rest(layout_.path_of(name), known.place))
             continue;
         touch(name);
@@ -148,7 +148,7 @@ Status Packer::take_backlog() {
 // not even report that such a link was made.
 void Packer::compare_stamps() {
     stamps_due_ = boot_now() + kStampsEvery;
-    if (!writable_) return;
+    if (!is_writable()) return;
     if (uncompared_.empty()) {
         for (const auto& [name, known] : ledger_.files()) uncompared_.push_back(name);
     }

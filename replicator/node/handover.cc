@@ -91,6 +91,7 @@ Status Handover::execute(PendingCommand& begun) {
     const auto fenced = TANIST_TRY(change_.fence(command.who));
     begun.result["already"] = fenced.already;
     if (!fenced.still_write.empty()) begun.result["stock_processes"] = fenced.still_write;
+    if (!fenced.unpacked.empty()) begun.result["unpacked"] = fenced.unpacked;
     return ok_status();
 }
 

@@ -55,6 +55,8 @@ constexpr Nanos kMarkPatience = 200ms;
 // takes the WRITE lock for the mark, so the role is read again under that lock.
 Status fit_mark_to_role(const SqliteApi& api, const Layout& layout, const Control& control) {
     const bool marked = TANIST_TRY(is_marked_read_only(api, layout.db));
+    // A fenced group's pack gets its mark when the packer has closed its gate.
+    if (!marked && layout.is_group()) return ok_status();
     const auto misfits = [&] {
         const Role wrong = marked ? Role::primary : Role::fenced;
         if (static_cast<Role>(control->role.load()) != wrong) return false;

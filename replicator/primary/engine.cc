@@ -16,6 +16,7 @@
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/log_options.h"
 #include "replicator/peer/local/ship_lock.h"
+#include "replicator/peer/local/write_hold.h"
 #include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture/clean_stop.h"
 #include "replicator/primary/capture_loop.h"
@@ -317,7 +318,11 @@ Status Engine::State::start_packer(const SqliteApi& api) {
     packer = std::make_unique<Packer>(
         api, layout, std::move(patterns), options.configured_patterns, control,
         [this](bool is_awaited) { return capture->capture_now(is_awaited); });
-    return packer->start(node.role == Role::primary);
+    if (node.role == Role::primary) return packer->start(Packer::Gate::open);
+    // A fence may have been interrupted. A node that ships no more has no replica to pack for.
+    const bool has_ended = node.behind || node.superseded_by.value != 0 ||
+                           TANIST_TRY(is_marked_read_only(api, layout.db));
+    return packer->start(has_ended ? Packer::Gate::closed : Packer::Gate::marking);
 }
 
 Status Engine::State::run(const SqliteApi& api) {
@@ -560,6 +565,10 @@ void Engine::resume_files() {
 
 Status Engine::set_files_writable(bool writable) {
     return state_->packer ? state_->packer->set_writable(writable) : ok_status();
+}
+
+Status Engine::close_gate_of_files(Nanos patience) {
+    return state_->packer ? state_->packer->close_gate(patience) : ok_status();
 }
 
 void Engine::append_barrier() { state_->capture->request_epoch_record(); }

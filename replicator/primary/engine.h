@@ -75,6 +75,7 @@ class Engine {
     Status drain_files(Nanos patience);
     void resume_files();
     Status set_files_writable(bool writable);
+    Status close_gate_of_files(Nanos patience);
     // Compares the replicas' databases with this one. `answer` gets the report as a JSON object, on
     // another thread, unless the engine stops before. See verifier.h. Any thread.
     void verify(std::function<void(Result<std::string> report)> answer);

@@ -163,6 +163,34 @@ def a_fence_stops_a_connection_without_a_wal_and_new_files(lab):
 
 
 @case
+def a_commit_that_ends_during_a_fence_reaches_the_replica(lab):
+    create('a/x.db')
+    lab.cluster()
+    with stock('a/x.db') as db:
+        db.execute('BEGIN IMMEDIATE'), insert(db, 1)
+        fenced = beside(lab.must, 'fence', 'a')
+        eventually(lambda: lab.must('status', 'a')['role'] == 'fenced')
+        create('new'), os.rename('new', 'a/new.db')
+        eventually(lambda: is_read_only('a/new.db'))  # the drain is over
+        db.execute('COMMIT')
+    assert 'unpacked' not in fenced.result()
+    shows('b/x.db', 1)
+
+
+@case
+def a_fence_that_was_killed_goes_on_and_ships_the_earlier_commits(lab):
+    create('a/x.db')
+    lab.cluster()
+    with stock('a/x.db') as db:
+        db.execute('BEGIN IMMEDIATE'), insert(db, 1)
+        beside(lab.tanist, 'fence', 'a')
+        eventually(lambda: 'fenced' in open('a/.group-tanist/node').read())
+        lab.kill('a'), db.execute('COMMIT')
+    lab.start('a'), shows('b/x.db', 1)
+    assert is_read_only('a/x.db')
+
+
+@case
 def a_moved_database_does_not_return_by_a_failover_or_an_open(lab):
     create('a/x.db', 1, page=65536)
     lab.cluster('ab', ack='applied:1')

@@ -23,6 +23,13 @@ Exit run(const Options& options, Kind kind, const std::string& done, const std::
                    options.json);
         return kExitFailed;
     }
+    if (const std::string why = result.value("unpacked", ""); !why.empty()) {
+        print_done(result,
+                   options.target + " is fenced, but its replicas lack earlier commits: " + why +
+                       "; run this again before you promote one",
+                   options.json);
+        return kExitFailed;
+    }
     return print_done(result, options.target + (flag(result, "already") ? already : done),
                       options.json);
 }

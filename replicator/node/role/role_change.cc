@@ -54,7 +54,7 @@ Status RoleChange::start() {
     }
     if (role_.file().role == Role::primary && role_.file().mark_pending) return finish_opening();
     TANIST_TRY(role_.start_engine(false, false, furthest));
-    if (role_.file().role == Role::fenced && !mark_fenced(0s)) mark_pending_ = true;
+    if (role_.file().role == Role::fenced) mark_fenced(0s);
     return ok_status();
 }
 
@@ -62,7 +62,7 @@ void RoleChange::maintain() {
     if (!site_.host.epoch_guard().votes() && role_.engine())
         supersede({site_.host.epoch_guard().promised(), "a vote of this node"});
     if (role_.shipper()) role_.shipper()->beat();
-    if (mark_pending_ && mark_fenced(0s)) mark_pending_ = false;
+    if (mark_pending_) mark_fenced(0s);
     if (demotion_due_ && role_.engine()) give_way("it is no longer the holder of its epoch");
 }
 
@@ -93,24 +93,30 @@ Status RoleChange::open_gate(std::optional<WriteHold> hold) {
 
 // -- fence
 
-Status RoleChange::mark_fenced(Nanos patience) {
+RoleChange::Fenced RoleChange::mark_fenced(Nanos patience) {
+    mark_pending_ = true;
     if (Engine* engine = role_.engine()) {
-        // Missed commits stay in the files, until the fence ends or they are saved as diverged.
+        // The drain's locks stop most writers at one moment. The packer takes the rest afterwards.
         if (patience > 0s) static_cast<void>(engine->drain_files(kCapturePatience));
         const Instant give_up = boot_now() + patience;
         Status marked = engine->set_files_writable(false);
         engine->resume_files();
         for (; !marked && boot_now() < give_up; pause_for(kRoleChangePoll))
             marked = engine->set_files_writable(false);
-        TANIST_TRY(marked);
+        if (!marked) return {.still_write = "not fenced yet: " + marked.error().message};
+        if (const Status packed = engine->close_gate_of_files(patience); !packed)
+            return {.unpacked = packed.error().message};
     }
-    return mark_read_only(site_.api, site_.layout.db, patience);
+    if (const Status marked = mark_read_only(site_.api, site_.layout.db, patience); !marked)
+        return {.still_write = "not fenced yet: " + marked.error().message};
+    mark_pending_ = false;
+    return {};
 }
 
 Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
-    Fenced done{.already = role_.file().role == Role::fenced, .still_write = {}};
-    if (!done.already) {
+    const bool already = role_.file().role == Role::fenced;
+    if (!already) {
         TANIST_TRY(audit(site_.layout, {who, "fence", site_.layout.db, "begun"}));
     }
     // Processes with the extension obey the control block at once, so set it first.
@@ -123,14 +129,12 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
         return written.error();
     }
     forget_unwritten_fence();
-    if (auto marked = mark_fenced(kRoleChangePatience); !marked) {
-        mark_pending_ = true;
-        done.still_write = "not fenced yet: " + marked.error().message;
-    }
+    Fenced done = mark_fenced(kRoleChangePatience);
+    done.already = already;
     note(NoteLevel::warning, "fenced: writes are refused until `tanist unfence`",
          {{"database", site_.layout.db}, {"by", who}});
     if (!done.already) role_.run_hook(HookEvent::fence, "", "operator", 0);
-    if (role_.engine() && done.still_write.empty()) await_capture();
+    if (role_.engine() && !mark_pending_) await_capture();
     return done;
 }
 

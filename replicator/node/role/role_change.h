@@ -24,7 +24,8 @@ class RoleChange {
 
     struct Fenced {
         bool already = false;
-        std::string still_write;  // why stock processes can still write; "": they cannot
+        std::string still_write = {};  // why stock processes can still write; "": they cannot
+        std::string unpacked = {};     // why a group's log lacks earlier commits; "": it has all
     };
     // `who`: the operator who orders it, for the audit log.
     Result<Fenced> fence(const std::string& who);
@@ -61,7 +62,7 @@ class RoleChange {
 
   private:
     void cannot_follow(const std::string& why, const Error& error);
-    Status mark_fenced(Nanos patience);
+    Fenced mark_fenced(Nanos patience);
     Status demote(const Superseded& news);
     void forget_unwritten_fence();
     Status finish_opening();
@@ -75,7 +76,7 @@ class RoleChange {
 
     const Site& site_;
     RunningRole& role_;
-    bool mark_pending_ = false;  // fenced, but stock processes are not blocked yet
+    bool mark_pending_ = false;  // fenced, but mark_fenced() has not finished
     // The epoch in which fence() closed the gate, and then could not write the node file.
     std::optional<Epoch> unwritten_fence_;
     std::optional<WriteHold> drained_;  // blocks writers while the elections hand the epoch over
