@@ -316,16 +316,25 @@ Status extract_restored(const SqliteApi& api, const std::string& pack, const Lay
     return ok_status();
 }
 
-Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions) {
-    const auto pack = TANIST_TRY(open_to_read(api, layout.db));
-    const auto names = pack->names_changed_by(transactions);
-    if (!names || names->empty()) return names ? ok_status() : names.error();
-    // A failed attempt is repeated, so it must leave no copy behind.
+Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions,
+                          const CopyComplete& copy_complete) {
+    const std::string copy = layout.directory + "/complete-pack";
     const std::string unfinished = layout.diverged_files() + "/.unfinished";
-    std::error_code ignored;
-    std::filesystem::remove_all(unfinished, ignored);
-    const Status saved = save_files(*pack, *names, unfinished);
-    std::filesystem::remove_all(unfinished, ignored);
+    const auto save = [&]() -> Status {
+        const bool is_copied = TANIST_TRY(copy_complete(copy));
+        const auto pack = TANIST_TRY(open_to_read(api, is_copied ? copy : layout.db));
+        const auto names = TANIST_TRY(pack->names_changed_by(transactions));
+        return names.empty() ? ok_status() : save_files(*pack, names, unfinished);
+    };
+    // A failed attempt is repeated, so it must leave no copy behind.
+    const auto clean = [&] {
+        std::error_code ignored;
+        for (const std::string& path : {unfinished, copy, copy + "-wal", copy + "-shm"})
+            std::filesystem::remove_all(path, ignored);
+    };
+    clean();
+    const Status saved = save();
+    clean();
     return saved;
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <map>
 
 #include "replicator/base/instant.h"
@@ -39,9 +40,12 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
 // patterns and the databases. A second try leaves the databases to the packer, as a promotion does.
 // make_pack() ends the restore.
 Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout);
-// Copies at least the databases that the pack's last `transactions` have changed to
-// Layout::diverged_files().
-Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions);
+// Copies at least the databases that the last `transactions` of the log have changed to
+// Layout::diverged_files(). A replica's pack may lack some of those. `copy_complete` then writes a
+// pack that has them to a path, and returns true.
+using CopyComplete = std::function<Result<bool>(const std::string& path)>;
+Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions,
+                          const CopyComplete& copy_complete);
 // For a replica that has lost its pack: the unpacker saves each database whose state the next pack
 // does not know.
 Status doubt_files(const Layout& layout);

@@ -417,3 +417,14 @@ def a_saved_database_is_listed_whatever_its_name(lab):
         create('x.db', 1), os.rename('x.db', 'a/' + name)
     lab.start('a')
     eventually(lambda: sorted(one['name'] for one in lab.must('diverged', 'list', 'a')['diverged']) == names)
+
+
+@case
+def a_held_replica_saves_the_discarded_commits_that_it_has_not_applied(lab):
+    create('a/x.db', 1), create('a/y.db', 1)
+    lab.cluster('abc'), lab.must('hold', 'b'), lab.kill('c')
+    insert(lab.waiting('a/x.db'), 2)
+    lab.waiting('a/new.db').executescript('CREATE TABLE t(v); INSERT INTO t VALUES(7)')
+    lab.kill('a', 'b'), lab.start('c'), lab.fail_over('a', 'c'), lab.start('b')
+    eventually(lambda: sorted(lab.saved('b')) == [[1, 2], [7]])
+    assert values('b/x.db') == [1]

@@ -462,14 +462,17 @@ Status RoleChange::save_tail(const Divergence& found) {
     const bool cuts = found.proved && found.common != LogPoint{};
     const bool has_files = site_.layout.is_group() && check_pack(site_.api, site_.layout.db);
     if (site_.layout.is_group() && !has_files) TANIST_TRY(doubt_files(site_.layout));
+    const auto save_files = [&](uint64_t transactions) {
+        return save_changed_files(site_.api, site_.layout, transactions, [&](const auto& path) {
+            return copy_at_log_end(site_.api, site_.layout, *log, path);
+        });
+    };
     // Without a cut, the saved tail alone marks the end of this work. So the files come first.
-    if (has_files && !cuts) TANIST_TRY(save_changed_files(site_.api, site_.layout, INT64_MAX));
+    if (has_files && !cuts) TANIST_TRY(save_files(INT64_MAX));
     auto saved =
         TANIST_TRY(save_diverged_tail(site_.api, site_.layout, site_.settings, *log, found));
-    if (has_files && cuts) {
-        TANIST_TRY(save_changed_files(site_.api, site_.layout,
-                                      saved.has_all_commits ? saved.commits : INT64_MAX));
-    }
+    if (has_files && cuts)
+        TANIST_TRY(save_files(saved.has_all_commits ? saved.commits : INT64_MAX));
     note(NoteLevel::warning, "diverged commits were saved; see `tanist diverged list`",
          {{"name", saved.name},
           {"commits", std::to_string(saved.commits)},

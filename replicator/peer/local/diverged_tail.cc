@@ -262,6 +262,40 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
     return tail;
 }
 
+Result<bool> copy_at_log_end(const SqliteApi& api, const Layout& layout, Log& log,
+                             const std::string& path) {
+    const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
+    const Lsn end = log.end().position.lsn;
+    if (!last || last->syncing || last->done.position.lsn >= end ||
+        last->done.position.lsn < log.base().position.lsn)
+        return false;
+    auto handle = TANIST_TRY(SqliteHandle::open(api, layout.db, {}));
+    auto pages = TANIST_TRY(PageReader::open(*handle));
+    File copy = TANIST_TRY(File::open(path, File::Mode::create_new));
+    const uint32_t page_bytes = pages.page_bytes();
+    uint32_t db_pages = pages.db_pages();
+    Bytes images(kCopyBytes);
+    for (uint64_t at = 0; at < uint64_t{db_pages} * page_bytes; at += images.size()) {
+        TANIST_TRY(pages.read(static_cast<uint32_t>(at / page_bytes + 1), images));
+        TANIST_TRY(copy.write_at(at, images));
+    }
+    images.resize(page_bytes);
+    const std::unique_ptr<LogReader> reader = log.reader();
+    for (Lsn lsn = last->done.position.lsn.next(); lsn <= end; lsn = lsn.next()) {
+        const RecordHeader record = TANIST_TRY(reader->header_of(lsn));
+        if (record.kind == RecordKind::gap) break;
+        if (!TANIST_TRY(reader->takes_effect(record))) continue;
+        const std::vector<Pgno> list = TANIST_TRY(reader->page_list(record));
+        for (uint32_t i = 0; i < list.size(); ++i) {
+            TANIST_TRY(reader->read_image(record, i, images));
+            TANIST_TRY(copy.write_at(uint64_t{list[i].value - 1} * page_bytes, images));
+        }
+        db_pages = record.db_pages;
+    }
+    TANIST_TRY(copy.truncate(uint64_t{db_pages} * page_bytes));
+    return true;
+}
+
 bool is_database_saved(const Layout& layout, const LogPoint& end) {
     return any_facts_have(layout, "common_proved = false\n" + end_lines(end)) ||
            any_facts_have(layout, common_lines({}, true) + end_lines(end));

@@ -53,6 +53,10 @@ struct DivergedTail : Divergence {
 Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layout,
                                         const Settings& settings, Log& log,
                                         const Divergence& found);
+// If the database lacks commits of `log`, writes a copy with all of them to `path`, and returns
+// true. The copy is not synced. Requires: as save_diverged_tail().
+Result<bool> copy_at_log_end(const SqliteApi& api, const Layout& layout, Log& log,
+                             const std::string& path);
 // Whether the whole database was saved when its log ended at `end`.
 bool is_database_saved(const Layout& layout, const LogPoint& end);
 // Returns the database's last known point if that is after the log's `end`, and the records between
