@@ -8,6 +8,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sync/page_reader.h"
 
 namespace tanist {
 namespace {
@@ -209,6 +210,25 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     return true;
 }
 
+// The close of a view would drop the locks of the connection.
+Result<bool> FileCopy::has_pages(Pack& pack, const PackedFile& packed, const PageList& pages) {
+    if (!handle_) {
+        FileView view(api_, path_);
+        TANIST_TRY(view.refresh());
+        return view.page_bytes() == packed.page_bytes &&
+               TANIST_TRY(differing_pages(view, pack, packed, pages)).empty();
+    }
+    PageReader reader = TANIST_TRY(PageReader::open(*handle_));
+    if (reader.page_bytes() != packed.page_bytes) return false;
+    Bytes image(packed.page_bytes), wanted(packed.page_bytes);
+    for (const uint32_t pgno : pages) {
+        TANIST_TRY(reader.read(pgno, image));
+        TANIST_TRY(pack.read(packed, pgno, wanted));
+        if (!is_same_page(pgno, image, wanted)) return false;
+    }
+    return true;
+}
+
 // A file that was here before is about to get the primary's data.
 Status FileCopy::check_unknown_file() const {
     std::error_code absent;
@@ -270,7 +290,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
         known_ = {packed.tag, place, true, packed.life};
         return true;
     }
-    if (known_.tag == packed.tag) {
+    if (tag_of_earlier_boot(known_.tag) == tag_of_earlier_boot(packed.tag)) {
         note(NoteLevel::warning, "a database differed from the pack and is repaired",
              {{"name", name_}});
     }

@@ -37,6 +37,8 @@ class FileCopy {
 
     // False: that needs more than `bytes_max` of work, and was not done.
     Result<bool> update(Pack& pack, uint64_t bytes_max);
+    // Whether these pages equal the pack's. Changes nothing.
+    Result<bool> has_pages(Pack& pack, const PackedFile& packed, const PageList& pages);
     // If no program has the file open, update() then makes a small change without a connection.
     void avoid_connection() { avoids_connection_ = true; }
     const KnownFile& known() const { return known_; }

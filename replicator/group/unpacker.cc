@@ -10,6 +10,7 @@ namespace tanist {
 namespace {
 
 constexpr uint64_t kOpenFilesMax = 1280;
+constexpr uint32_t kCompareStepBytes = 1u << 20;
 constexpr Nanos kCloseAfter = 2s;
 constexpr Nanos kChoreLongest = 5ms;
 constexpr Nanos kUnpackLongest = 20ms;
@@ -66,8 +67,38 @@ Nanos Unpacker::until_due() const {
     for (const auto& [name, behind] : behind_)
         due =
             std::min(due, behind.is_long ? std::max(behind.due, now + kLongWorkPoll) : behind.due);
-    if (!backlog_.empty()) due = now;
+    if (!backlog_.empty() || !uncompared_.empty()) due = now;
     return pack_ ? due - now : 1s;
+}
+
+void Unpacker::compare_all() {
+    if (!uncompared_.empty()) return;
+    for (const auto& [name, known] : ledger_.files()) uncompared_.push_back(name);
+}
+
+// A whole file at once would hold its commits back. A file that is behind is left out.
+Status Unpacker::compare_step() {
+    const std::string name = uncompared_.back();
+    const auto packed = TANIST_TRY(pack_->find(name));
+    PageList pages;
+    if (packed && packed->tag == ledger_.get(name).tag && !behind_.contains(name)) {
+        const uint32_t last = compared_pages_ + kCompareStepBytes / packed->page_bytes;
+        add_range(pages, compared_pages_, std::min(last, packed->pages));
+    }
+    if (!pages.empty()) {
+        FileCopy closed(api_, layout_, name, ledger_.get(name), false);
+        FileCopy& copy = open_.contains(name) ? *open_.at(name).copy : closed;
+        const Result<bool> is_equal = copy.has_pages(*pack_, *packed, pages);
+        if (pack_->failed()) return is_equal.error();
+        compared_pages_ = pages.back();
+        if (is_equal ? *is_equal : is_equal.error().code == Errc::busy) return ok_status();
+        close(name);
+        ledger_.distrust(name);
+        backlog_.insert(name);
+    }
+    compared_pages_ = 0;
+    uncompared_.pop_back();
+    return ok_status();
 }
 
 Status Unpacker::finish(Lsn applied) {
@@ -175,6 +206,9 @@ Status Unpacker::update_files(uint64_t bytes_max) {
         if (!does_all && boot_now() - now > kChoreLongest) break;
     }
     if (backlog_.empty()) backlog_shows_.reset();
+    for (const Instant end = boot_now() + kChoreLongest;
+         !does_all && !uncompared_.empty() && boot_now() < end;)
+        TANIST_TRY(compare_step());
     return ok_status();
 }
 

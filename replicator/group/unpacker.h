@@ -22,6 +22,9 @@ class Unpacker {
     Nanos until_due() const;  // then call catch_up() again
     // The same, but does long work at once. An error names a file that is not equal to the pack.
     Status finish(Lsn applied);
+    // Compares every page of every file with the pack, in short steps between commits, and repairs
+    // what differs. Does nothing while the last such pass lasts.
+    void compare_all();
     // Makes the files the truth: finishes, closes and syncs them, then removes Layout::follows().
     // Layout::behind() names the files that are not equal to the pack.
     Status hand_over();
@@ -41,6 +44,7 @@ class Unpacker {
     void round(Lsn applied, uint64_t bytes_max);
     Status unpack(Lsn applied, uint64_t bytes_max);
     Status update_files(uint64_t bytes_max);
+    Status compare_step();
     Status open_pack();
     Status find_changes();
     Status scan(bool is_routine);
@@ -65,10 +69,12 @@ class Unpacker {
     std::optional<DirectoryWatch> watch_;
     std::map<std::string, Behind> behind_;
     std::unordered_map<std::string, Open> open_;
-    std::set<std::string> backlog_;     // to check when there is time
-    std::optional<Lsn> backlog_shows_;  // nothing: they are believed to be up to date
-    Error failure_;                     // the last one
-    bool follows_;                      // Layout::follows() exists
+    std::set<std::string> backlog_;        // to check when there is time
+    std::optional<Lsn> backlog_shows_;     // nothing: they are believed to be up to date
+    std::vector<std::string> uncompared_;  // see compare_all()
+    uint32_t compared_pages_ = 0;          // of the last of these
+    Error failure_;                        // the last one
+    bool follows_;                         // Layout::follows() exists
     // See FileCopy. A former primary doubts all files but `trusted_`, until `follows_` is true.
     NameSet doubted_;
     NameSet doubts_saved_;

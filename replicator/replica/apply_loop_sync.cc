@@ -151,6 +151,7 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
 void ApplyLoop::handle(receiver_action::Compare& command) {
     receiver_event::Compared answer{command.session, applied().position.lsn, {}};
     if (!applier_ || syncing_ || stuck_) return shared_.to_net.put(std::move(answer));
+    if (unpacker_ && command.ask.first == 1) unpacker_->compare_all();
     auto pages = PageReader::open(applier_->handle());
     auto differing =
         pages ? find_differing(*pages, command.ask) : Result<std::vector<uint32_t>>(pages.error());
