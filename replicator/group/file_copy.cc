@@ -165,6 +165,33 @@ Result<std::string> dated_path(const std::string& folder, const std::string& nam
     return folder + "/" + std::to_string(unix_now_ns()) + "-" + flat_name(name);
 }
 
+// A file that is replaced all the time must not fill the disk. So if the copies take more than is
+// free, only the oldest and the newest of each name stay.
+Status delete_removed(const Layout& layout, Nanos keep) {
+    const Result<std::vector<std::string>> files = list_directory(layout.removed());
+    std::map<std::string, NameSet> copies;
+    uint64_t bytes = 0;
+    for (const std::string& file : files ? *files : std::vector<std::string>()) {
+        if (const auto stamp = stamp_of(layout.removed() + "/" + file)) bytes += stamp->bytes;
+        if (file[0] != '.' && !file.ends_with("-wal") && !file.ends_with("-shm"))
+            copies[file.substr(file.find('-') + 1)].insert(file);
+    }
+    const Result<uint64_t> free = free_bytes(layout.directory);
+    const bool has_room = !free || *free >= bytes;
+    for (const auto& [name, dated] : copies) {
+        bool has_oldest = false;
+        for (const std::string& file : dated) {
+            const bool is_young = Nanos(unix_now_ns() - std::atoll(file.c_str())) < keep;
+            if (is_young &&
+                (has_room || !std::exchange(has_oldest, true) || file == *dated.rbegin()))
+                continue;
+            TANIST_TRY(remove_wal_of(layout.removed() + "/" + file));
+            TANIST_TRY(remove_path(layout.removed() + "/" + file));
+        }
+    }
+    return ok_status();
+}
+
 FileCopy::FileCopy(const SqliteApi& api, const Layout& layout, const std::string& name,
                    KnownFile known, bool doubted)
     : api_(api),

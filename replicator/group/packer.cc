@@ -25,9 +25,10 @@ constexpr size_t kClosedFilesHeld = 200;
 }  // namespace
 
 Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
-               const Patterns& configured, Control& control, Capture capture)
+               const Patterns& configured, Nanos keep_removed, Control& control, Capture capture)
     : api_(api),
       layout_(layout),
+      keep_removed_(keep_removed),
       control_(control),
       capture_(std::move(capture)),
       unused_pattern_(configured.first_missing_in(patterns)),
@@ -117,6 +118,10 @@ void Packer::run() {
             ledger_.publish(control_->group);
         } else if (!draining_) {
             if (boot_now() >= stamps_due_) compare_stamps();
+            if (boot_now() >= delete_due_) {
+                delete_due_ = boot_now() + std::min(keep_removed_, kDeleteRemovedEvery);
+                ledger_.set_problem(".removed", delete_removed(layout_, keep_removed_));
+            }
             listen();
             if (until_due() <= 0ns) round();
             ledger_.publish(control_->group);

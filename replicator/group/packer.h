@@ -26,7 +26,7 @@ class Packer {
     // `control` must outlive this object. If one of the `configured` patterns is not among
     // `patterns`, the status shows a problem. If `patterns` has more, the status shows a notice.
     Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
-           const Patterns& configured, Control& control, Capture capture);
+           const Patterns& configured, Nanos keep_removed, Control& control, Capture capture);
     ~Packer();
 
     // A fence takes three steps, so that the commits from before it reach the replicas.
@@ -118,6 +118,7 @@ class Packer {
 
     const SqliteApi& api_;
     const Layout layout_;
+    const Nanos keep_removed_;  // for the copies from this node's time as a replica
     Control& control_;
     const Capture capture_;
     const std::string unused_pattern_;
@@ -144,6 +145,7 @@ class Packer {
     std::vector<uint32_t> tickets_;  // to answer after this round
     Instant scan_due_;
     Instant stamps_due_;
+    Instant delete_due_;
     Instant not_before_;  // the pack has failed
     Lsn long_step_lsn_;   // the end of the log after the last step of a long job
     Instant long_step_at_;

@@ -15,7 +15,6 @@ constexpr Nanos kCloseAfter = 2s;
 constexpr Nanos kChoreLongest = 5ms;
 constexpr Nanos kUnpackLongest = 20ms;
 constexpr Nanos kRescanEvery = 60s;
-constexpr Nanos kDeleteEvery = 10s;
 constexpr Nanos kLongWorkPoll = 5ms;
 constexpr Nanos kLockedFilePatience = 1s;
 // Making a file system durable may take seconds, for the data of other programs.
@@ -45,8 +44,8 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late) {
     round(applied, follows_ ? limits::kLargeFileBytes : UINT64_MAX);
     if (boot_now() >= close_due_) close_idle();
     if (boot_now() >= delete_due_) {
-        delete_due_ = boot_now() + std::min(keep_removed_, kDeleteEvery);
-        ledger_.set_problem(".removed", delete_removed());
+        delete_due_ = boot_now() + std::min(keep_removed_, kDeleteRemovedEvery);
+        ledger_.set_problem(".removed", delete_removed(layout_, keep_removed_));
     }
     Lsn shown = backlog_shows_.value_or(seen_);
     late = {.others = shown, .names = {}};
@@ -350,33 +349,6 @@ void Unpacker::close_idle() {
         close_due_ = boot_now() + kChoreLongest;
         return;
     }
-}
-
-// A file that is replaced all the time must not fill the disk. So if the copies take more than is
-// free, only the oldest and the newest of each name stay.
-Status Unpacker::delete_removed() {
-    const Result<std::vector<std::string>> files = list_directory(layout_.removed());
-    std::map<std::string, NameSet> copies;
-    uint64_t bytes = 0;
-    for (const std::string& file : files ? *files : std::vector<std::string>()) {
-        if (const auto stamp = stamp_of(layout_.removed() + "/" + file)) bytes += stamp->bytes;
-        if (file[0] != '.' && !file.ends_with("-wal") && !file.ends_with("-shm"))
-            copies[file.substr(file.find('-') + 1)].insert(file);
-    }
-    const Result<uint64_t> free = free_bytes(layout_.directory);
-    const bool has_room = !free || *free >= bytes;
-    for (const auto& [name, dated] : copies) {
-        bool has_oldest = false;
-        for (const std::string& file : dated) {
-            const bool is_young = Nanos(unix_now_ns() - std::atoll(file.c_str())) < keep_removed_;
-            if (is_young &&
-                (has_room || !std::exchange(has_oldest, true) || file == *dated.rbegin()))
-                continue;
-            TANIST_TRY(remove_wal_of(layout_.removed() + "/" + file));
-            TANIST_TRY(remove_path(layout_.removed() + "/" + file));
-        }
-    }
-    return ok_status();
 }
 
 }  // namespace tanist

@@ -57,7 +57,6 @@ class Unpacker {
     void end_long_work();
     void close(const std::string& name);
     void close_idle();
-    Status delete_removed();
 
     const SqliteApi& api_;
     const Layout layout_;

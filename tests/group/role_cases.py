@@ -428,3 +428,12 @@ def a_held_replica_saves_the_discarded_commits_that_it_has_not_applied(lab):
     lab.kill('a', 'b'), lab.start('c'), lab.fail_over('a', 'c'), lab.start('b')
     eventually(lambda: sorted(lab.saved('b')) == [[1, 2], [7]])
     assert values('b/x.db') == [1]
+
+
+@case
+def a_deleted_database_leaves_a_replica_that_is_promoted(lab):
+    create('a/x.db', 1), lab.cluster()
+    os.remove('a/x.db'), eventually(lambda: removed('b') == [[1]])
+    lab.must('switchover', 'a', '--to', 'b'), lab.kill('a', 'b')
+    lab.set('b', keep_removed='100ms'), lab.start('b')
+    eventually(lambda: removed('b') == [])
