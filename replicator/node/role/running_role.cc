@@ -131,7 +131,7 @@ void RunningRole::end_daemon_without_role(const Error& why) {
 void RunningRole::run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                            uint64_t lost_commits) {
     hooks_.post({.event = event,
-                 .database = site_.layout.db,
+                 .database = site_.layout.named(),
                  .epoch = file_.epoch,
                  .position = site_.control.captured().position,
                  .endpoint = site_.host.own_endpoint(),
