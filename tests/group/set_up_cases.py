@@ -230,3 +230,9 @@ def a_first_start_with_an_empty_archive_takes_only_the_configured_patterns(lab):
     daemon = lab.spawn([lab.build + '/tanistd', '--config', 'a.toml'], 'a.log', stdout=subprocess.PIPE)
     assert 'ready' in daemon.stdout.readline()
     assert open('a/.group-tanist/patterns').read() == 'main.db\n'
+
+
+@case
+def doctor_misses_no_database_on_a_witness(lab):
+    lab.start('w', '--witness'), lab.serve('v', '--db', 'v.db', '--witness')
+    assert lab.must('doctor', 'w')['fail'] == lab.must('doctor', 'v.db')['fail'] == 0

@@ -5,6 +5,7 @@
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
 #include "replicator/base/choice.h"
+#include "replicator/config/node_file.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/os/file.h"
 #include "replicator/status/status.h"
@@ -39,19 +40,21 @@ void print_findings(const Findings& findings) {
 
 Exit run_doctor(const Options& options) {
     const Layout layout(options.target);
-    if (!path_exists(layout.db)) {
+    const Result<NodeFile> node = read_node_file(layout.node());
+    const bool has_data = !node || node->role != Role::witness;
+    if (has_data && !path_exists(layout.db)) {
         return Error{Errc::not_found, layout.named() + " does not exist"};
     }
     // Before this process opens the database itself, and while root can see every process.
     Findings processes;
-    find_processes(layout, processes);
+    if (has_data) find_processes(layout, processes);
     TANIST_TRY(enter_place(options.target));
     Findings findings;
-    find_sqlite_version(findings);
+    if (has_data) find_sqlite_version(findings);
     find_place(layout, findings);
     const auto of_place = std::ssize(findings);
     findings.insert(findings.end(), processes.begin(), processes.end());
-    find_database(layout, findings);
+    if (has_data) find_database(layout, findings);
     // A sound pack says nothing about the databases.
     const auto misleads = [&](const Finding& one) {
         return layout.is_group() && one.level == FindingLevel::ok;
@@ -59,7 +62,7 @@ Exit run_doctor(const Options& options) {
     findings.erase(std::remove_if(findings.begin() + of_place, findings.end(), misleads),
                    findings.end());
     find_replication(layout, findings);
-    if (layout.is_group()) find_group_files(layout, findings);
+    if (has_data && layout.is_group()) find_group_files(layout, findings);
     const size_t failures = std::ranges::count(findings, FindingLevel::fail, &Finding::level);
     const size_t warnings = std::ranges::count(findings, FindingLevel::warn, &Finding::level);
     if (options.json) {
