@@ -236,3 +236,16 @@ def a_first_start_with_an_empty_archive_takes_only_the_configured_patterns(lab):
 def doctor_misses_no_database_on_a_witness(lab):
     lab.start('w', '--witness'), lab.serve('v', '--db', 'v.db', '--witness')
     assert lab.must('doctor', 'w')['fail'] == lab.must('doctor', 'v.db')['fail'] == 0
+
+
+@case
+def each_new_machine_restores_the_last_one_whatever_their_clocks_say(lab):
+    os.mkdir('archive')
+    for machine, seconds in enumerate([0, -7200, 365 * 86400, 0, 0]):
+        shutil.rmtree('a'), os.mkdir('a')
+        with lab.wrong_clock(seconds):
+            daemon = lab.daemon('a/', '--archive', lab.folder + '/archive', '--archive-every', '20ms',
+                                '--restore-if-missing', 'true')
+        run('a/x.db', f'CREATE TABLE IF NOT EXISTS t(v); INSERT INTO t VALUES({machine})')
+        lab.wait_archived('a'), daemon.terminate(), daemon.wait()
+    assert values('a/x.db') == [0, 1, 2, 3, 4]
