@@ -325,8 +325,10 @@ Status Packer::flush(Nanos patience) {
     Instant began = boot_now();
     const auto is_late = [&](const auto& one) {
         const Work& work = one.second;
+        // A problem is shown until the file is packed, although its cause may be gone.
+        const bool fails = work.failing_since.ns != 0 && !work.job;
         return (work.changed || work.job) && work.pending_since <= began &&
-               !ledger_.problems().contains(one.first);
+               !(fails && ledger_.problems().contains(one.first));
     };
     for (;; pause_for(std::min<Nanos>(until_due(), 1ms)), listen()) {
         const bool finds_files = !backlog_.empty() || boot_now() >= scan_due_;
@@ -408,15 +410,19 @@ void Packer::resume() {
 
 Status Packer::set_writable(bool writable) {
     const auto lock = enter();
-    if (!writable && gate_ == Gate::packing) return ok_status();  // or long jobs would never end
+    if (!writable && gate_ == Gate::packing) return ok_status();
+    // A fence repeats this call while a file is locked. The jobs of other files must go on then.
+    const bool is_repeated = !writable && gate_ == Gate::marking && !draining_;
     if (writable || gate_ == Gate::open) gate_ = writable ? Gate::open : Gate::marking;
     // The files that a drain holds get their marks before their writers go on.
     for (auto& [name, work] : work_) {
         if (draining_ && !writable) static_cast<void>(set_mark(name, work.view, true));
     }
-    not_before_ = {};
-    work_.clear();
-    pack_.reset();  // a connection that has seen the pack's own mark never writes again
+    if (!is_repeated) {
+        not_before_ = {};
+        work_.clear();
+        pack_.reset();  // a connection that has seen the pack's own mark never writes again
+    }
     wake_.signal();
     if (leads_.load()) TANIST_TRY(mark_all());
     if (gate_ == Gate::marking) gate_ = Gate::packing;
@@ -445,8 +451,15 @@ Status Packer::mark_all() {
     }
     if (is_writable() && names.size() > kUnmarkedAtOnce) return outcome;
     for (const std::string& name : names) {
-        FileView view(api_, layout_.path_of(name));
-        if (const Status set = set_mark(name, view, !is_writable()); !set) outcome = set;
+        // The close of a second view would drop the locks of the first.
+        const auto work = work_.find(name);
+        FileView own(api_, layout_.path_of(name));
+        if (work == work_.end() || !work->second.job) {
+            FileView& view = work == work_.end() ? own : work->second.view;
+            if (const Status set = set_mark(name, view, !is_writable()); !set) outcome = set;
+        } else if (!ledger_.get(name).marked) {
+            outcome = Error{Errc::busy, name + " is still being read"};
+        }
     }
     std::vector<DirectoryWatch::Change> own;
     if (is_writable()) watch_.take(own);  // the scan finds the changes of others

@@ -191,6 +191,29 @@ def a_fence_that_was_killed_goes_on_and_ships_the_earlier_commits(lab):
 
 
 @case
+def a_fence_packs_a_file_whose_exclusive_lock_ends_meanwhile(lab):
+    create('a/x.db'), lab.cluster()
+    with stock('a/x.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO ballast VALUES(randomblob(8000000))'), insert(db, 1)
+        eventually(lambda: lab.databases('a')['with_problem'] == 1)
+        fenced = beside(lab.must, 'fence', 'a')
+        create('new'), eventually(lambda: lab.must('status', 'a')['role'] == 'fenced'), os.rename('new', 'a/new.db')
+        eventually(lambda: is_read_only('a/new.db'))  # the drain is over
+    fenced.result(), shows('b/x.db', 1)
+
+
+@case
+def a_locked_file_keeps_no_other_commit_behind_a_fence(lab):
+    create('a/locked.db'), create('a/x.db'), lab.cluster()
+    with lab.write_lock('a/locked.db'), stock('a/x.db') as db:
+        db.execute('BEGIN IMMEDIATE'), db.execute('INSERT INTO ballast VALUES(randomblob(40000000))'), insert(db, 1)
+        beside(lab.tanist, 'fence', 'a')
+        create('new'), eventually(lambda: lab.must('status', 'a')['role'] == 'fenced'), os.rename('new', 'a/new.db')
+        eventually(lambda: is_read_only('a/new.db'))
+        db.execute('COMMIT'), shows('b/x.db', 1)
+
+
+@case
 def a_moved_database_does_not_return_by_a_failover_or_an_open(lab):
     create('a/x.db', 1, page=65536)
     lab.cluster('ab', ack='applied:1')
