@@ -70,6 +70,7 @@ class RecentPages::Loader {
         for (uint32_t i = record.page_count; i-- > 0;) {
             if (!is_last_write(pages[i].value) || !is_certain || is_full()) continue;
             TANIST_TRY(log_.read_image(record, i, image_));
+            if (pages[i].value == 1) set_primary_page_1(image_);  // a fence logs its mark
             into_.add_oldest({pages[i].value, hash64_of_page(image_)});
         }
         return ok_status();
