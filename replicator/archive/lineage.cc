@@ -123,7 +123,7 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
         const char* doubt = position ? "two clusters in this archive have that position"
                             : root_of(spans, *other) != root_of(spans, *last)
                                 ? "this archive holds two unrelated databases"
-                            : other->overlaps(*last)
+                            : other->overlaps(*last) || other->ended == last->ended
                                 ? "two clusters wrote to this archive at the same time"
                                 : nullptr;
         if (other == last || doubt == nullptr) continue;

@@ -104,7 +104,8 @@ class Planner {
         std::optional<RecordMark> before, nearest;
         const auto pass = [&] {
             if (!nearest) return;
-            if (nearest->point != before->point) found.push_back(*nearest);
+            // A step back matters only if it is longer than the time that was left until `wanted`.
+            if (nearest->time - before->time > wanted - nearest->time) found.push_back(*nearest);
             found.push_back(*before);
             nearest.reset();
         };

@@ -168,11 +168,13 @@ TEST_CASE_FIXTURE(Archive, "plan: a clock that was wrong for a while hides no ot
 }
 
 TEST_CASE_FIXTURE(Archive, "plan: a last commit from a clock that is behind is only a rival") {
+    clock = 100;
     commit("a");
-    clock = -3;
+    clock = 0;
     commit("x");
-    CHECK(restored(at(50)) == 'a');
-    CHECK(plan_restore(history, catalog(), at(50))->rivals == std::vector{position("1:3")});
+    CHECK(restored(at(150)) == 'a');
+    CHECK(plan_restore(history, catalog(), at(150))->rivals == std::vector{position("1:3")});
+    CHECK(restored(at(500)) == 'x');  // the step is short for this distance
 }
 
 TEST_CASE_FIXTURE(Archive, "retention: each moment from the horizon on is restored as before") {
@@ -298,6 +300,14 @@ TEST_CASE_FIXTURE(Archive, "lineage: a child of a parent that has not grown wins
     CHECK((*choose_history(spans, Latest{}))->history.group() == group_of(3));
     CHECK((*choose_history(spans, at(999)))->history.group() == group_of(3));
     CHECK((*choose_history(spans, at(35)))->history.group() == group_of(1));
+}
+
+TEST_CASE_FIXTURE(Archive, "lineage: two children whose clocks were behind are refused") {
+    std::vector<HistorySpan> spans = {span(1, 30, 40), span(2, 1, 2), span(3, 3, 4)};
+    spans[2].origin.parent = group_of(1);
+    for (HistorySpan& one : spans) one.end = one.origin.parent_end = position("1:9");
+    order_by_descent(spans, at(1000));
+    CHECK(!choose_history(spans, Latest{}));
 }
 
 TEST_CASE_FIXTURE(Archive, "lineage: a parent that has grown beside its child is still refused") {
