@@ -20,6 +20,7 @@ namespace {
 
 constexpr size_t kCopyBytes = 1u << 20;
 constexpr size_t kFactsBytesMax = 4096;
+constexpr uint64_t kContextSegmentBytes = 64u << 10;  // a segment grows to fit its first record
 
 Status copy_record(LogReader& from, const RecordHeader& record, Log& to) {
     TANIST_TRY(to.begin(record.payload_bytes));
@@ -241,6 +242,7 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
     // The commits are saved without their context, so a failure must not keep the node from
     // syncing.
     if (tail.commits > 0 && !layout.is_group()) {
+        wanted.segment_bytes = kContextSegmentBytes;
         const auto context = Log::open(directory + "/context", log.group(), wanted);
         const Status saved =
             context ? save_context(api, layout, tail.common, **context) : context.error();
