@@ -317,7 +317,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
         known_ = {packed.tag, place, true, packed.life};
         return true;
     }
-    if (tag_of_earlier_boot(known_.tag) == tag_of_earlier_boot(packed.tag)) {
+    if (known_.tag == packed.tag) {
         note(NoteLevel::warning, "a database differed from the pack and is repaired",
              {{"name", name_}});
     }

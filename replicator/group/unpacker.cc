@@ -20,6 +20,17 @@ constexpr Nanos kLockedFilePatience = 1s;
 // Making a file system durable may take seconds, for the data of other programs.
 constexpr size_t kFilesSyncedSingly = 200;
 
+// The disk may have changed the file or the pack. Only the primary can tell which.
+Status advice_for_differing(const std::vector<std::string>& names) {
+    if (names.empty()) return ok_status();
+    const std::string more =
+        names.size() == 1 ? "" : " (and " + std::to_string(names.size() - 1) + " more)";
+    return corrupt(
+        names.front() + more +
+        " differs from the pack, so do not promote this node; run tanist resync on the "
+        "primary, touch each file that tanist verify names here, and verify again there");
+}
+
 }  // namespace
 
 Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control, Nanos keep_removed)
@@ -90,13 +101,14 @@ Status Unpacker::compare_step() {
         const Result<bool> is_equal = copy.has_pages(*pack_, *packed, pages);
         if (pack_->failed()) return is_equal.error();
         compared_pages_ = pages.back();
-        if (is_equal ? *is_equal : is_equal.error().code == Errc::busy) return ok_status();
-        close(name);
-        ledger_.distrust(name);
-        backlog_.insert(name);
+        // Other errors come from a reader or a change of the file, which update() deals with.
+        if (is_equal ? *is_equal : is_equal.error().code != Errc::io) return ok_status();
+        differing_.push_back(name);
     }
     compared_pages_ = 0;
     uncompared_.pop_back();
+    if (!uncompared_.empty()) return ok_status();
+    ledger_.set_problem(".compared", advice_for_differing(std::exchange(differing_, {})));
     return ok_status();
 }
 

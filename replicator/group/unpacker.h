@@ -22,8 +22,8 @@ class Unpacker {
     Nanos until_due() const;  // then call catch_up() again
     // The same, but does long work at once. An error names a file that is not equal to the pack.
     Status finish(Lsn applied);
-    // Compares every page of every file with the pack, in short steps between commits, and repairs
-    // what differs. Does nothing while the last such pass lasts.
+    // Compares every page of every file with the pack, in short steps between commits. A
+    // difference is a problem until the next such pass has ended. Does nothing while one lasts.
     void compare_all();
     // Makes the files the truth: finishes, closes and syncs them, then removes Layout::follows().
     // Layout::behind() names the files that are not equal to the pack.
@@ -72,8 +72,9 @@ class Unpacker {
     std::optional<Lsn> backlog_shows_;     // nothing: they are believed to be up to date
     std::vector<std::string> uncompared_;  // see compare_all()
     uint32_t compared_pages_ = 0;          // of the last of these
-    Error failure_;                        // the last one
-    bool follows_;                         // Layout::follows() exists
+    std::vector<std::string> differing_;
+    Error failure_;  // the last one
+    bool follows_;   // Layout::follows() exists
     // See FileCopy. A former primary doubts all files but `trusted_`, until `follows_` is true.
     NameSet doubted_;
     NameSet doubts_saved_;

@@ -197,13 +197,14 @@ def a_full_disk_gets_no_second_copy_of_a_diverged_database(lab):
 
 
 @case
-def verify_repairs_a_file_that_the_disk_of_a_replica_has_changed(lab):
-    lab.own_machine('b'), create('a/x.db', "'good'", megabytes=3), create('a/y.db'), lab.cluster()
+def verify_finds_a_file_that_the_disk_of_a_replica_has_changed(lab):
+    lab.own_machine('b'), create('a/x.db', "'good'", megabytes=3), lab.cluster()
     subprocess.run(['sync', '-f', 'b'], check=True)
     block = subprocess.check_output(['/sbin/debugfs', '-R', 'bmap /x.db 1', 'b.disk'], stderr=subprocess.DEVNULL)
     with open('b.disk', 'r+b', 0) as disk:
         os.pwrite(disk.fileno(), b'evil', 4096 * int(block) + 4092)
     subprocess.run(['dd', 'if=b/x.db', 'iflag=nocache', 'count=0', 'status=none'], check=True)
-    assert values('b/x.db') == ['evil']
-    insert(lab.waiting('a/y.db', 'applied:1'), 1), lab.must('verify', 'a'), shows('b/x.db', 'good')
-    eventually(lambda: open('b.log').read().count('differed from the pack') == 1)
+    lab.must('verify', 'a'), eventually(lambda: 'x.db differs from the pack' in lab.must('status', 'b')['problem'])
+    assert values('b/x.db') == ['evil']  # the pack may be the damaged one
+    lab.must('resync', 'a', 'b'), os.utime('b/x.db'), shows('b/x.db', 'good')
+    eventually(lambda: lab.must('verify', 'a') and lab.must('status', 'b')['problem'] == '')
