@@ -128,6 +128,7 @@ TEST_CASE("diverged export: a page that the primary gave to another table is no 
 TEST_CASE("diverged export: without the saved context every row is doubted") {
     Discarded export_of("UPDATE person SET name = 'lost' WHERE id = 5", "SELECT 1");
     CHECK(export_of.ask("SELECT doubted FROM tanist_row WHERE here = 'lost'") == "0");
+    CHECK(shell(export_of.trio.dir, "find a.db-tanist/diverged/*/context -size +1M").text.empty());
     std::filesystem::remove_all(Layout(export_of.trio.a.db).diverged() + "/" + export_of.name +
                                 "/context");
     export_of.export_to("again.db");
