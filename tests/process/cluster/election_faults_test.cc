@@ -309,7 +309,12 @@ TEST_CASE("election faults: all nodes are restarted one by one, and nothing is l
         group.start(*node);
         REQUIRE(group.equal_soon(group.a, {node}));
     }
-    REQUIRE(eventually([&] { return group.run("switchover a.db --to b").code == 0; }));
+    // If the disk of b is slower than the handover's window, c is elected.
+    REQUIRE(eventually([&] {
+        group.run(std::string("switchover ") + (group.is_primary(group.c) ? "c" : "a") +
+                  ".db --to b");
+        return group.is_primary(group.b);
+    }));
     write(group.b);
     group.a.daemon.stop();
     write(group.b);
