@@ -321,6 +321,7 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
     if (!hands_over) TANIST_TRY(keep_led(site_.layout, end.position.epoch));
     role_.stop(Nanos(0));
     TANIST_TRY(hold->set_writable(false));
+    mark_pending_ = false;  // the unpacker marks a group's files from now on
     TANIST_TRY(hold->sync());
     // Opening the log makes it durable. The replica sets a damaged log aside.
     if (auto log = open_log(); log || log.error().code != Errc::corrupt)
