@@ -429,11 +429,12 @@ Status Packer::set_writable(bool writable) {
     return ok_status();
 }
 
-// The status reports a file that cannot be read. Waiting would not mend it.
+// As in a switchover, a damaged file does not count. The status reports that file.
 Status Packer::close_gate(Nanos patience) {
     if (Status packed = flush(patience); !packed && packed.error().code == Errc::busy)
         return packed;
     const auto lock = enter();
+    if (gate_ != Gate::closed) TANIST_TRY(refuse_unpacked_commits());
     gate_ = Gate::closed;
     work_.clear();
     pack_.reset();

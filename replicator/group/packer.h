@@ -37,9 +37,9 @@ class Packer {
         closed,   // nothing is packed, so the pack can have the mark, too
     };
 
-    // After a promotion, writers wait until the files are equal
-    // to the pack and durable. That may end after this call, because an election cannot wait for
-    // it. If one file cannot be made equal, only its writers go on waiting.
+    // After a promotion, writers wait until the files are equal to the pack and durable. That work
+    // may outlast this call, because an election cannot wait. If one file cannot be made equal,
+    // only its writers go on waiting.
     Status start(Gate gate);
     // Packs all commits from before this call, and stops no writer. An error: some file cannot be
     // read, or took too long.
@@ -53,8 +53,8 @@ class Packer {
     // Marks all files read-only for SQLite, or takes the marks off. Returns the last failure. If
     // there are many files, their marks go afterwards.
     Status set_writable(bool writable);
-    // Packs what the marked files have, and then nothing more. busy: call it again; the packer goes
-    // on meanwhile. Requires: set_writable(false) has succeeded.
+    // Packs the commits of the marked files, and closes the gate. Errors: busy, and refused as in
+    // may_drain(); the packer then goes on. Requires: set_writable(false) has succeeded.
     Status close_gate(Nanos patience);
 
   private:

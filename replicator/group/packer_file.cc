@@ -168,8 +168,8 @@ Status Packer::finish_job(const std::string& name, Work& work) {
             if (inode == view.place().stamp.inode) tickets_.push_back(ticket);
         }
     }
-    if (is_writable() && !draining_ && ledger_.get(name).marked)
-        TANIST_TRY(set_mark(name, view, false));
+    if (!draining_ && ledger_.get(name).marked == is_writable())
+        TANIST_TRY(set_mark(name, view, !is_writable()));
     work.failing_since = {};
     work.broken_reads = 0;
     work.overwritten &= work.changed;

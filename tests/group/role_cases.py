@@ -162,30 +162,32 @@ def a_fence_stops_a_connection_without_a_wal_and_new_files(lab):
     eventually(lambda: is_read_only('a/new.db'))
 
 
+def begin_fence(lab):
+    """Returns the future answer when the fence's drain is over: a new file gets its mark only then."""
+    answer = beside(lab.tanist, 'fence', 'a')
+    eventually(lambda: 'fenced' in open('a/.group-tanist/node').read())
+    create('new'), os.rename('new', 'a/new.db')
+    eventually(lambda: is_read_only('a/new.db'))
+    return answer
+
+
 @case
 def a_commit_that_ends_during_a_fence_reaches_the_replica(lab):
-    create('a/x.db')
-    lab.cluster()
+    create('a/x.db'), lab.cluster()
     with stock('a/x.db') as db:
-        db.execute('BEGIN IMMEDIATE'), insert(db, 1)
-        fenced = beside(lab.must, 'fence', 'a')
-        eventually(lambda: lab.must('status', 'a')['role'] == 'fenced')
-        create('new'), os.rename('new', 'a/new.db')
-        eventually(lambda: is_read_only('a/new.db'))  # the drain is over
+        db.executescript('BEGIN IMMEDIATE; INSERT INTO t VALUES(1)')
+        answer = begin_fence(lab)
         db.execute('COMMIT')
-    assert 'unpacked' not in fenced.result()
+    assert not {'error', 'unpacked', 'stock_processes'} & set(answer.result())
     shows('b/x.db', 1)
 
 
 @case
 def a_fence_that_was_killed_goes_on_and_ships_the_earlier_commits(lab):
-    create('a/x.db')
-    lab.cluster()
+    create('a/x.db'), lab.cluster()
     with stock('a/x.db') as db:
-        db.execute('BEGIN IMMEDIATE'), insert(db, 1)
-        beside(lab.tanist, 'fence', 'a')
-        eventually(lambda: 'fenced' in open('a/.group-tanist/node').read())
-        lab.kill('a'), db.execute('COMMIT')
+        db.executescript('BEGIN IMMEDIATE; INSERT INTO t VALUES(1)')
+        begin_fence(lab), lab.kill('a'), db.execute('COMMIT')
     lab.start('a'), shows('b/x.db', 1)
     assert is_read_only('a/x.db')
 
@@ -196,21 +198,28 @@ def a_fence_packs_a_file_whose_exclusive_lock_ends_meanwhile(lab):
     with stock('a/x.db') as db:
         db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO ballast VALUES(randomblob(8000000))'), insert(db, 1)
         eventually(lambda: lab.databases('a')['with_problem'] == 1)
-        fenced = beside(lab.must, 'fence', 'a')
-        create('new'), eventually(lambda: lab.must('status', 'a')['role'] == 'fenced'), os.rename('new', 'a/new.db')
-        eventually(lambda: is_read_only('a/new.db'))  # the drain is over
-    fenced.result(), shows('b/x.db', 1)
+        answer = begin_fence(lab)
+    assert 'error' not in answer.result()
+    shows('b/x.db', 1)
 
 
 @case
 def a_locked_file_keeps_no_other_commit_behind_a_fence(lab):
     create('a/locked.db'), create('a/x.db'), lab.cluster()
     with lab.write_lock('a/locked.db'), stock('a/x.db') as db:
-        db.execute('BEGIN IMMEDIATE'), db.execute('INSERT INTO ballast VALUES(randomblob(40000000))'), insert(db, 1)
-        beside(lab.tanist, 'fence', 'a')
-        create('new'), eventually(lambda: lab.must('status', 'a')['role'] == 'fenced'), os.rename('new', 'a/new.db')
-        eventually(lambda: is_read_only('a/new.db'))
-        db.execute('COMMIT'), shows('b/x.db', 1)
+        db.executescript('BEGIN IMMEDIATE; INSERT INTO ballast VALUES(randomblob(40000000)); INSERT INTO t VALUES(1)')
+        begin_fence(lab), db.execute('COMMIT'), shows('b/x.db', 1)
+
+
+@case
+def a_fence_names_a_database_that_it_cannot_pack(lab):
+    create('a/x.db'), lab.cluster()
+    os.rename('a/x.db', 'x.db'), os.symlink('../x.db', 'a/x.db'), run('x.db', 'INSERT INTO t VALUES(1)')
+    eventually(lambda: lab.databases('a')['with_problem'] == 1)
+    assert 'x.db may have commits' in lab.must('fence', 'a').get('unpacked', '')
+    create('new'), os.rename('new', 'a/new.db'), eventually(lambda: is_read_only('a/new.db'))
+    os.rename('x.db', 'a/x.db'), shows('b/x.db', 1)
+    assert 'unpacked' not in lab.must('fence', 'a') and is_read_only('a/x.db')
 
 
 @case

@@ -25,8 +25,8 @@ Exit run(const Options& options, Kind kind, const std::string& done, const std::
     }
     if (const std::string why = result.value("unpacked", ""); !why.empty()) {
         print_done(result,
-                   options.target + " is fenced, but its replicas lack earlier commits: " + why +
-                       "; run this again before you promote one",
+                   options.target + " is fenced, but its replicas may lack earlier commits: " +
+                       why + "; repeat `tanist fence` before you promote a replica",
                    options.json);
         return kExitFailed;
     }
