@@ -101,8 +101,11 @@ Status Unpacker::compare_step() {
         const Result<bool> is_equal = copy.has_pages(*pack_, *packed, pages);
         if (pack_->failed()) return is_equal.error();
         compared_pages_ = pages.back();
-        // Other errors come from a reader or a change of the file, which update() deals with.
-        if (is_equal ? *is_equal : is_equal.error().code != Errc::io) return ok_status();
+        // A reader's lock or a deleted file is no damage. The next pass compares these pages.
+        const auto is_damage = [](Errc code) {
+            return code != Errc::busy && code != Errc::not_found;
+        };
+        if (is_equal ? *is_equal : !is_damage(is_equal.error().code)) return ok_status();
         differing_.push_back(name);
     }
     compared_pages_ = 0;

@@ -196,15 +196,25 @@ def a_full_disk_gets_no_second_copy_of_a_diverged_database(lab):
     assert lab.saved('a') == [[1], [1]]
 
 
-@case
-def verify_finds_a_file_that_the_disk_of_a_replica_has_changed(lab):
+def verify_after_damage(lab, offset, content):
+    """The replica's disk changes x.db beneath the file system, so the file keeps its stamp."""
     lab.own_machine('b'), create('a/x.db', "'good'", megabytes=3), lab.cluster()
     subprocess.run(['sync', '-f', 'b'], check=True)
-    block = subprocess.check_output(['/sbin/debugfs', '-R', 'bmap /x.db 1', 'b.disk'], stderr=subprocess.DEVNULL)
+    block = subprocess.check_output(['/sbin/debugfs', '-R', f'bmap /x.db {offset // 4096}', 'b.disk'], stderr=subprocess.DEVNULL)
     with open('b.disk', 'r+b', 0) as disk:
-        os.pwrite(disk.fileno(), b'evil', 4096 * int(block) + 4092)
+        os.pwrite(disk.fileno(), content, 4096 * int(block) + offset % 4096)
     subprocess.run(['dd', 'if=b/x.db', 'iflag=nocache', 'count=0', 'status=none'], check=True)
     lab.must('verify', 'a'), eventually(lambda: 'x.db differs from the pack' in lab.must('status', 'b')['problem'])
+
+
+@case
+def verify_finds_a_file_that_the_disk_of_a_replica_has_changed(lab):
+    verify_after_damage(lab, 8188, b'evil')
     assert values('b/x.db') == ['evil']  # the pack may be the damaged one
     lab.must('resync', 'a', 'b'), os.utime('b/x.db'), shows('b/x.db', 'good')
     eventually(lambda: lab.must('verify', 'a') and lab.must('status', 'b')['problem'] == '')
+
+
+@case
+def verify_finds_a_damaged_header_on_a_replica(lab):
+    verify_after_damage(lab, 0, bytes(100))
