@@ -17,7 +17,7 @@ struct Origin {
     UtcTime began;
     std::string database;      // its path on the last primary
     GroupId parent;            // the history from which that database was restored; zero: none
-    Position parent_end = {};  // when this history began; zero: not known
+    Position parent_end = {};  // the parent's end when this history began; zero: not known
 };
 
 using DamagedBases = std::set<uint64_t>;  // by ArchivedFile::id

@@ -1,7 +1,7 @@
 // Orders the histories of one archive. A restored database begins a new cluster, and so a new
 // history, whose parent has usually ended by then. If both went on, or if a history was not
-// restored from the others at all, the operator must choose. Each history has the times of another
-// machine's clock, so positions overrule them where they can.
+// restored from the others at all, the operator must choose. The machines' clocks may differ, so
+// a known position overrules the times.
 #pragma once
 
 #include "replicator/archive/plan.h"
@@ -24,8 +24,8 @@ struct HistorySpan {
 // Leaves out histories without files, and applies order_by_descent(). A damaged origin is reported
 // as a note.
 Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& histories);
-// If a parent has not grown since its child began, moves their times so that the child is later.
-// A time after `now` is the wrong one; otherwise the child's is. Sorts the oldest first. Pure.
+// If a parent has not grown since its child began, the child gets later times than the parent. If
+// the parent's times are after `now`, they move back instead. Sorts the oldest first. Pure.
 void order_by_descent(std::vector<HistorySpan>& spans, UtcTime now);
 // The histories of the database at this path, and all histories linked to them by restores. Pure.
 std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,

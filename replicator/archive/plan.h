@@ -38,7 +38,7 @@ struct RestorePlan {
     UtcTime time;  // of the record at `target`
     // The first of `logs`, or else the file with `target`. No later target needs an earlier file.
     ArchivedFile oldest_log = {};
-    std::vector<Position> rivals = {};  // the history passes the wanted time after these, too
+    std::vector<Position> rivals = {};  // other records that the wanted time may mean
 };
 
 // Reads the log files in which the target and the base lie. not_found: the archive cannot lead

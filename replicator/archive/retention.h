@@ -7,13 +7,14 @@
 
 namespace tanist {
 
-// Gives the horizon. A clock that jumps ahead must not expire the archive. So a reading is believed
-// only when the clock has shown such times for a day, or for `keep` if that is shorter. This object
-// or the archive's files may have seen that. Pure.
+// Gives the horizon. A clock that jumps ahead must not expire the archive. So the clock must first
+// run without a jump for a day, or for `keep` if that is shorter. Until then, the last file that is
+// so old stands for the present. Pure.
 class RetentionClock {
   public:
     explicit RetentionClock(std::chrono::milliseconds keep) : keep_(keep) {}
-    // `today` and `now` are readings of one moment. Call it at least hourly, because clocks drift.
+    // `today` and `now` are readings of one moment. Call at least hourly, or drift counts as a
+    // jump.
     UtcTime horizon(const Catalog& recent, UtcTime today, Instant now);
 
   private:

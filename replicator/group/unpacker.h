@@ -23,7 +23,7 @@ class Unpacker {
     // The same, but does long work at once. An error names a file that is not equal to the pack.
     Status finish(Lsn applied);
     // Compares every page of every file with the pack, in short steps between commits. A
-    // difference is a problem until the next such pass has ended. Does nothing while one lasts.
+    // difference is a problem until the next such pass has ended. Does nothing during a pass.
     void compare_all();
     // Makes the files the truth: finishes, closes and syncs them, then removes Layout::follows().
     // Layout::behind() names the files that are not equal to the pack.
@@ -71,7 +71,7 @@ class Unpacker {
     std::set<std::string> backlog_;        // to check when there is time
     std::optional<Lsn> backlog_shows_;     // nothing: they are believed to be up to date
     std::vector<std::string> uncompared_;  // see compare_all()
-    uint32_t compared_pages_ = 0;          // of the last of these
+    uint32_t compared_pages_ = 0;          // of uncompared_.back()
     std::vector<std::string> differing_;
     Error failure_;  // the last one
     bool follows_;   // Layout::follows() exists

@@ -52,8 +52,8 @@ class Engine {
     // pid is in the message).
     static Result<std::unique_ptr<Engine>> start(const SqliteApi& api, EngineOptions options);
     ~Engine();
-    // Packs, archives and ships what is committed, for at most `patience` in all. Warns of what is
-    // left, and stops. Idempotent.
+    // Packs, archives and ships the commits, for at most `patience` in all, and stops. Warns if
+    // commits are left. Idempotent.
     void stop(Nanos patience);
     // True if the engine should leave: idle long enough (leave_when_idle), superseded, or
     // lost_sync().

@@ -10,7 +10,7 @@ namespace tanist {
 Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, const Layout& layout,
                                                       const Settings& settings, Log& log,
                                                       Control& control, CaptureLoop& capture);
-// Waits until the log has what is visible now, or warns. Requires: capture still runs.
+// Waits until the log has every visible commit, or warns. Requires: capture still runs.
 void capture_for_archive(CaptureLoop& capture, Nanos patience);
 
 }  // namespace tanist

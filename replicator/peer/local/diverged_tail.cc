@@ -239,8 +239,7 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
         tail.bytes += record.record_bytes();
     }
     if (saved_before) return tail;
-    // The commits are saved without their context, so a failure must not keep the node from
-    // syncing.
+    // The tail is complete without a context, so a failure here must not delay the sync.
     if (tail.commits > 0 && !layout.is_group()) {
         wanted.segment_bytes = kContextSegmentBytes;
         const auto context = Log::open(directory + "/context", log.group(), wanted);

@@ -4,9 +4,8 @@
 //   log/      the records, in the format of the replication log; `tanist log dump` reads them. With
 //             a GAP among them, or without a proved common record, some changes are in no record.
 //             Then a last COMMIT has all other pages of the database.
-//   context/  a log with one COMMIT: the database's context_pages() before the sync. It is absent
-//   or
-//             empty if the database was not at a point of the tail. A group has none.
+//   context/  a log with one COMMIT: the database's context_pages() before the sync. The log is
+//             empty if the database was not at a point of the tail. A group has no context.
 // A directory without `facts` is incomplete and is written anew.
 #pragma once
 

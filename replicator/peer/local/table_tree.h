@@ -66,10 +66,9 @@ struct SchemaEntry {
 };
 std::vector<SchemaEntry> tables_in_schema(const PageImages& pages, uint32_t usable_bytes);
 
-// The schema, and the pages that lead to each table's leaves. They tell to which table a leaf
-// belongs. Large tables have one such page for some hundred leaves.
+// Returns the schema's pages and each table's interior pages. These pages name each leaf's table.
 std::set<uint32_t> context_pages(const PageImages& pages, uint32_t usable_bytes);
-// Of a database whose page 1 this is: the page size without the bytes that the header reserves.
+// Returns the page size without the bytes that the database's header reserves.
 uint32_t usable_bytes_of(ByteView first_page);
 
 // Nothing: the record is damaged.
