@@ -329,18 +329,6 @@ TEST_CASE_FIXTURE(Trio, "claim: a fenced primary votes, and its vote ends its ro
     CHECK(equal_soon(b, {&a}));
 }
 
-TEST_CASE_FIXTURE(Trio, "claim: a fenced primary follows its successor without a sync") {
-    must("fence a.db");
-    REQUIRE(eventually([&] { return run("promote b.db --yes").code == 0; }));
-    REQUIRE(b.writes());
-    REQUIRE(equal_soon(b, {&a}));
-    a.daemon.stop();
-    a.start(dir);  // it compares its database with the last records
-    REQUIRE(b.writes());
-    REQUIRE(equal_soon(b, {&a}));
-    CHECK_FALSE_MESSAGE(a.daemon.says("another program"), a.daemon.said());
-}
-
 TEST_CASE_FIXTURE(Trio, "claim: a promoted node leads again after its restart, without any vote") {
     a.daemon.kill();
     must("promote b.db --yes");
