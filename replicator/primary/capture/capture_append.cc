@@ -62,6 +62,9 @@ Result<bool> Capturer::State::still_there(const WalIndexHeader& taken) {
 
 Result<bool> Capturer::State::take_range(const WalIndexHeader& now,
                                          const CaptureDecision& decision) {
+    if (is_published(decision.first_frame, now.max_frame) &&
+        why_count_is_wrong(known, now, decision, 1).empty())
+        return take_published(now);
     Status scanned = scan(decision.first_frame, now);
     if (!scanned && scanned.error().code == Errc::busy) return false;
     TANIST_TRY(std::move(scanned));

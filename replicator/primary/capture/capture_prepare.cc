@@ -127,21 +127,38 @@ Result<bool> Capturer::State::adopt_prepared(uint32_t first, const CommitMark& m
         TANIST_TRY(abort_prepared());
         return false;
     }
+    record_visible(mark, change, now);
+    return true;
+}
+
+// The log has the pages already, so only the last frame's checksum is read.
+Result<bool> Capturer::State::take_published(const WalIndexHeader& now) {
+    const Result<WalFrameHeader> last = frames.read_header(now.max_frame, now.page_bytes);
+    if (!last) return last.error().code == Errc::busy ? Result<bool>(false) : last.error();
+    if (!TANIST_TRY(still_there(now))) return false;
+    record_visible({now.max_frame, last->db_pages, last->checksum}, now.change, now);
+    return true;
+}
+
+void Capturer::State::record_visible(const CommitMark& mark, uint32_t change,
+                                     const WalIndexHeader& now) {
     const WalPoint wal = {now.salt.salt1, now.salt.salt2,  mark.last_frame,
                           change,         mark.checksum.a, mark.checksum.b};
     captured_commit(wal, prepared->lsn);
     prepared.reset();
     settle_due = prepared_word;
-    return true;
 }
 
 // The phase `published`, set under WRITE, is proof. Without it, a process that does not know the
 // slot may have written other frames in the same place.
+bool Capturer::State::is_published(uint32_t first, uint32_t last) const {
+    return prepared && prepared_phase() == PreparePhase::published && first == prepared_first &&
+           last == prepared->wal.frame;
+}
+
 Result<bool> Capturer::State::is_prepared(uint32_t first, const CommitMark& mark,
                                           const WalIndexHeader& now) {
-    if (prepared_phase() == PreparePhase::published && first == prepared_first &&
-        mark.last_frame == prepared->wal.frame)
-        return true;
+    if (is_published(first, mark.last_frame)) return true;
     if (mark.db_pages != prepared->db_pages || now.page_bytes != prepared->page_bytes) return false;
     return has_content(*prepared, first, mark.last_frame);
 }

@@ -123,6 +123,11 @@ struct Capturer::State {
     // needs no new record. Otherwise the held-back one is taken back.
     Result<bool> adopt_prepared(uint32_t first, const CommitMark& mark, uint32_t change,
                                 const WalIndexHeader& now);
+    // Whether the held-back commit is known to be visible in exactly these frames.
+    bool is_published(uint32_t first, uint32_t last) const;
+    // As take_range(). Requires: that commit is the only new one.
+    Result<bool> take_published(const WalIndexHeader& now);
+    void record_visible(const CommitMark& mark, uint32_t change, const WalIndexHeader& now);
     Result<bool> is_prepared(uint32_t first, const CommitMark& mark, const WalIndexHeader& now);
     // Whether the commit in frames first..last of the WAL has the record's content.
     Result<bool> has_content(const RecordHeader& record, uint32_t first, uint32_t last);

@@ -1,5 +1,7 @@
 // Commits that a writer holds back, as the engine sees them: the slot of the control block, frames
 // in the WAL without the last header, SQLite's WRITE lock.
+#include <fstream>
+
 #include "replicator/primary/capture/capturer.h"
 #include "tests/unit/capture/held_back.h"
 
@@ -8,6 +10,13 @@ using namespace tanist;
 namespace {
 
 constexpr Instant kNow{1};
+
+uint64_t bytes_read() {
+    std::string name;
+    uint64_t bytes = 0;
+    std::ifstream("/proc/thread-self/io") >> name >> bytes;
+    return bytes;
+}
 
 struct Prepared : Primary {
     Prepared() {
@@ -59,6 +68,15 @@ TEST_CASE("prepare: one that becomes visible needs no other record") {
     CHECK(p.capturer->committed() == p.end.next());
     CHECK(writer.phase() == PreparePhase::settled);
     CHECK(p.control.captured().position.lsn == p.end.next());
+}
+
+TEST_CASE("prepare: the pages of a published commit are not read again") {
+    Prepared p;
+    p.publish_before_expected();
+    const uint64_t before = bytes_read();
+    REQUIRE(p.capturer->poll().ok());
+    CHECK(bytes_read() - before < p.log->last()->page_bytes);
+    CHECK(p.capturer->committed() == p.end.next());
 }
 
 TEST_CASE("prepare: one that is refused is taken back by the next record, both settled at once") {
