@@ -16,11 +16,13 @@ inline Result<Position> read_primary_synced(const Layout& layout) {
     return Position{Epoch(in.u64()), Lsn(in.u64())};
 }
 
-inline Status keep_primary_synced(const Layout& layout, Position synced) {
+// A heartbeat may follow every commit, and an open costs ten system calls. So `file` stays open
+// between calls. The caller closes it now and then, because somebody may have removed the file.
+inline Status keep_primary_synced(const Layout& layout, File& file, Position synced) {
     Bytes bytes;
     ByteWriter(bytes).fields(synced);
-    Result<File> file = File::open(layout.primary_synced(), File::Mode::create);
-    return file ? file->write_at(0, bytes) : file.error();
+    if (!file.is_open()) file = TANIST_TRY(File::open(layout.primary_synced(), File::Mode::create));
+    return file.write_at(0, bytes);
 }
 
 }  // namespace tanist

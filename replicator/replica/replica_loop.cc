@@ -79,7 +79,8 @@ void ReplicaLoop::report_diverged(Instant now) {
 // After a failed write the file has an older position, which only detects fewer restores.
 void ReplicaLoop::keep_synced(Position synced) {
     if (std::exchange(synced_, synced) == synced) return;
-    static_cast<void>(keep_primary_synced(shared_.layout, synced));
+    if (synced_opens_.allows(boot_now())) synced_file_.close();
+    static_cast<void>(keep_primary_synced(shared_.layout, synced_file_, synced));
 }
 
 void ReplicaLoop::receive_all() {

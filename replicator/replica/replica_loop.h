@@ -69,6 +69,8 @@ class ReplicaLoop {
     LagHistory history_;                    // of the primary's log
     std::string published_refusal_;
     Position synced_;  // see primary_synced.h
+    File synced_file_;
+    RateLimit synced_opens_{100ms};
     RateLimit diverged_counts_{500ms};
     std::pair<uint64_t, size_t> diverged_reported_;  // session, sets
     Instant promised_poll_;
