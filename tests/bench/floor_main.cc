@@ -69,15 +69,16 @@ void write_all(int fd, const char* from, size_t bytes) {
     }
 }
 
-// A file whose blocks are written, so that a sync has no metadata to commit.
+// A file whose blocks are written, so that a sync has no metadata to commit. They are written one
+// by one: a large write makes large folios in the page cache, which slow every later sync down.
 class Journal {
   public:
     explicit Journal(const std::string& path) : fd_(::open(path.c_str(), O_RDWR | O_CREAT, 0600)) {
-        const std::vector<char> zeros(kFileBytes);
-        if (fd_ < 0 || ::pwrite(fd_, zeros.data(), kFileBytes, 0) != ssize_t{kFileBytes} ||
-            ::fsync(fd_) != 0) {
-            give_up(path.c_str());
-        }
+        const std::vector<char> zeros(4096);
+        if (fd_ < 0) give_up(path.c_str());
+        for (size_t at = 0; at < kFileBytes; at += zeros.size())
+            write_all(fd_, zeros.data(), zeros.size());
+        if (::fsync(fd_) != 0) give_up(path.c_str());
     }
     void append(const std::vector<char>& bytes) {
         if (at_ + bytes.size() > kFileBytes) at_ = 0;
