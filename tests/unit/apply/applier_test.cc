@@ -372,6 +372,17 @@ struct WithOlderBackup : Replica {
 
 }  // namespace
 
+TEST_CASE_FIXTURE(WithOlderBackup, "recent pages: a fence's mark in the log is no foreign write") {
+    primary.commit("PRAGMA user_version=1");
+    const RecordHeader fence = *primary.log->last();
+    Bytes payload = reader->payload(fence).value();
+    set_replica_page_1(MutableBytes(payload).last(fence.page_bytes));
+    primary.append(fence, payload);
+    settle_after("UPDATE t SET rowid = 4");
+    std::filesystem::remove(dir.path("recent"));  // a former primary has only its log
+    CHECK(verdict_at_next_start() != differs);
+}
+
 TEST_CASE_FIXTURE(WithOlderBackup, "recent pages: a checkpoint does not hide a restore") {
     restore();
     REQUIRE(applier->settle().ok());
