@@ -186,6 +186,21 @@ void find_log(const Layout& layout, Findings& findings) {
                                to_string(walk->end.position) + ", tail " + walk->tail);
 }
 
+// No problem of the status may pass. Each sentence has its remedy. A stopped daemon and the files
+// of a group have checks with other words.
+void find_other_problems(const Json& problems, Findings& findings) {
+    for (const auto& problem : problems.items()) {
+        const std::string& kind = problem.key();
+        const std::string sentence = text(problems, kind.c_str());
+        const bool is_reported = std::ranges::any_of(findings, [&](const Finding& one) {
+            return one.level != FindingLevel::ok && sentence.ends_with(one.sentence);
+        });
+        if (is_reported || kind == "stopped" || kind == "group") continue;
+        findings.push_back(
+            {kind, kind == "fenced" ? FindingLevel::warn : FindingLevel::fail, sentence, ""});
+    }
+}
+
 }  // namespace
 
 void find_replication(const Layout& layout, Findings& findings) {
@@ -216,6 +231,7 @@ void find_replication(const Layout& layout, Findings& findings) {
     }
     find_authority(layout, status, node->group, findings);
     find_log(layout, findings);
+    find_other_problems(at(status, "problems"), findings);
 }
 
 }  // namespace tanist
