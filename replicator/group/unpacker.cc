@@ -20,17 +20,6 @@ constexpr Nanos kLockedFilePatience = 1s;
 // Making a file system durable may take seconds, for the data of other programs.
 constexpr size_t kFilesSyncedSingly = 200;
 
-// The disk may have changed the file or the pack. Only the primary can tell which.
-Status advice_for_differing(const std::vector<std::string>& names) {
-    if (names.empty()) return ok_status();
-    const std::string more =
-        names.size() == 1 ? "" : " (and " + std::to_string(names.size() - 1) + " more)";
-    return corrupt(
-        names.front() + more +
-        " differs from the pack, so do not promote this node; run tanist resync on the "
-        "primary, touch each file that tanist verify names here, and verify again there");
-}
-
 }  // namespace
 
 Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control, Nanos keep_removed)
@@ -82,37 +71,45 @@ Nanos Unpacker::until_due() const {
 }
 
 void Unpacker::compare_all() {
-    if (!uncompared_.empty()) return;
-    for (const auto& [name, known] : ledger_.files()) uncompared_.push_back(name);
+    for (const auto& [name, known] : ledger_.files()) uncompared_.insert(name);
+    uncompared_.insert(differing_.begin(), differing_.end());  // these may have been deleted
 }
 
-// A whole file at once would hold its commits back. A file that is behind is left out.
+// A whole file at once would hold its commits back. A file that is behind, locked or missing keeps
+// its last result. The names take turns, so frequent verifications leave none out.
 Status Unpacker::compare_step() {
-    const std::string name = uncompared_.back();
-    const auto packed = TANIST_TRY(pack_->find(name));
-    PageList pages;
-    if (packed && packed->tag == ledger_.get(name).tag && !behind_.contains(name)) {
-        const uint32_t last = compared_pages_ + kCompareStepBytes / packed->page_bytes;
-        add_range(pages, compared_pages_, std::min(last, packed->pages));
+    if (compared_.pages == 0) {
+        const auto next = uncompared_.upper_bound(compared_.name);
+        compared_.name = next == uncompared_.end() ? *uncompared_.begin() : *next;
     }
-    if (!pages.empty()) {
+    const std::string& name = compared_.name;
+    const auto packed = TANIST_TRY(pack_->find(name));
+    if (!packed || compared_.pages >= packed->pages) {
+        differing_.erase(name);
+    } else if (packed->tag == ledger_.get(name).tag && !behind_.contains(name)) {
+        PageList pages;
+        const uint32_t last = compared_.pages + kCompareStepBytes / packed->page_bytes;
+        add_range(pages, compared_.pages, std::min(last, packed->pages));
         FileCopy closed(api_, layout_, name, ledger_.get(name), false);
         FileCopy& copy = open_.contains(name) ? *open_.at(name).copy : closed;
         const Result<bool> is_equal = copy.has_pages(*pack_, *packed, pages);
         if (pack_->failed()) return is_equal.error();
-        compared_pages_ = pages.back();
-        // A reader's lock or a deleted file is no damage. The next pass compares these pages.
-        const auto is_damage = [](Errc code) {
-            return code != Errc::busy && code != Errc::not_found;
-        };
-        if (is_equal ? *is_equal : !is_damage(is_equal.error().code)) return ok_status();
-        differing_.push_back(name);
+        compared_.pages = pages.back();
+        if (is_equal && *is_equal) return ok_status();
+        const Errc code = is_equal ? Errc::corrupt : is_equal.error().code;
+        if (code != Errc::busy && code != Errc::not_found && differing_.insert(name).second)
+            note(NoteLevel::error, "a database differs from the pack", {{"name", name}});
     }
-    compared_pages_ = 0;
-    uncompared_.pop_back();
-    if (!uncompared_.empty()) return ok_status();
-    ledger_.set_problem(".compared", advice_for_differing(std::exchange(differing_, {})));
+    compared_.pages = 0;
+    uncompared_.erase(name);
     return ok_status();
+}
+
+void Unpacker::save_differing() {
+    Status saved =
+        differing_ == differing_saved_ ? ok_status() : write_names(layout_.differing(), differing_);
+    if (saved) differing_saved_ = differing_;
+    ledger_.set_problem(".compared", saved);
 }
 
 Status Unpacker::finish(Lsn applied) {
@@ -162,6 +159,7 @@ void Unpacker::round(Lsn applied, uint64_t bytes_max) {
         watch_.reset();
     }
     ledger_.set_problem(".", done);
+    save_differing();
     ledger_.publish(control_->group);
     control_->group.pending.store(behind_.size() + (backlog_shows_ ? backlog_.size() : 0));
 }
@@ -173,6 +171,8 @@ Status Unpacker::open_pack() {
     doubts_saved_ = *doubted;
     doubted_.insert(doubted->begin(), doubted->end());
     trusted_ = *behind;
+    differing_saved_ = TANIST_TRY(read_names(layout_.differing()));
+    differing_.insert(differing_saved_.begin(), differing_saved_.end());
     pack_ = TANIST_TRY(Pack::open(api_, layout_.db));
     return ok_status();
 }

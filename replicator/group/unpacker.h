@@ -22,8 +22,8 @@ class Unpacker {
     Nanos until_due() const;  // then call catch_up() again
     // The same, but does long work at once. An error names a file that is not equal to the pack.
     Status finish(Lsn applied);
-    // Compares every page of every file with the pack, in short steps between commits. A
-    // difference is a problem until the next such pass has ended. Does nothing during a pass.
+    // Compares every page of every file with the pack, in short steps between commits.
+    // Layout::differing() names each file that differs, until a later comparison finds it equal.
     void compare_all();
     // Makes the files the truth: finishes, closes and syncs them, then removes Layout::follows().
     // Layout::behind() names the files that are not equal to the pack.
@@ -45,6 +45,7 @@ class Unpacker {
     Status unpack(Lsn applied, uint64_t bytes_max);
     Status update_files(uint64_t bytes_max);
     Status compare_step();
+    void save_differing();
     Status open_pack();
     Status find_changes();
     Status scan(bool is_routine);
@@ -68,11 +69,15 @@ class Unpacker {
     std::optional<DirectoryWatch> watch_;
     std::map<std::string, Behind> behind_;
     std::unordered_map<std::string, Open> open_;
-    std::set<std::string> backlog_;        // to check when there is time
-    std::optional<Lsn> backlog_shows_;     // nothing: they are believed to be up to date
-    std::vector<std::string> uncompared_;  // see compare_all()
-    uint32_t compared_pages_ = 0;          // of uncompared_.back()
-    std::vector<std::string> differing_;
+    std::set<std::string> backlog_;     // to check when there is time
+    std::optional<Lsn> backlog_shows_;  // nothing: they are believed to be up to date
+    NameSet uncompared_;                // see compare_all()
+    struct {
+        std::string name;  // the present or the last one
+        uint32_t pages = 0;
+    } compared_;
+    NameSet differing_;
+    NameSet differing_saved_;
     Error failure_;  // the last one
     bool follows_;   // Layout::follows() exists
     // See FileCopy. A former primary doubts all files but `trusted_`, until `follows_` is true.

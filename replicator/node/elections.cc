@@ -9,6 +9,7 @@
 #include "replicator/node/role/own_voters.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/status_poll.h"
+#include "replicator/status/differences.h"
 
 namespace tanist {
 namespace {
@@ -371,7 +372,8 @@ void Elections::follow_addresses() {
 }
 
 // The engine's reports may be some seconds old, so the best members are asked, one after the other.
-// A member that withholds its vote for a moment is taken only if no other can lead.
+// A member that withholds its vote for a moment is taken only if no other can lead. If a replica
+// differs, either side may be damaged, so only an operator chooses that replica.
 Result<Member> Elections::successor(const std::string& name) {
     const std::vector<Member> members = other_members();
     if (!name.empty()) return find_member(members, name);
@@ -386,11 +388,16 @@ Result<Member> Elections::successor(const std::string& name) {
         ranked.insert({{member.priority, report->applied}, member});
     }
     Result<Member> later = refused("no replica that may lead follows just now");
+    const Json verified = verified_json(site_.layout);
     for (const auto& [rank, member] : ranked) {
         const auto said = poll_status(site_.layout, site_.settings, {member}, kPollPatience)[0];
         if (!said.reached || !said.whole || said.late || said.suspect ||
             (manual() && said.key.empty()))
             continue;
+        if (!said.differs.empty() || differing_pages_of(verified, member.endpoint) != 0) {
+            if (!later) later = refused(member.name + " may be damaged; see: tanist verify");
+            continue;
+        }
         if (said.withholds <= Nanos(0)) return member;
         if (!later) later = member;
     }

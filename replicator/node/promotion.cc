@@ -105,6 +105,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     Epoch highest = std::max(role_.file().epoch, host->view().promised);
     PolledStatus own;
     read_status(status_json(site_.layout), Epoch{}, own);
+    if (role_.replica() && !own.differs.empty()) plan.unsafe.push_back(own.differs);
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
         if (!answer.reached) continue;

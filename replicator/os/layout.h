@@ -50,6 +50,7 @@
 //   problems      the files that are not up to date         group/ledger.h
 //   follows       the pack is the truth, not the files      group/unpacker.h
 //   doubted       replica: files that must be saved first   group/unpacker.h
+//   differing     files that a replica found to differ      group/unpacker.h
 //   behind        primary: files that still follow the pack group/unpacker.h
 //   directories   primary: the identity of each directory   group/packer.h
 //   restoring     restore_if_missing has not ended          group/whole_group.h
@@ -120,6 +121,7 @@ struct Layout {
     std::string ledger() const { return directory + "/ledger"; }
     std::string problems() const { return directory + "/problems"; }
     std::string follows() const { return directory + "/follows"; }
+    std::string differing() const { return directory + "/differing"; }
     std::string doubted() const { return directory + "/doubted"; }
     std::string behind() const { return directory + "/behind"; }
     std::string directories() const { return directory + "/directories"; }

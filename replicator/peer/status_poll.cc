@@ -133,6 +133,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const Json& list = at(json, "member_list");
     into.list = {Epoch(number(list, "epoch")), number(list, "version")};
     into.members = text(list, "digest");
+    into.differs = text(at(json, "problems"), "differs");
     into.database = text(json, "database");
     const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
     for (const Json& member : at(json, "members")) {

@@ -35,6 +35,7 @@ struct PolledStatus {
     std::string key;  // hex; "": the node runs a version with member lists of format 1
     std::pair<Epoch, uint64_t> list;  // epoch and version of its member list
     std::string members;              // digest of the names, keys and rights in that list
+    std::string differs;              // its problem of that kind; "": none
     std::string unmet;                // the rule at which its commits fail; "": none
     AckRule ack;                      // at which they would fail after a promotion
     uint32_t needed = 0;              // replicas, by the connections of the last primary

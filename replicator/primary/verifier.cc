@@ -7,6 +7,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/os/this_process/limits.h"
+#include "replicator/status/differences.h"
 
 namespace tanist {
 namespace {
@@ -25,17 +26,22 @@ constexpr int kRetriesAfterFailure = 24;  // within the usual interval
 
 const Error kStopping{Errc::busy, "the daemon stops"};
 
-// For the status.
+// For the status. A replica that was not compared keeps the difference that was found before.
 void keep_result(const Layout& layout, const Json& report) {
-    Json kept{{"unix_ns", unix_now_ns()},
-              {"position", report["position"]},
-              {"differing_pages", report["differing_pages"]},
-              {"replicas", Json::array()}};
+    const Json before = verified_json(layout);
+    Json kept{
+        {"unix_ns", unix_now_ns()}, {"position", report["position"]}, {"replicas", Json::array()}};
+    uint64_t total = 0;
     for (const Json& replica : report["replicas"]) {
+        uint64_t pages = number(replica, "differing_pages");
+        if (!flag(replica, "compared"))
+            pages = std::max(pages, differing_pages_of(before, text(replica, "endpoint")));
+        total += pages;
         kept["replicas"].push_back({{"endpoint", replica["endpoint"]},
                                     {"compared", replica["compared"]},
-                                    {"differing_pages", replica["differing_pages"]}});
+                                    {"differing_pages", pages}});
     }
+    kept["differing_pages"] = total;
     const std::string text = json_line(kept) + "\n";
     if (Status written = replace_file(layout.verified(), view_of(text)); !written) {
         note(NoteLevel::warning, "the result of a comparison is not kept",

@@ -17,6 +17,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/rules_in_force.h"
+#include "replicator/status/differences.h"
 
 namespace tanist {
 namespace {
@@ -101,38 +102,6 @@ Json commit_rule(const Control& control) {
             {"of_connections", asked},
             {"needed_by_connections", needed_by_connections(control, boot_now())},
             {"unmet", unmet_rule(control, boot_now())}};
-}
-
-// The result of the last comparison of the replicas' databases. Null: there was none.
-Json verified_json(const Layout& layout) {
-    constexpr uint64_t kBytesMax = 64 << 10;
-    const Result<Bytes> text = read_file(layout.verified(), kBytesMax);
-    if (!text) return {};
-    Json json = parse_json(as_text(*text));
-    if (!json.is_object() || !json["unix_ns"].is_number_integer()) return {};
-    const int64_t age_ns = unix_now_ns() - json["unix_ns"].get<int64_t>();
-    json["seconds_ago"] = seconds(static_cast<uint64_t>(std::max<int64_t>(age_ns, 0)));
-    json.erase("unix_ns");
-    return json;
-}
-
-// "" if no present replica's database is known to differ.
-std::string why_unequal(const Json& status) {
-    const Json verified = status.value("verified", Json());
-    if (!verified.is_object()) return "";
-    for (const Json& found : verified.value("replicas", Json::array())) {
-        const std::string endpoint = found.value("endpoint", "");
-        const uint64_t pages = found.value("differing_pages", uint64_t{0});
-        const Json& present = status["replicas"];
-        const bool is_present = std::any_of(present.begin(), present.end(), [&](const Json& one) {
-            return one["endpoint"] == endpoint;
-        });
-        if (pages == 0 || !is_present) continue;
-        return "the database of " + endpoint + " differs from this one in " +
-               std::to_string(pages) + (pages == 1 ? " page" : " pages") +
-               "; to repair it: tanist resync " + status.value("database", "") + " " + endpoint;
-    }
-    return "";
 }
 
 // Null: nothing is archived. With both kinds of archive, the worse values count. "base" is absent
@@ -492,6 +461,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
                     no_engine(layout, role) + (last.empty() ? "" : "; the last one said: " + last));
     }
     if (role == Role::primary) add_problem(json, "differs", why_unequal(json));
+    if (layout.is_group()) add_problem(json, "differs", why_files_differ(layout, role));
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);
     // A silent engine does not know of the commits since it last read the WAL.

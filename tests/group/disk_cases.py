@@ -216,5 +216,17 @@ def verify_finds_a_file_that_the_disk_of_a_replica_has_changed(lab):
 
 
 @case
+def a_file_that_differs_is_remembered_until_it_is_repaired(lab):
+    verify_after_damage(lab, 8188, b'evil')
+    lab.kill('b'), lab.start('b'), lab.streams('a')
+    for words in ('switchover', 'a'), ('switchover', 'a', '--to', 'b'):
+        eventually(lambda: 'b may be damaged' in str(lab.tanist(*words)))
+    assert 'x.db differs' in str(lab.tanist('doctor', 'b'))
+    lab.must('fence', 'a'), eventually(lambda: 'x.db differs' in str(lab.tanist('promote', 'b', '--yes')['error']))
+    lab.fail_over()
+    assert 'x.db differed' in lab.must('status', 'b')['problem']
+
+
+@case
 def verify_finds_a_damaged_header_on_a_replica(lab):
     verify_after_damage(lab, 0, bytes(100))

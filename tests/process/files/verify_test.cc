@@ -77,6 +77,24 @@ TEST_CASE("verify: a page that differs is named with its table, and exit code 5"
     CHECK(replica["tables"].dump() == "[\"old\"]");
 }
 
+TEST_CASE("verify: a difference stays known while its replica cannot be compared") {
+    Verified pair;
+    pair.damage_replica();
+    REQUIRE(pair.run("verify app.db").code == 5);
+    pair.replica_daemon.kill();
+    REQUIRE(pair.run("verify app.db").code == 4);
+    CHECK(pair.run("status app.db").says("differs from this one in 1 page"));
+}
+
+TEST_CASE("verify: a replica that differs fails doctor, and is not chosen as the successor") {
+    Verified pair;
+    pair.damage_replica();
+    REQUIRE(pair.run("verify app.db").code == 5);
+    CHECK(pair.run("doctor app.db").code == 1);
+    const Outcome moved = pair.run("switchover app.db");
+    CHECK_MESSAGE(moved.says("may be damaged"), moved.text);
+}
+
 TEST_CASE("resync: a replica that differs is equal afterwards") {
     Verified pair;
     pair.damage_replica();

@@ -1,0 +1,60 @@
+#include "replicator/status/differences.h"
+
+#include <algorithm>
+
+#include "replicator/config/patterns.h"
+#include "replicator/os/clock.h"
+#include "replicator/os/file.h"
+
+namespace tanist {
+
+Json verified_json(const Layout& layout) {
+    constexpr uint64_t kVerifiedBytesMax = 64 << 10;
+    const Result<Bytes> text = read_file(layout.verified(), kVerifiedBytesMax);
+    if (!text) return {};
+    Json json = parse_json(as_text(*text));
+    if (!json.is_object() || !json["unix_ns"].is_number_integer()) return {};
+    const int64_t age_ns = unix_now_ns() - json["unix_ns"].get<int64_t>();
+    json["seconds_ago"] = static_cast<double>(std::max<int64_t>(age_ns, 0)) / 1e9;
+    json.erase("unix_ns");
+    return json;
+}
+
+uint64_t differing_pages_of(const Json& verified, const std::string& endpoint) {
+    for (const Json& found : at(verified, "replicas")) {
+        if (text(found, "endpoint") == endpoint) return number(found, "differing_pages");
+    }
+    return 0;
+}
+
+std::string why_unequal(const Json& status) {
+    for (const Json& replica : at(status, "replicas")) {
+        const std::string endpoint = text(replica, "endpoint");
+        const uint64_t pages = differing_pages_of(at(status, "verified"), endpoint);
+        if (pages == 0) continue;
+        return "the database of " + endpoint + " differs from this one in " +
+               std::to_string(pages) + (pages == 1 ? " page" : " pages") +
+               "; to repair it: tanist resync " + text(status, "database") + " " + endpoint;
+    }
+    return "";
+}
+
+// The disk may have changed the file or the pack. Only another node can tell which.
+std::string why_files_differ(const Layout& group, Role role) {
+    const Result<NameSet> names = read_names(group.differing());
+    if (!names || names->empty()) return names ? "" : names.error().message;
+    std::string files = *names->begin();
+    if (names->size() > 1) files += " (and " + std::to_string(names->size() - 1) + " more)";
+    if (role == Role::replica) {
+        return files +
+               " differs from the pack; run tanist resync on the primary, touch each file that is "
+               "named in " +
+               group.differing() + ", and run tanist verify on the primary";
+    }
+    return files +
+           " differed from the pack before this node's promotion; compare it with another node's "
+           "copy, replace it if it is damaged, and remove " +
+           group.differing();
+}
+
+}  // namespace tanist
