@@ -6,6 +6,7 @@
 #include "replicator/config/toml_text.h"
 #include "replicator/config/trust.h"
 #include "replicator/os/file.h"
+#include "replicator/os/layout.h"
 
 namespace tanist {
 namespace {
@@ -43,7 +44,15 @@ Result<Id> parse_id(const std::string& path, const std::string& key, const std::
 }  // namespace
 
 Result<NodeFile> read_node_file(const std::string& path) {
-    if (!path_exists(path)) return Error{Errc::not_found, path + " does not exist"};
+    // A set-up writes this file before the log, so the log is looked for first.
+    const bool has_log = path_exists(directory_of(path) + Layout::kLog);
+    if (!path_exists(path)) {
+        if (!has_log) return Error{Errc::not_found, path + " does not exist"};
+        return corrupt(path +
+                       " is missing, so this node's role is unknown; put that file back, or stop "
+                       "tanistd, move " +
+                       directory_of(path) + " away, and set the node up again");
+    }
     const NodeFields fields = TANIST_TRY(read_node_fields(path));
     const auto text = [&](const char* name) { return std::get<std::string>(fields.at(name)); };
     const auto number = [&](const char* name) { return std::get<int64_t>(fields.at(name)); };

@@ -39,7 +39,7 @@ struct NodeFile {
     bool operator==(const NodeFile&) const = default;
 };
 
-// not_found: there is no file.
+// not_found: no node is set up. corrupt: the file is damaged, or missing beside a log.
 Result<NodeFile> read_node_file(const std::string& path);
 Status write_node_file(const std::string& path, const NodeFile& node);
 

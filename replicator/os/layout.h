@@ -72,6 +72,7 @@ struct Layout {
     std::string directory;                        // <db>-tanist
     explicit Layout(const std::string& db_path);  // resolves symbolic links
 
+    static constexpr const char* kLog = "/log";
     static constexpr const char* kPack = "/.group";
     bool is_group() const { return db.ends_with(kPack); }
     std::string root() const { return db.substr(0, db.rfind('/')); }
@@ -91,7 +92,7 @@ struct Layout {
     std::string control() const { return directory + "/control"; }
     std::string wake_pipe() const { return directory + "/chime"; }
     std::string ship_lock() const { return directory + "/ship.lock"; }
-    std::string log() const { return directory + "/log"; }
+    std::string log() const { return directory + kLog; }
     std::string damaged_log() const { return directory + "/log-damaged"; }
     std::string base() const { return directory + "/base"; }
     std::string clean_stop() const { return directory + "/clean-stop"; }
