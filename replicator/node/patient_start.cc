@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "replicator/members/setup.h"
 #include "replicator/node/node.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/ship_lock.h"
@@ -34,6 +35,8 @@ Result<std::unique_ptr<Node>> start_when_disk_allows(const SqliteApi& api,
     const Layout layout(options.db_path);
     std::string logged;
     for (;;) {
+        // Without its file the node would begin as a new replica, or wait here for good.
+        if (served_before && !path_exists(layout.node())) TANIST_TRY(read_set_up_node(layout));
         auto node = Node::start(api, options);
         if (node || !may_pass(node.error(), served_before)) return node;
         const std::string why = "the daemon cannot begin yet: " + node.error().message;
