@@ -35,6 +35,7 @@ class Patterns {
     static Result<Patterns> read(const Layout& group);  // the defaults if none were written
     // Also moves the marks from the former patterns' directories to the present ones, if it can.
     Status write(const Layout& group) const;
+    Status restore(const Layout& group) const;  // write(), if somebody has removed the file
     // Puts a mark into one of directories(), for refuse_hidden_group(). The group's own directory
     // needs none.
     Status mark(const Layout& group, const std::string& directory) const;

@@ -62,6 +62,14 @@ bool fits(const std::string& pattern, const std::string& name) {
 
 bool matches(const Patterns& patterns, const std::string& name) { return patterns.match(name); }
 
+// A daemon that has a pack writes the patterns. If they are gone, the defaults may not be the
+// group's.
+Result<Patterns> read_unless_lost(const Layout& group) {
+    if (path_exists(group.patterns()) || !path_exists(group.log()) || !path_exists(group.db))
+        return Patterns::read(group);
+    return Error{Errc::not_found, group.patterns() + " does not exist"};
+}
+
 // The innermost group above `path` for which `covers` is true. A group without a node file comes
 // last, because the daemon of an outer group packs the files there.
 std::optional<GroupFile> find_group_above(const std::string& path,
@@ -78,7 +86,7 @@ std::optional<GroupFile> find_group_above(const std::string& path,
             judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign)
             continue;
         // A process that cannot read the patterns must not bypass the group's gate.
-        const Result<Patterns> patterns = Patterns::read(found.group);
+        const Result<Patterns> patterns = read_unless_lost(found.group);
         const auto has_one_owner = [&] {
             const Result<FileStat> here = stat_path(directory_of(path)),
                                    group = stat_path(found.group.directory);
@@ -191,6 +199,10 @@ Status Patterns::write(const Layout& group) const {
     // A directory may come later. The daemon's scan marks it then, or reports why it cannot.
     for (const std::string& directory : all) static_cast<void>(mark(group, directory));
     return ok_status();
+}
+
+Status Patterns::restore(const Layout& group) const {
+    return path_exists(group.patterns()) ? ok_status() : write(group);
 }
 
 Status Patterns::mark(const Layout& group, const std::string& directory) const {

@@ -117,7 +117,10 @@ void Packer::run() {
             ledger_.set_problem(".", std::move(taken).error().in("the group takes no writes yet"));
             ledger_.publish(control_->group);
         } else if (!draining_) {
-            if (boot_now() >= stamps_due_) compare_stamps();
+            if (boot_now() >= stamps_due_) {
+                compare_stamps();
+                ledger_.set_problem(".files", restore_own_files());
+            }
             if (boot_now() >= delete_due_) {
                 delete_due_ = boot_now() + std::min(keep_removed_, kDeleteRemovedEvery);
                 ledger_.set_problem(".removed", delete_removed(layout_, keep_removed_));
@@ -135,6 +138,14 @@ void Packer::run() {
         fds.push_back({changes});
         if (wait > between) wait_readable(fds, wait - between);
     }
+}
+
+// New connections need both files, and a cleaner of old files may remove them.
+Status Packer::restore_own_files() {
+    if (control_.was_removed()) return ok_status();  // this daemon ends or starts again
+    if (!path_exists(layout_.requests()))
+        requests_ = TANIST_TRY(WakePipe::make(layout_.requests()));
+    return watch_.patterns().restore(layout_);
 }
 
 Nanos Packer::until_due() const {

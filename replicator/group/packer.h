@@ -83,6 +83,7 @@ class Packer {
     bool is_writable() const { return gate_ == Gate::open; }
     void run();
     Status take_files_over();
+    Status restore_own_files();
     Status mark_all();
     std::unique_lock<std::mutex> enter();
     Nanos until_due() const;

@@ -42,7 +42,11 @@ Unpacker::~Unpacker() {
 Lsn Unpacker::catch_up(Lsn applied, LateFiles& late) {
     if (!is_running(long_work_)) end_long_work();
     round(applied, follows_ ? limits::kLargeFileBytes : UINT64_MAX);
-    if (boot_now() >= close_due_) close_idle();
+    if (boot_now() >= close_due_) {
+        close_idle();
+        if (watch_ && !control_.was_removed())
+            ledger_.set_problem(".files", watch_->patterns().restore(layout_));
+    }
     if (boot_now() >= delete_due_) {
         delete_due_ = boot_now() + std::min(keep_removed_, kDeleteRemovedEvery);
         ledger_.set_problem(".removed", delete_removed(layout_, keep_removed_));
