@@ -81,6 +81,7 @@ struct Engine::State {
     Instant idle_since{0};
     Instant in_line_since{0};          // since when another engine waits in line; 0: none
     int64_t settings_changed_ns = -1;  // of tanist.toml, when it was last read
+    bool has_rule_file = false;        // this service has written Layout::rule()
 
     Status open(const SqliteApi& api);
     Status enter(const SqliteApi& api);
@@ -286,6 +287,7 @@ void Engine::State::publish_rule() {
     inherit_connection_rules(control, boot_now());
     Status kept = keep_archive_rule(layout, options.settings);
     if (kept && !options.leave_when_idle) kept = keep_rule(layout, options.settings);
+    has_rule_file = !options.leave_when_idle && path_exists(layout.rule());
     if (kept) return;
     note(NoteLevel::warning, "engines that start without this one's settings will not know them",
          {{"reason", kept.error().message}});
@@ -295,6 +297,9 @@ void Engine::State::publish_rule() {
 // file that is missing, empty or has just changed may be half written, and must not weaken the
 // rule.
 void Engine::State::follow_settings_file() {
+    // Without the rule's file, commits would stop waiting when the service ends.
+    if (has_rule_file && !path_exists(layout.rule()))
+        static_cast<void>(keep_rule(layout, options.settings));  // the next call tries again
     if (!options.leave_when_idle) return;
     const Result<FileStat> file = stat_path(layout.settings());
     if (!file || file->bytes == 0 || file->changed_ns == settings_changed_ns) return;
