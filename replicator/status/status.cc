@@ -149,10 +149,11 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
            "; restart process " + std::to_string(control->engine_pid.load());
 }
 
-// "" unless tanist.toml has other commit settings than at the start of the service.
+// "" unless tanist.toml has other commit settings than at the start of the service. A replica
+// would lead with the old ones.
 std::string why_rule_is_old(const Control& control, const Layout& layout, Role role) {
     const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
-    if (role != Role::primary || !runs || control->rule_follows_files.load() != 0) return "";
+    if (role == Role::witness || !runs || control->rule_follows_files.load() != 0) return "";
     const Result<Settings> wanted = read_settings(layout.settings());
     const uint64_t known = control->rule_of_file.load();
     if (!wanted || known == 0 || known == commit_settings_hash(*wanted)) return "";

@@ -1,5 +1,6 @@
 #include "replicator/node/role/running_role.h"
 
+#include "replicator/config/commit_settings.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/election/voter_list.h"
 
@@ -73,6 +74,8 @@ Status RunningRole::start_replica() {
     site_.control.forget_risk();  // a later engine must not count an earlier role's lag
     site_.control->degraded.store(0);
     site_.control->order.store({});
+    site_.control->rule_of_file.store(commit_settings_hash(site_.settings));
+    site_.control->rule_follows_files.store(false);
     finished_log_.reset();
     ReplicaOptions start;
     start.db_path = site_.layout.db;
