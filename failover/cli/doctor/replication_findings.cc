@@ -148,6 +148,15 @@ void find_alarm(const Layout& layout, const std::string& alarm, Findings& findin
                    "see docs/security.md, then: tanist keys show --clear-alarm " + layout.named());
 }
 
+// "": the running engine was not refused.
+std::string why_refused_by(const Json& status, const std::string& endpoint) {
+    for (const Json& replica : at(status, "replicas")) {
+        if (text(replica, "endpoint") == endpoint && text(replica, "state") == "refused")
+            return text(replica, "reason");
+    }
+    return "";
+}
+
 void find_replicas(const Layout& layout, const Json& status, Findings& findings) {
     const std::vector<Member> replicas = replicas_of(layout, status, findings);
     if (replicas.empty()) {
@@ -159,7 +168,10 @@ void find_replicas(const Layout& layout, const Json& status, Findings& findings)
     for (const Member& replica : replicas) {
         const std::string& endpoint = replica.endpoint;
         Result<StatusText> answer = ask_member(layout, replica);
-        if (answer) {
+        if (const std::string why = why_refused_by(status, endpoint); answer && !why.empty()) {
+            findings.fails("replicas", endpoint + " refuses this primary: " + why,
+                           "see the status there, and docs/errors.md");
+        } else if (answer) {
             findings.passes("replicas", endpoint + " answers");
         } else {
             findings.fails(
