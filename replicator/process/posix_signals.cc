@@ -10,7 +10,7 @@
 namespace tanist {
 namespace {
 
-constexpr size_t kDescriptorsMax = 64;
+constexpr size_t kDescriptorsMax = 128;
 std::array<std::atomic<int>, kDescriptorsMax>& descriptors() {
     static std::array<std::atomic<int>, kDescriptorsMax> fds;
     return fds;

@@ -10,6 +10,29 @@
 #include "replicator/process/signals.h"
 
 namespace tanist {
+namespace {
+
+constexpr Nanos kFormerHolderEnds = std::chrono::seconds(3);
+
+// A directory takes only shared locks, so this takes one and then looks for others. A file system
+// without such locks leaves the flock as the only guard.
+Status await_sole_use(const File& directory) {
+    struct flock lock = {};
+    lock.l_type = F_RDLCK;
+    if (::fcntl(directory.fd(), F_OFD_SETLK, &lock) != 0) return ok_status();
+    for (const Instant give_up = boot_now() + kFormerHolderEnds; boot_now() < give_up;
+         ::poll(nullptr, 0, 5)) {
+        lock = {};
+        lock.l_type = F_WRLCK;
+        if (::fcntl(directory.fd(), F_OFD_GETLK, &lock) != 0 || lock.l_type == F_UNLCK)
+            return ok_status();
+    }
+    return refused(
+        "another process still serves this database, although its ship.lock was removed; stop it "
+        "first");
+}
+
+}  // namespace
 
 Result<ShipLock> ShipLock::take(const std::string& path) {
     ShipLock lock;
@@ -30,6 +53,9 @@ Result<ShipLock> ShipLock::take(const std::string& path) {
                          ") serves this database already; stop it first, or let it work"};
     }
     close_in_forked_child(lock.file_.fd());
+    lock.directory_ = TANIST_TRY(File::open(directory_of(path) + "/.", File::Mode::read));
+    close_in_forked_child(lock.directory_.fd());
+    TANIST_TRY(await_sole_use(lock.directory_));
     TANIST_TRY(lock.file_.truncate(0));
     TANIST_TRY(lock.file_.write_at(0, view_of(std::to_string(::getpid()) + "\n")));
     return lock;
@@ -42,9 +68,10 @@ std::string ShipLock::present_path() const {
 }
 
 void ShipLock::release() {
-    if (!file_.is_open()) return;
-    keep_in_forked_child(file_.fd());
-    file_.close();
+    for (File* file : {&directory_, &file_}) {
+        if (file->is_open()) keep_in_forked_child(file->fd());
+        file->close();
+    }
 }
 
 Result<std::optional<File>> take_place_in_line(const std::string& path) {

@@ -3,6 +3,9 @@
 // The flock on <db>-tanist/ship.lock. Only the process that holds it serves the database, as engine
 // or replica. The kernel releases the lock when that process dies. The file contains the process's
 // pid, for display.
+//
+// If somebody removes the file, its holder ends within a second. The holder also locks the
+// directory, so that the holder of a new file waits for that end.
 #pragma once
 
 #include <optional>
@@ -30,6 +33,7 @@ class ShipLock {
 
   private:
     File file_;
+    File directory_;
 };
 
 // The right to wait for ship.lock. If several engines start while another one dies or drains, only
