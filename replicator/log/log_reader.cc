@@ -9,6 +9,8 @@ namespace {
 
 // One offset is kept per this many records. A step back reads half as many headers.
 constexpr uint64_t kIndexEvery = 4;
+// The next reader is likely to look at the records just before this reader's first one.
+constexpr uint64_t kLookedBack = 32;
 // A read takes more bytes than it needs. The surplus doubles while the reads go straight on.
 constexpr size_t kReadAheadMin = 1u << 10;
 constexpr size_t kReadAheadMax = 64u << 10;
@@ -35,15 +37,13 @@ struct LogReader::State {
         uint64_t generation = 0;
         uint64_t drops = 0;
         RecordForm form;
+        RecordOffset walked;
     };
 
     const Log::State& log;
     File file;
     Place open;  // of `file`, as last seen
-    struct Mark {
-        Lsn lsn;
-        uint64_t offset;
-    };
+    using Mark = RecordOffset;
     std::vector<Mark> index;  // of the open segment, ascending; never empty while file is open
     std::optional<StoredHead> cached;
     uint64_t cached_at = 0;
@@ -76,7 +76,8 @@ struct LogReader::State {
                      is_tail ? log.published_to : segment.end_offset,
                      log.generation,
                      log.drops.load(),
-                     segment.form};
+                     segment.form,
+                     segment.walked};
     }
 
     bool is_open(const Place& place) const {
@@ -126,6 +127,7 @@ struct LogReader::State {
         file = std::move(*opened);
         open = *place;
         index = {{open.first, kRecordsAt}};
+        if (open.walked.offset != 0) index.push_back(open.walked);
         return ok_status();
     }
 
@@ -259,10 +261,20 @@ struct LogReader::State {
         return ok_status();
     }
 
+    // An engine opens a reader at the log's end each time a program opens the database.
+    void share(const Mark& mark) const {
+        std::lock_guard lock(log.mutex);
+        const LiveSegment& tail = log.segments.back();
+        if (open.generation == log.generation && open.first == tail.first() &&
+            mark.lsn > tail.walked.lsn)
+            tail.walked = mark;
+    }
+
     // Walks forward from the nearest record with a known offset.
     Status seek(Lsn lsn) {
-        Mark from = index.back();
-        if (lsn < from.lsn) from = *std::prev(std::ranges::upper_bound(index, lsn, {}, &Mark::lsn));
+        auto before = index.end() - 1;
+        if (lsn < before->lsn) before = std::ranges::upper_bound(index, lsn, {}, &Mark::lsn) - 1;
+        Mark from = *before;
         if (cached && cached->header.lsn < lsn && cached->header.lsn >= from.lsn)
             from = {cached->header.lsn.next(), behind_cached()};
         uint64_t offset = from.offset;
@@ -272,7 +284,9 @@ struct LogReader::State {
                 cached.reset();
                 return std::move(head).error();
             }
-            if (at.value >= index.back().lsn.value + kIndexEvery) index.push_back({at, offset});
+            if (at.value >= before->lsn.value + kIndexEvery)
+                before = index.insert(before + 1, {at, offset});
+            if (at != from.lsn && at.value + kLookedBack == lsn.value) share({at, offset});
             cached = *head;
             cached_at = offset;
             if (at == lsn) return ok_status();

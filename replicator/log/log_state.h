@@ -17,6 +17,12 @@
 
 namespace tanist {
 
+// Where a record begins in its segment.
+struct RecordOffset {
+    Lsn lsn;
+    uint64_t offset = 0;
+};
+
 // A segment in use.
 struct LiveSegment {
     LogPoint previous;
@@ -24,6 +30,8 @@ struct LiveSegment {
     uint64_t end_offset = kRecordsAt;  // after the last record written or buffered
     RecordForm form;
     uint64_t record_bytes = 0;  // with whole pages
+    // A reader has walked this far, so the next one need not. Zeros: none has.
+    mutable RecordOffset walked = {};
     // The size that counts against the bounds. Sealed records are longer than plain ones.
     uint64_t counted_bytes() const { return std::max(record_bytes, end_offset - kRecordsAt); }
     Lsn first() const { return previous.position.lsn.next(); }

@@ -1,8 +1,7 @@
 // Commits that a writer holds back, as the engine sees them: the slot of the control block, frames
 // in the WAL without the last header, SQLite's WRITE lock.
-#include <fstream>
-
 #include "replicator/primary/capture/capturer.h"
+#include "tests/support/bytes_read.h"
 #include "tests/unit/capture/held_back.h"
 
 using namespace tanist;
@@ -10,13 +9,6 @@ using namespace tanist;
 namespace {
 
 constexpr Instant kNow{1};
-
-uint64_t bytes_read() {
-    std::string name;
-    uint64_t bytes = 0;
-    std::ifstream("/proc/thread-self/io") >> name >> bytes;
-    return bytes;
-}
 
 struct Prepared : Primary {
     Prepared() {

@@ -1,0 +1,16 @@
+#include "tests/support/bytes_read.h"
+#include "tests/unit/log/log_fixture.h"
+
+using namespace tanist;
+
+TEST_CASE_FIXTURE(LogFixture, "log_reader: only the first reader walks to the end of a segment") {
+    options.segment_bytes = 4 << 20;
+    REQUIRE(reopen());
+    append(2000);
+    REQUIRE(log->reader()->header_of(Lsn(2000)).ok());
+    const uint64_t before = bytes_read();
+    const auto reader = log->reader();
+    CHECK(reader->header_of(Lsn(1990)).ok());
+    CHECK(bytes_read() - before < log->stat().bytes / 10);
+    for (uint64_t lsn = 2000; lsn > 0; --lsn) REQUIRE(reader->header_of(Lsn(lsn)).ok());
+}
