@@ -107,6 +107,11 @@ Status Capturer::State::mark_now(WalIndexHeader header) {
 Result<CleanStop> Capturer::State::record_stop() {
     Result<CleanStop> stop = describe_stop(known.wal);
     if (!stop) return stop;
+    // After programs that only read, the note is still true of file and log. So their last close
+    // need not wait for two syncs.
+    if (found_stop) found_stop->wal = stop->wal;
+    if (found_stop == *stop && path_exists(options.clean_stop_path)) return stop;
+    found_stop.reset();
     // A write within the same tick of the file system's clock would not show in the file's time.
     const Instant give_up = boot_now() + kFileClockTick;
     while (boot_now() < give_up && file_clock_ns() <= stop->db_modified_ns) pause_for(kClockPoll);

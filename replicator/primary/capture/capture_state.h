@@ -210,6 +210,7 @@ struct Capturer::State {
     WalExtent restored_at;
     // The note of the clean stop, as long as nothing was written since.
     std::optional<CleanStop> unchanged_stop;
+    std::optional<CleanStop> found_stop;  // the note at the start, until it is written again
     int unsettled_polls = 0;
 
     // The log's last record, if it is a held-back commit whose end is not logged yet. Invariant:

@@ -249,6 +249,7 @@ Status Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
     if (!bytes) return ok_status();
     const std::optional<CleanStop> stop = decode_clean_stop(*bytes);
     if (!stop || stop->log_end != log.end()) return ok_status();
+    found_stop = stop;
     Result<CaptureDecision> decision = decide(now);
     // The engine died before it could empty the WAL, so the log has these commits.
     if (decision.ok() && decision->proved) return ok_status();

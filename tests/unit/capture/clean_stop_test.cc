@@ -26,6 +26,21 @@ TEST_CASE("capturer: a clean stop lets the WAL be deleted without a rebase") {
     CHECK(p.log_equals_database());
 }
 
+TEST_CASE("capturer: a program that only reads leaves the note of the clean stop as it is") {
+    Primary p;
+    p.start();
+    p.stop_cleanly();
+    const File note = File::open(p.options.clean_stop_path, File::Mode::read).value();
+    p.start();
+    p.capturer->record_use();
+    p.stop_cleanly();
+    CHECK(note.is_in_place());
+    Stock app(p.path);
+    app.run(insert(1));
+    p.start();
+    CHECK(p.count(RecordKind::gap) == 1);
+}
+
 TEST_CASE("capturer: commits after a clean stop are captured from a new WAL") {
     Primary p;
     p.start();
