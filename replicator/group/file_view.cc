@@ -244,16 +244,19 @@ std::optional<WalFrameHeader> FileView::frame_header(uint32_t frame) const {
 bool FileView::continues(const FilePlace& known) const {
     const WalIndexHeader& then = known.wal;
     if (then.salt == WalSalt{} || then.salt != place_.wal.salt) return false;
-    if (then.max_frame == 0) return true;
-    const std::optional<WalFrameHeader> last = frame_header(then.max_frame);
-    return then.max_frame <= place_.wal.max_frame && last && last->checksum == then.frame_checksum;
+    return then.max_frame == 0 ||
+           (then.max_frame <= place_.wal.max_frame && has_last_frame_of(then));
+}
+
+bool FileView::has_last_frame_of(const WalIndexHeader& wal) const {
+    const auto last = wal.max_frame == 0 ? std::nullopt : frame_header(wal.max_frame);
+    return last && last->checksum == wal.frame_checksum;
 }
 
 // Whether the WAL directly follows the known one. The end of that one stays in the file until it
 // is overwritten, and names its `pages`. iChange proves that no commit is missing.
 bool FileView::restarts(const FilePlace& known, PageList& pages) const {
-    if (!is_open_ || place_.wal.salt.salt1 != known.wal.salt.salt1 + 1 ||
-        place_.seen - known.seen > kCountProvesFor)
+    if (!is_open_ || place_.wal.salt.salt1 != known.wal.salt.salt1 + 1 || known.seen.ns == 0)
         return false;
     uint32_t commits = 0;
     for (uint32_t frame = known.wal.max_frame + 1;; ++frame) {
@@ -266,7 +269,9 @@ bool FileView::restarts(const FilePlace& known, PageList& pages) const {
         const std::optional<WalFrameHeader> header = frame_header(frame);
         commits += header && header->db_pages != 0;
     }
-    return commits == place_.wal.change - known.wal.change;
+    // The new WAL overwrites the known frame before any later one, so that frame is read last.
+    return commits == place_.wal.change - known.wal.change &&
+           (place_.seen - known.seen <= kCountProvesFor || has_last_frame_of(known.wal));
 }
 
 Result<std::optional<PageList>> FileView::changed_since(const FilePlace& known) {

@@ -114,6 +114,7 @@ class FileView {
     Status read_stored(uint32_t pgno, MutableBytes image);
     std::optional<WalFrameHeader> frame_header(uint32_t frame) const;
     bool continues(const FilePlace& known) const;
+    bool has_last_frame_of(const WalIndexHeader& wal) const;
     bool restarts(const FilePlace& known, PageList& pages) const;
     bool is_connected() const;
     Status lock_wal();
