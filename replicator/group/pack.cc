@@ -296,16 +296,30 @@ Status Pack::put(int64_t key, ByteView image) {
                     {key, image});
 }
 
-Status Pack::write(const PackedFile& file, uint32_t pgno, ByteView image) {
+Result<Bytes> Pack::patch_for(const PackedFile& file, uint32_t pgno, ByteView image) {
     const int64_t key = key_of(file.id, pgno);
-    if (pgno > file.pages) return put(key, image);
     Bytes patch;
+    if (pgno > file.pages) return patch;
+    // A staged image is about to replace the patch's base.
+    if (file.merging && TANIST_TRY(integer("SELECT 1 FROM pages WHERE key = ?", {-key})) != 0)
+        return patch;
     TANIST_TRY(sql_.run("SELECT image FROM pages WHERE key = ?", {key}, [&](const SqlRow& row) {
         if (row.bytes(0).size() == image.size()) patch = make_patch(row.bytes(0), image);
     }));
-    if (!patch.empty() && patch.size() <= patch_bytes_max(file.id, image.size()))
-        return sql_.run("REPLACE INTO patches VALUES(?, ?)", {key, ByteView(patch)});
-    TANIST_TRY(sql_.run("DELETE FROM patches WHERE key = ?", {key}));
+    if (patch.size() > patch_bytes_max(file.id, image.size())) patch.clear();
+    return patch;
+}
+
+Status Pack::write_patch(const PackedFile& file, uint32_t pgno, ByteView patch) {
+    return sql_.run("REPLACE INTO patches VALUES(?, ?)", {key_of(file.id, pgno), patch});
+}
+
+// A merging file may have old rows beyond its end, too.
+Status Pack::write(const PackedFile& file, uint32_t pgno, ByteView image) {
+    const int64_t key = key_of(file.id, pgno);
+    if (file.merging) TANIST_TRY(sql_.run("DELETE FROM pages WHERE key = ?", {-key}));
+    if (file.merging || pgno <= file.pages)
+        TANIST_TRY(sql_.run("DELETE FROM patches WHERE key = ?", {key}));
     return put(key, image);
 }
 
@@ -327,8 +341,11 @@ Result<std::optional<int64_t>> Pack::fold(int64_t after, int count) {
     return std::optional(after);
 }
 
-Status Pack::stage(const PackedFile& file, uint32_t pgno, ByteView image) {
-    return put(-key_of(file.id, pgno), image);
+// Nobody reads beyond a file's end, so those pages go to their final place at once.
+Result<bool> Pack::stage(const PackedFile& file, uint32_t pgno, ByteView image) {
+    const bool is_read = pgno <= file.pages;
+    TANIST_TRY(put(is_read ? -key_of(file.id, pgno) : key_of(file.id, pgno), image));
+    return is_read;
 }
 
 Result<int64_t> Pack::add_change(const Change& change, const PackedFile& before, ByteView pages) {
@@ -382,7 +399,8 @@ Status Pack::remove(const std::string& name) {
 Result<std::vector<int64_t>> Pack::untidy() {
     std::vector<int64_t> ids;
     TANIST_TRY(
-        sql_.run("SELECT id FROM files WHERE name IS NULL OR merging UNION "
+        sql_.run("SELECT id FROM files WHERE name IS NULL OR merging OR EXISTS (SELECT 1 FROM "
+                 "pages WHERE key > (id << 32) + files.pages AND key < (id + 1) << 32) UNION "
                  "SELECT -key >> 32 FROM pages WHERE key < 0",
                  {}, [&](const SqlRow& row) { ids.push_back(row.integer(0)); }));
     return ids;
@@ -417,9 +435,9 @@ Result<bool> Pack::tidy(int64_t id) {
         return true;
     };
     Result<bool> cleared = clear(-key_of(id, UINT32_MAX), -key_of(id, 1), merging);
-    if (!cleared || *cleared || !(is_dead || merging)) return cleared;
-    cleared = clear(key_of(id, pages) + 1, key_of(id, UINT32_MAX), false);
     if (!cleared || *cleared) return cleared;
+    cleared = clear(key_of(id, pages) + 1, key_of(id, UINT32_MAX), false);
+    if (!cleared || *cleared || !(is_dead || merging)) return cleared;
     TANIST_TRY(sql_.run(
         is_dead ? "DELETE FROM files WHERE id = ?" : "UPDATE files SET merging = 0 WHERE id = ?",
         {id}));

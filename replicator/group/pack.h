@@ -89,10 +89,15 @@ class Pack {
     Status set_patterns(const Patterns& patterns);
     // A file without a name, which nobody reads.
     Result<PackedFile> add(uint32_t page_bytes);
-    // Both require that tidy() has nothing left to do for a file with a name. Such a file needs
-    // publish() in the same transaction as write(), and in any later one after stage().
+    // Each write needs publish() in the same transaction.
     Status write(const PackedFile& file, uint32_t pgno, ByteView image);
-    Status stage(const PackedFile& file, uint32_t pgno, ByteView image);
+    Status write_patch(const PackedFile& file, uint32_t pgno, ByteView patch);
+    // The patch for a new image; it is valid until fold() or a write of that page. Empty: the page
+    // must be written whole.
+    Result<Bytes> patch_for(const PackedFile& file, uint32_t pgno, ByteView image);
+    // Stores an image for a later publish(). True: the file is then `merging`. Requires: tidy() has
+    // nothing left to do, and is not called until then.
+    Result<bool> stage(const PackedFile& file, uint32_t pgno, ByteView image);
     // Stores `file` under the name, in place of any other, and gives it a new tag.
     Status publish(const std::string& name, PackedFile& file, const PageList& changed);
     Status rename(int64_t id, const std::string& from, const std::string& to);

@@ -1,11 +1,16 @@
 #include "replicator/group/pack_job.h"
 
+#include <algorithm>
+#include <iterator>
+
 #include "replicator/os/random.h"
 
 namespace tanist {
 namespace {
 
 constexpr size_t kStepBytes = 1u << 20;
+// Patches cannot be staged, so the last step writes them all. Each also costs it a statement.
+constexpr size_t kPatchCostBytes = 64;
 
 int64_t wal_end_of(const FilePlace& place) {
     return int64_t{place.wal.salt.salt1} << 32 | place.wal.max_frame;
@@ -21,8 +26,8 @@ bool has_lost_wal(const PackedFile& packed, const FilePlace& now) {
 
 }  // namespace
 
-Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name,
-                               const KnownFile& known) {
+Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name, const KnownFile& known,
+                               const Suspects& earlier) {
     const auto packed = TANIST_TRY(pack.find(name));
     PackJob job;
     job.name_ = std::move(name);
@@ -42,9 +47,15 @@ Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name,
                     (identity != job.file_.identity && identity != known.place.stamp.identity());
     job.is_unwritten_ = known.tag == tag_of_earlier_boot(job.file_.tag) &&
                         known.place.stamp == view.place().stamp && view.place().wal.max_frame == 0;
-    job.suspects_ = TANIST_TRY(suspect_pages(view, pack, job.file_, known, view.pages()));
-    job.is_tidy_ = !job.is_damaged_ && job.suspects_.empty() &&
-                   job.file_.pages == view.pages();  // nothing is written
+    const bool resumes = earlier.tag == job.file_.tag && earlier.tag == known.tag;
+    KnownFile from = known;
+    if (resumes) from.place = earlier.place;
+    job.suspects_ = TANIST_TRY(suspect_pages(view, pack, job.file_, from, view.pages()));
+    if (resumes) {
+        std::ranges::set_union(std::exchange(job.suspects_, {}), earlier.pages,
+                               std::back_inserter(job.suspects_));
+        normalize(job.suspects_, view.pages());
+    }
     return job;
 }
 
@@ -66,45 +77,64 @@ Status PackJob::compare(Pack& pack, FileView& view) {
             is_other_ |= pgno == 1 && load_be32(&image[kChangeCountersAt[0]]) <
                                           load_be32(&packed[kChangeCountersAt[0]]);
         }
-        changed_.push_back(pgno);
-        images_.insert(images_.end(), image.begin(), image.end());
+        TANIST_TRY(keep(pack, pgno, image));
     }
     return view.check();
 }
 
-Status PackJob::store(Pack& pack, bool is_last) {
-    if (file_.id == 0) {
-        file_ = TANIST_TRY(pack.add(file_.page_bytes));
+Status PackJob::keep(Pack& pack, uint32_t pgno, const Bytes& image) {
+    changed_.push_back(pgno);
+    Bytes patch;
+    if (patch_bytes_ < kStepBytes) patch = TANIST_TRY(pack.patch_for(file_, pgno, image));
+    if (patch.empty()) {
+        images_.emplace_back(pgno, image);
+    } else {
+        patch_bytes_ += patch.size() + kPatchCostBytes;
+        patches_.emplace_back(pgno, std::move(patch));
     }
-    const bool stages = !is_new_ && !is_last;
-    const size_t count = images_.size() / file_.page_bytes;
-    for (size_t i = 0; i < count; ++i) {
-        const uint32_t pgno = changed_[changed_.size() - count + i];
-        const ByteView image = ByteView(images_).subspan(i * file_.page_bytes, file_.page_bytes);
-        TANIST_TRY(stages ? pack.stage(file_, pgno, image) : pack.write(file_, pgno, image));
-    }
-    has_staged_ |= stages;
-    images_.clear();
     return ok_status();
 }
 
+// True: this has taken a step, and more may be left.
+Result<bool> PackJob::tidy(Pack& pack) {
+    if (is_tidy_) return false;
+    if (TANIST_TRY(pack.tidy(file_.id))) return true;
+    is_tidy_ = true;
+    file_.merging = false;
+    return false;
+}
+
+Status PackJob::stage(Pack& pack) {
+    if (file_.id == 0) file_ = TANIST_TRY(pack.add(file_.page_bytes));
+    for (const auto& [pgno, image] : std::exchange(images_, {}))
+        has_staged_ |= TANIST_TRY(pack.stage(file_, pgno, image));
+    return ok_status();
+}
+
+// Only a job that stages or shrinks the file waits for tidy(). The first would mix its pages with
+// an earlier job's. The second sets `merging`, which would publish those of a dropped job.
 Result<bool> PackJob::step(Pack& pack, FileView& view) {
-    if (!is_tidy_) {
-        const Result<bool> tidied = pack.tidy(file_.id);
-        if (!tidied || *tidied) return tidied ? Result<bool>(false) : tidied;
-        is_tidy_ = true;
-        file_.merging = false;
-    }
+    ++steps_;
+    const bool is_full = images_.size() * file_.page_bytes >= kStepBytes;
+    const bool begins_merge = view.pages() < file_.pages && !file_.merging;
+    if ((is_full || begins_merge) && TANIST_TRY(tidy(pack))) return false;
+    if (is_full) TANIST_TRY(stage(pack));
     TANIST_TRY(compare(pack, view));
     if (is_unwritten_ && !changed_.empty() && !is_damaged_) {
         is_damaged_ = is_other_ = true;
         return false;
     }
-    const bool is_last = compared_ == suspects_.size();
-    if (is_last || images_.size() >= kStepBytes) TANIST_TRY(store(pack, is_last));
-    if (!is_last || (changed_.empty() && file_.pages == view.pages() && !is_damaged_))
-        return is_last;
-    file_.merging = has_staged_ || view.pages() < file_.pages;
+    if (compared_ < suspects_.size()) return false;
+    if (!changed_.empty() || file_.pages != view.pages() || is_damaged_)
+        TANIST_TRY(publish(pack, view));
+    return true;
+}
+
+Status PackJob::publish(Pack& pack, const FileView& view) {
+    if (file_.id == 0) file_ = TANIST_TRY(pack.add(file_.page_bytes));
+    for (const auto& [pgno, image] : images_) TANIST_TRY(pack.write(file_, pgno, image));
+    for (const auto& [pgno, patch] : patches_) TANIST_TRY(pack.write_patch(file_, pgno, patch));
+    file_.merging |= has_staged_ || view.pages() < file_.pages;
     file_.pages = view.pages();
     const FilePlace& place = view.place();
     if (is_new_ || is_other_) file_.life = static_cast<int64_t>(random_u64());
@@ -112,8 +142,7 @@ Result<bool> PackJob::step(Pack& pack, FileView& view) {
     const bool needs_wal = place.stamp_counts && place.wal.max_frame > place.backfill_attempted;
     file_.modified_ns = needs_wal ? place.stamp.modified_ns : 0;
     file_.wal_end = wal_end_of(place);
-    TANIST_TRY(pack.publish(name_, file_, changed_));
-    return true;
+    return pack.publish(name_, file_, changed_);
 }
 
 }  // namespace tanist

@@ -6,15 +6,24 @@
 
 namespace tanist {
 
+// At `place`, a file differs from its packed state `tag` in these pages at most.
+struct Suspects {
+    int64_t tag = 0;  // 0: nothing is known
+    FilePlace place;
+    PageList pages;
+};
+
 class PackJob {
   public:
     // Requires: view.refresh() has succeeded, and the view stays at that state until the last step.
+    // Pack::fold() must wait until then. `earlier`: of a job that was dropped.
     static Result<PackJob> begin(Pack& pack, FileView& view, std::string name,
-                                 const KnownFile& known);
+                                 const KnownFile& known, const Suspects& earlier);
     // True: the pack has the view's state.
     Result<bool> step(Pack& pack, FileView& view);
 
     const PackedFile& file() const { return file_; }
+    const PageList& suspects() const { return suspects_; }
     int64_t replaced() const { return replaced_; }  // the id of a file of another page size, or 0
     // The file has lost its WAL, or has changed without a write. The packed state may be the only
     // sound one. No step both finds this out and publishes.
@@ -24,12 +33,16 @@ class PackJob {
     // The view is not known to continue the packed state.
     bool is_other() const { return is_other_; }
     bool is_long() const;  // more than one step is left
+    size_t steps() const { return steps_; }
     bool has_changed() const { return !changed_.empty(); }
     bool reads_page_1() const { return !suspects_.empty() && suspects_.front() == 1; }
 
   private:
     Status compare(Pack& pack, FileView& view);
-    Status store(Pack& pack, bool is_last);
+    Status keep(Pack& pack, uint32_t pgno, const Bytes& image);
+    Result<bool> tidy(Pack& pack);
+    Status stage(Pack& pack);
+    Status publish(Pack& pack, const FileView& view);
 
     std::string name_;
     PackedFile file_;
@@ -41,9 +54,13 @@ class PackJob {
     bool is_tidy_ = false;
     bool has_staged_ = false;
     PageList suspects_;
+    size_t steps_ = 0;
     size_t compared_ = 0;
     PageList changed_;
-    Bytes images_;  // of the last pages of changed_, which are not stored yet
+    // The changed pages that are not stored yet, by number.
+    std::vector<std::pair<uint32_t, Bytes>> images_;
+    std::vector<std::pair<uint32_t, Bytes>> patches_;
+    size_t patch_bytes_ = 0;
 };
 
 }  // namespace tanist

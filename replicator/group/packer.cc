@@ -284,7 +284,8 @@ Status Packer::pack_what_is_due() {
         TANIST_TRY(tidy());
         stepped = true;
     }
-    if (folded_ && !draining_) {
+    const auto has_job = [](const auto& one) { return one.second.job.has_value(); };
+    if (folded_ && !draining_ && std::ranges::none_of(work_, has_job)) {
         folded_ = TANIST_TRY(pack_->fold(*folded_, due.empty() ? kFoldsWhenIdle : 1));
     }
     TANIST_TRY(pack_->commit());
@@ -294,7 +295,7 @@ Status Packer::pack_what_is_due() {
     return ok_status();
 }
 
-// A job tidies its own file.
+// A file with a job is left alone, because tidy() would delete its staged pages.
 Status Packer::tidy() {
     const int64_t id = *untidy_.begin();
     const auto has_it = [&](const auto& one) {

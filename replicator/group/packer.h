@@ -63,6 +63,7 @@ class Packer {
         Work(const SqliteApi& api, std::string path) : view(api, std::move(path)) {}
         FileView view;
         std::optional<PackJob> job;
+        Suspects suspects;  // of the last long job, until a job has ended
         Instant due;
         bool changed = false;      // since the last look
         bool overwritten = false;  // not by SQLite, since the last job

@@ -97,7 +97,10 @@ Status Packer::refresh(const std::string& name, Work& work) {
                                                       : held;  // nobody may write it
     }
     if (busy_for >= kConnectAfter && work.broken_reads >= kBrokenReadsMax) TANIST_TRY(view.keep());
-    return starves ? view.refresh_steadily() : view.refresh();
+    if (!starves) return view.refresh();
+    // A checkpoint refuses the pin. The WAL is followed meanwhile: see Work::suspects.
+    const Status pinned = view.refresh_steadily();
+    return !pinned && pinned.error().code == Errc::busy && view.is_open() ? view.refresh() : pinned;
 }
 
 // The file is the truth, so the replicas will go back, too. Some of the commits may be confirmed.
@@ -117,8 +120,11 @@ Status Packer::save_lost(const std::string& name, Work& work, const PackedFile& 
 Status Packer::begin_job(const std::string& name, Work& work) {
     FileView& view = work.view;
     const KnownFile known = ledger_.get(name);
-    Result<PackJob> job = PackJob::begin(*pack_, view, name, known);
+    Result<PackJob> job = PackJob::begin(*pack_, view, name, known, work.suspects);
     if (!job) return job.error();
+    // A long change is followed by a checkpoint and a new WAL, which no longer names its pages.
+    if (job->is_long() && view.check())
+        work.suspects = {job->file().tag, view.place(), job->suspects()};
     if (job->is_long() && ++jobs_ > kLongJobsMax) {
         view.close();
         work.due = boot_now() + kRecoverAfter;
@@ -126,7 +132,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     }
     if (job->is_long() && view.is_open()) {
         TANIST_TRY(view.refresh_steadily());
-        job = PackJob::begin(*pack_, view, name, known);
+        job = PackJob::begin(*pack_, view, name, known, work.suspects);
         if (!job) return job.error();
     }
     if (work.overwritten && view.is_wal_mode()) job->take_for_other();
@@ -142,7 +148,8 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     const KnownFile before = ledger_.get(name);
     const Result<bool> marked = job.reads_page_1() ? view.is_marked() : before.marked;
     ledger_.set(name, {job.file().tag, view.place(), !marked || *marked, job.file().life});
-    if (job.file().merging) untidy_.insert(job.file().id);
+    // tidy() may have passed the file over during a job of several steps.
+    if (job.file().merging || job.steps() > 1) untidy_.insert(job.file().id);
     if (job.replaced() != 0) untidy_.insert(job.replaced());
     if (job.is_new() && job.replaced() == 0) {
         control_->group.found.fetch_add(1);
@@ -153,6 +160,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
              {{"name", name}});
     }
     view.unpin();
+    work.suspects = {};
     if (job.has_changed()) {
         work.committed_at = boot_now();
         work.began_write_back = work.is_written_back = false;

@@ -39,7 +39,7 @@ Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
                             Instant& committed) {
     TANIST_TRY(view.refresh_steadily());
     const Result<bool> marked = view.is_marked();
-    PackJob job = TANIST_TRY(marked ? PackJob::begin(pack, view, name, {}) : marked.error());
+    PackJob job = TANIST_TRY(marked ? PackJob::begin(pack, view, name, {}, {}) : marked.error());
     for (;;) {
         if (boot_now() - committed >= kCommitEvery) {
             TANIST_TRY(pack.commit());

@@ -80,3 +80,18 @@ def the_large_wals_of_a_killed_writer_are_recovered(lab):
     eventually(lambda: all(values('b' + name[1:]) for name in names) and not glob.glob('a/*-wal'))
     become_equal('a', 'b')
     assert not removed('b') and not lab.saved('a')
+
+
+@case
+def a_new_wal_after_a_large_commit_has_no_file_read_whole(lab):
+    create('a/x.db', megabytes=100), lab.cluster(), insert(db := lab.waiting('a/x.db'), 1)
+    db.executescript("PRAGMA tanist_ack='async'; PRAGMA wal_autocheckpoint=0")
+    before = lab.bytes_read('a')
+    with lab.write_lock('a/x.db', byte=123):  # as a checkpoint does
+        db.execute('INSERT INTO ballast VALUES(randomblob(3000000))')
+        eventually(lambda: lab.databases('a')['with_problem']), lab.nodes['a'].send_signal(signal.SIGSTOP)
+    eventually(lambda: db.execute('PRAGMA wal_checkpoint(RESTART)').fetchall()[0][0] == 0)
+    db.execute('INSERT INTO ballast VALUES(randomblob(50000))')  # overwrites the first frames
+    insert(db, 2), lab.nodes['a'].send_signal(signal.SIGCONT), shows('b/x.db', 1, 2)
+    assert lab.bytes_read('a') - before < 100e6
+    become_equal('a', 'b')

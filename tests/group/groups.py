@@ -332,14 +332,14 @@ class Groups(Lab):
         self.must('promote', new, '--force', '--accept-loss', '--assert-fenced', self.endpoint(old), '--yes')
 
     @contextlib.contextmanager
-    def write_lock(self, *paths):
-        """Another process holds WRITE, so readers go on and the daemon cannot write."""
+    def write_lock(self, *paths, byte=120):
+        """Another process holds WRITE, so readers go on and the daemon cannot write. `byte` names another lock."""
         holder = self.spawn([sys.executable, '-c', f"""if 1:
             import fcntl, os, signal, sqlite3
             held = [sqlite3.connect(path).execute('PRAGMA schema_version') for path in {paths}]
             for path, cursor in zip({paths}, held):
                 cursor.fetchall()
-                fcntl.lockf(os.open(path + '-shm', os.O_RDWR), fcntl.LOCK_EX, 1, 120)
+                fcntl.lockf(os.open(path + '-shm', os.O_RDWR), fcntl.LOCK_EX, 1, {byte})
             print(flush=True), signal.pause()"""], 'holder.log', stdout=subprocess.PIPE)
         assert holder.stdout.readline()
         yield
