@@ -254,13 +254,15 @@ bool FileView::has_last_frame_of(const WalIndexHeader& wal) const {
 }
 
 // Whether the WAL directly follows the known one. The end of that one stays in the file until it
-// is overwritten, and names its `pages`. iChange proves that no commit is missing.
+// is overwritten or cut off, and names its `pages`. iChange proves that no commit is missing.
 bool FileView::restarts(const FilePlace& known, PageList& pages) const {
     if (!is_open_ || place_.wal.salt.salt1 != known.wal.salt.salt1 + 1 || known.seen.ns == 0)
         return false;
     uint32_t commits = 0;
+    bool may_be_cut = false;  // by journal_size_limit
     for (uint32_t frame = known.wal.max_frame + 1;; ++frame) {
         const std::optional<WalFrameHeader> header = frame_header(frame);
+        may_be_cut = !header;
         if (!header || header->salt != known.wal.salt) break;
         pages.push_back(header->pgno.value);
         commits += header->db_pages != 0;
@@ -270,8 +272,9 @@ bool FileView::restarts(const FilePlace& known, PageList& pages) const {
         commits += header && header->db_pages != 0;
     }
     // The new WAL overwrites the known frame before any later one, so that frame is read last.
+    const bool is_whole = !may_be_cut && has_last_frame_of(known.wal);
     return commits == place_.wal.change - known.wal.change &&
-           (place_.seen - known.seen <= kCountProvesFor || has_last_frame_of(known.wal));
+           (is_whole || place_.seen - known.seen <= kCountProvesFor);
 }
 
 Result<std::optional<PageList>> FileView::changed_since(const FilePlace& known) {

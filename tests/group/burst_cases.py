@@ -84,8 +84,9 @@ def the_large_wals_of_a_killed_writer_are_recovered(lab):
 
 @case
 def a_new_wal_after_a_large_commit_has_no_file_read_whole(lab):
-    create('a/x.db', megabytes=100), lab.cluster(), insert(db := lab.waiting('a/x.db'), 1)
-    db.executescript("PRAGMA tanist_ack='async'; PRAGMA wal_autocheckpoint=0")
+    create('a/x.db', megabytes=100), lab.cluster()
+    (db := lab.waiting('a/x.db')).executescript('INSERT INTO ballast VALUES(zeroblob(3500000)); PRAGMA wal_checkpoint(RESTART)')
+    insert(db, 1), db.executescript("PRAGMA tanist_ack='async'; PRAGMA wal_autocheckpoint=0")
     before = lab.bytes_read('a')
     with lab.write_lock('a/x.db', byte=123):  # as a checkpoint does
         db.execute('INSERT INTO ballast VALUES(randomblob(3000000))')
@@ -95,3 +96,16 @@ def a_new_wal_after_a_large_commit_has_no_file_read_whole(lab):
     insert(db, 2), lab.nodes['a'].send_signal(signal.SIGCONT), shows('b/x.db', 1, 2)
     assert lab.bytes_read('a') - before < 100e6
     become_equal('a', 'b')
+
+
+@case
+def a_cut_wal_is_not_believed_for_the_count_that_a_recovery_has_reset(lab):
+    create('a/x.db', megabytes=1), lab.cluster()
+    lab.program('a/x.db', 'BEGIN; CREATE TABLE u AS SELECT zeroblob(50000); INSERT INTO t VALUES(1); COMMIT')
+    shows('b/x.db', 1), lab.nodes['a'].send_signal(signal.SIGSTOP), lab.processes[-1].kill(), lab.processes[-1].wait()
+    time.sleep(1.1)  # the stall under test: see kCountProvesFor
+    with stock('a/x.db') as db:
+        db.executescript("""PRAGMA journal_size_limit=200000; UPDATE ballast SET b = randomblob(1000000);
+                            PRAGMA wal_checkpoint; INSERT INTO t VALUES(2)""")
+        lab.nodes['a'].send_signal(signal.SIGCONT), shows('b/x.db', 1, 2)
+        assert digest('b/x.db') == digest('a/x.db')
