@@ -139,6 +139,7 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     if (known.wal.frame != 0) return nothing;
     // Without a WAL, nothing says where the database stands in a log that a power cut shortens.
     TANIST_TRY(log.sync());
+    if (!program_closes) found_stop.reset();  // the wal-index may stay, so the note needs its mark
     CleanStop stop = TANIST_TRY(record_stop());
     // All syncs come before this lock, so a program that opens the database now waits for no disk.
     EngineWrites shown(control);

@@ -256,7 +256,8 @@ Status Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
     // The last engine marked a new wal-index after the stop. The note's iChange is of the earlier
     // one, and would count commits that never happened.
     const bool marked_since = known.wal.frame == 0 && is_marked(known.wal.change) &&
-                              known.wal.change == now.change && now.change != stop->wal.change;
+                              now.change - known.wal.change <= now.max_frame &&
+                              known.wal.change != stop->wal.change;
     known = {stop->wal, stop->page_bytes, false};
     decision = decide(now);
     const bool leads_on = decision.ok() && decision->action != CaptureDecision::Action::gap;

@@ -33,12 +33,25 @@ TEST_CASE("capturer: a program that only reads leaves the note of the clean stop
     const File note = File::open(p.options.clean_stop_path, File::Mode::read).value();
     p.start();
     p.capturer->record_use();
-    p.stop_cleanly();
+    REQUIRE(p.capturer->close_cleanly(true).value());
     CHECK(note.is_in_place());
-    Stock app(p.path);
-    app.run(insert(1));
-    p.start();
-    CHECK(p.count(RecordKind::gap) == 1);
+}
+
+// Each mark is random, and only some pairs of them used to give a gap.
+TEST_CASE("capturer: the note's mark is not taken for that of a later wal-index") {
+    for (int turn = 0; turn < 24; ++turn) {
+        Primary p;
+        p.start();
+        p.stop_cleanly();
+        p.start();
+        Stock app(p.path);
+        app.number("SELECT count(*) FROM t");
+        p.capturer->record_use();
+        turn % 2 == 0 ? p.crash() : p.stop_cleanly();
+        app.run(insert(1) + (turn % 2 == 0 ? "" : "; PRAGMA wal_checkpoint"));
+        p.start();
+        REQUIRE(p.count(RecordKind::gap) == 1);
+    }
 }
 
 TEST_CASE("capturer: commits after a clean stop are captured from a new WAL") {
