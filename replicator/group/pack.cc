@@ -323,7 +323,7 @@ Status Pack::write(const PackedFile& file, uint32_t pgno, ByteView image) {
     return put(key, image);
 }
 
-Result<std::optional<int64_t>> Pack::fold(int64_t after, int count) {
+Result<std::optional<int64_t>> Pack::fold(int64_t after, int count, const std::set<int64_t>& busy) {
     for (Bytes image; count > 0; --count, image.clear()) {
         TANIST_TRY(
             sql_.run("SELECT key, image, patch FROM patches CROSS JOIN pages USING(key) WHERE key "
@@ -335,6 +335,7 @@ Result<std::optional<int64_t>> Pack::fold(int64_t after, int count) {
                          if (!apply_patch(row.bytes(2), image)) image.clear();  // read() reports it
                      }));
         if (image.empty()) return std::optional<int64_t>();
+        if (busy.contains(after >> 32)) return std::optional(key_of(after >> 32, UINT32_MAX));
         TANIST_TRY(sql_.run("DELETE FROM patches WHERE key = ?", {after}));
         TANIST_TRY(put(after, image));
     }

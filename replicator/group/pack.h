@@ -17,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -108,8 +109,8 @@ class Pack {
     // Merges or deletes some of these pages. False: there was nothing to do.
     Result<bool> tidy(int64_t id);
     // Writes `count` patches after the key `after` into their pages, whose old bytes then leave the
-    // disk. Returns the last key; nothing at the end.
-    Result<std::optional<int64_t>> fold(int64_t after, int count);
+    // disk. Passes over the files in `busy`. Returns the last key; nothing at the end.
+    Result<std::optional<int64_t>> fold(int64_t after, int count, const std::set<int64_t>& busy);
 
   private:
     Pack(const SqliteApi& api, std::unique_ptr<SqliteHandle> handle, FileId id)

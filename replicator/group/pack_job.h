@@ -16,7 +16,7 @@ struct Suspects {
 class PackJob {
   public:
     // Requires: view.refresh() has succeeded, and the view stays at that state until the last step.
-    // Pack::fold() must wait until then. `earlier`: of a job that was dropped.
+    // Pack::fold() must spare the file until then. `earlier`: of a job that was dropped.
     static Result<PackJob> begin(Pack& pack, FileView& view, std::string name,
                                  const KnownFile& known, const Suspects& earlier);
     // True: the pack has the view's state.

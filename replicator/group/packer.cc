@@ -284,9 +284,9 @@ Status Packer::pack_what_is_due() {
         TANIST_TRY(tidy());
         stepped = true;
     }
-    const auto has_job = [](const auto& one) { return one.second.job.has_value(); };
-    if (folded_ && !draining_ && std::ranges::none_of(work_, has_job)) {
-        folded_ = TANIST_TRY(pack_->fold(*folded_, due.empty() ? kFoldsWhenIdle : 1));
+    if (folded_ && !draining_) {
+        folded_ =
+            TANIST_TRY(pack_->fold(*folded_, due.empty() ? kFoldsWhenIdle : 1, files_with_job()));
     }
     TANIST_TRY(pack_->commit());
     if (const std::optional<Lsn> lsn = stepped ? capture_(false) : std::nullopt) {
@@ -295,14 +295,18 @@ Status Packer::pack_what_is_due() {
     return ok_status();
 }
 
-// A file with a job is left alone, because tidy() would delete its staged pages.
+// A job relies on its staged pages, and on the bases of its patches.
+std::set<int64_t> Packer::files_with_job() const {
+    std::set<int64_t> ids;
+    for (const auto& [name, work] : work_) {
+        if (work.job) ids.insert(work.job->file().id);
+    }
+    return ids;
+}
+
 Status Packer::tidy() {
     const int64_t id = *untidy_.begin();
-    const auto has_it = [&](const auto& one) {
-        return one.second.job && one.second.job->file().id == id;
-    };
-    if (!TANIST_TRY(std::ranges::any_of(work_, has_it) ? false : pack_->tidy(id)))
-        untidy_.erase(id);
+    if (files_with_job().contains(id) || !TANIST_TRY(pack_->tidy(id))) untidy_.erase(id);
     return ok_status();
 }
 

@@ -94,6 +94,7 @@ class Packer {
     void round();
     Status open_pack();
     Status pack_what_is_due();
+    std::set<int64_t> files_with_job() const;
     Status tidy();
     bool replicas_keep_up() const;
     void answer();

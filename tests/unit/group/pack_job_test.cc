@@ -43,8 +43,10 @@ struct Packed {
     void run_job(size_t steps_max = SIZE_MAX) {
         REQUIRE(view.refresh().ok());
         PackJob job = PackJob::begin(*pack, view, "x.db", {}, {}).value();
-        while (!job.step(*pack, view).value())
+        while (!job.step(*pack, view).value()) {
             if (job.steps() == steps_max) return;
+            REQUIRE(pack->fold(0, 100, {job.file().id}).ok());
+        }
         published = hash_of(view.pages(), [&](auto... page) { return view.read(page...); });
     }
     bool has_published_state() {
@@ -70,6 +72,14 @@ TEST_CASE_FIXTURE(Packed, "pack job: small changes of many pages leave nothing t
     change(kCount);
     run_job();
     CHECK_FALSE(file().merging);
+    CHECK(has_published_state());
+}
+
+TEST_CASE_FIXTURE(Packed, "pack job: a fold leaves the bases of a job's patches alone") {
+    change(kCount);
+    run_job();
+    change("UPDATE t SET n = n - 1, b = CAST(substr(b, 1, 2999) || x'01' AS BLOB)");
+    run_job();
     CHECK(has_published_state());
 }
 
@@ -111,7 +121,7 @@ TEST_CASE_FIXTURE(Packed, "pack job: no order of jobs, drops, merges and folds c
         change(changes[dice() % changes.size()]);
         run_job(dice() % 3 == 0 ? 1 + dice() % 5 : SIZE_MAX);
         if (dice() % 3 == 0) REQUIRE(pack->tidy(file().id).ok());
-        if (dice() % 4 == 0) REQUIRE(pack->fold(0, 100).ok());
+        if (dice() % 4 == 0) REQUIRE(pack->fold(0, 100, {}).ok());
         REQUIRE_MESSAGE(has_published_state(), "turn ", turn);
     }
 }
