@@ -198,18 +198,19 @@ void find_log(const Layout& layout, Findings& findings) {
                                to_string(walk->end.position) + ", tail " + walk->tail);
 }
 
-// No problem of the status may pass. Each sentence has its remedy. A stopped daemon and the files
-// of a group have checks with other words.
+// No problem of the status may pass. Each sentence has its remedy.
 void find_other_problems(const Json& problems, Findings& findings) {
+    constexpr std::array kWithOwnCheck{"stopped", "silent", "engine", "settings", "group"};
     for (const auto& problem : problems.items()) {
         const std::string& kind = problem.key();
-        const std::string sentence = text(problems, kind.c_str());
-        const bool is_reported = std::ranges::any_of(findings, [&](const Finding& one) {
-            return one.level != FindingLevel::ok && sentence.ends_with(one.sentence);
-        });
-        if (is_reported || kind == "stopped" || kind == "group") continue;
-        findings.push_back(
-            {kind, kind == "fenced" ? FindingLevel::warn : FindingLevel::fail, sentence, ""});
+        const auto has_failed = [&](const Finding& one) {
+            return one.check == kind && one.level == FindingLevel::fail;
+        };
+        if (std::ranges::count(kWithOwnCheck, kind) != 0 ||
+            std::ranges::any_of(findings, has_failed))
+            continue;
+        findings.push_back({kind, kind == "fenced" ? FindingLevel::warn : FindingLevel::fail,
+                            text(problems, kind.c_str()), ""});
     }
 }
 
