@@ -6,6 +6,7 @@
 #include "failover/core/values/epoch_parts.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
+#include "replicator/status/differences.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -105,7 +106,6 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     Epoch highest = std::max(role_.file().epoch, host->view().promised);
     PolledStatus own;
     read_status(status_json(site_.layout), Epoch{}, own);
-    if (role_.replica() && !own.differs.empty()) plan.unsafe.push_back(own.differs);
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
         if (!answer.reached) continue;
@@ -173,6 +173,9 @@ PromotionPlan Handover::plan_promotion() {
         plan.unsafe.push_back(
             "this node does not know the other members, so one of them may be a primary");
     }
+    const std::string differs =
+        role_.replica() ? why_files_differ(site_.layout, Role::replica) : "";
+    if (!differs.empty()) plan.unsafe.push_back(differs);
     if (!host->manual()) count_replicas(plan, host->list().config);
     const uint64_t lost = plan.json["lost_commits_at_least"];
     if (lost > 0) {
