@@ -296,7 +296,12 @@ Status Applier::check_sync(SqliteHandle& database, Status outcome) {
 Status Applier::make_durable() {
     synced_at_ = boot_now();
     if (syncing_ || (durable_ == applied_ && !intent_.fsync_failed())) return ok_status();
-    if (intent_.fsync_failed()) TANIST_TRY(writer_.write_again(kLockPatience));
+    if (intent_.fsync_failed()) {
+        TANIST_TRY(writer_.write_again(kLockPatience));
+        TANIST_TRY(check_sync(*handle_, handle_->sync_wal()));
+        TANIST_TRY(writer_.renew_cache(kLockPatience));
+        TANIST_TRY(writer_.write_again(kLockPatience));
+    }
     TANIST_TRY(check_sync(*handle_, handle_->sync_wal()));
     // Checkpointed pages are in the file. A checkpointer with synchronous=OFF did not sync them.
     TANIST_TRY(check_sync(*handle_, handle_->sync_db()));

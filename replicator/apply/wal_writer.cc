@@ -7,6 +7,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/shared_lock.h"
 
 namespace tanist {
 namespace {
@@ -263,6 +264,15 @@ Status WalWriter::write_again(Nanos patience) {
         TANIST_TRY(handle_.write_wal(offset, frame));
     }
     return running == header.frame_checksum ? handle_.forget_backfill() : lost;
+}
+
+Status WalWriter::renew_cache(Nanos patience) {
+    TANIST_TRY(lock_for_write(boot_now() + patience));
+    const Held write(handle_, kLockWrite, 1);
+    const SharedLock database = TANIST_TRY(SharedLock::open(handle_.path()));
+    drop_from_cache(database.fd(), 0, 0);
+    File wal = TANIST_TRY(File::open_unchecked(handle_.path() + "-wal", File::Mode::write));
+    return wal.write_again(UINT64_MAX);
 }
 
 Status WalWriter::empty_wal(Nanos patience) {

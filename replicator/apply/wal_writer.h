@@ -72,6 +72,9 @@ class WalWriter {
     // After a failed sync of the WAL or the file. Writes the WAL again as it is, and has the next
     // checkpoint copy all of it. Syncs nothing, and waits for no reader. corrupt: a frame is lost.
     Status write_again(Nanos patience);
+    // Replaces the cached pages whose write has failed: see File::write_again(). Call it when the
+    // disk has synced what write_again() wrote, and then repeat both.
+    Status renew_cache(Nanos patience);
     // The page size of the database, from the wal-index; from the file's header if the WAL is
     // empty.
     Result<uint32_t> page_bytes();

@@ -94,7 +94,7 @@ Status move_with_wal(const std::string& from, const std::string& to) {
 
 Status write_again(const std::string& path) {
     File file = TANIST_TRY(File::open_unchecked(path, File::Mode::write));
-    return copy_bytes(file, file);
+    return file.write_again(UINT64_MAX);
 }
 
 Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {

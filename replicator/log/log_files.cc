@@ -13,7 +13,6 @@ constexpr size_t kSparesMax = 3;
 constexpr size_t kReusedSegments = 8;
 constexpr uint64_t kFirstBytes = 256u << 10;  // of a new log; make_room() allocates the rest
 constexpr uint64_t kZeroBytes = 1u << 20;
-constexpr uint64_t kCopiedTogether = 1u << 20;
 constexpr uint64_t kSmallSync = 64u << 10;
 constexpr uint64_t kBlocksAhead = 256u << 10;
 
@@ -23,16 +22,6 @@ Status write_zeros(File& file, uint64_t from, uint64_t to) {
         const size_t count = static_cast<size_t>(std::min<uint64_t>(zeros.size(), to - from));
         TANIST_TRY(file.write_at(from, ByteView(zeros).first(count)));
         from += count;
-    }
-    return ok_status();
-}
-
-Status write_again(File& file, uint64_t bytes) {
-    Bytes part;
-    for (uint64_t at = 0; at < bytes; at += part.size()) {
-        part.resize(static_cast<size_t>(std::min(kCopiedTogether, bytes - at)));
-        TANIST_TRY(file.read_exactly_at(at, part));
-        TANIST_TRY(file.write_at(at, part));
     }
     return ok_status();
 }
@@ -187,7 +176,7 @@ Status Log::State::drop_spares() {
 // no mark covers are therefore written again before the sync.
 Status Log::State::sync_found(const FoundLog& found) {
     const auto make_durable = [&](File& file, const LiveSegment& segment) -> Status {
-        if (found.power_lost) TANIST_TRY(write_again(file, segment.end_offset));
+        if (found.power_lost) TANIST_TRY(file.write_again(segment.end_offset));
         return file.sync_data();
     };
     for (size_t i = 0; i + 1 < segments.size(); ++i) {

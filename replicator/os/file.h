@@ -91,6 +91,10 @@ class File {
     Status truncate(uint64_t bytes);
     Status allocate(uint64_t bytes);  // reserves blocks; the range reads as zeros
     Status sync_data();               // fdatasync
+    // After a failed sync, makes the next one cover the first `bytes` again. For a moment, a reader
+    // finds what the disk has. Nobody else may write meanwhile. It ends this process's POSIX locks
+    // on the file.
+    Status write_again(uint64_t bytes);
     // Asks the kernel to begin writing the file to the disk, so that the next sync is short. It
     // promises nothing, and leaves a write error for that sync to report.
     void begin_write_back();
@@ -155,5 +159,9 @@ std::string real_path(const std::string& path);
 // process; Control::open() calls that.
 Status check_boot_id();
 BootId boot_id();
+
+// Writes a range back, and removes it from the page cache unless a process has it mapped. Zero
+// `bytes`: up to the end. The next sync of `fd` may miss an error of that write.
+void drop_from_cache(int fd, uint64_t offset, uint64_t bytes);
 
 }  // namespace tanist

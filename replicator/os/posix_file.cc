@@ -234,6 +234,31 @@ Status File::sync_data() {
     return os_error("sync", path_, errno);
 }
 
+void drop_from_cache(int fd, uint64_t offset, uint64_t bytes) {
+    const auto from = static_cast<off_t>(offset), count = static_cast<off_t>(bytes);
+    // The first wait may end with an earlier error, before anything is written.
+    ::sync_file_range(fd, from, count, SYNC_FILE_RANGE_WAIT_BEFORE);
+    ::sync_file_range(fd, from, count, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    ::posix_fadvise(fd, from, count, POSIX_FADV_DONTNEED);
+}
+
+// A write into the cached page is not enough: findings/ext4-loses-a-repeated-write.sh. Only whole
+// folios leave the cache, and none is larger than a part.
+Status File::write_again(uint64_t bytes) {
+    constexpr uint64_t kPartBytes = 2u << 20;
+    // Its own descriptor, so that this one still learns of every new error.
+    const File other =
+        TANIST_TRY(open_unchecked("/proc/self/fd/" + std::to_string(fd()), Mode::read));
+    Bytes part(kPartBytes);
+    for (uint64_t at = 0; at < bytes; at += kPartBytes) {
+        const size_t got = TANIST_TRY(read_at(at, part));
+        if (got == 0) break;
+        drop_from_cache(other.fd(), at, kPartBytes);
+        TANIST_TRY(write_at(at, ByteView(part).first(got)));
+    }
+    return ok_status();
+}
+
 void File::begin_write_back() { ::sync_file_range(fd(), 0, 0, SYNC_FILE_RANGE_WRITE); }
 
 Result<File> File::duplicate() const {

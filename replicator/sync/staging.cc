@@ -40,6 +40,8 @@ Status Staging::begin(uint32_t page_bytes, uint32_t db_pages) {
     TANIST_TRY(make_private(pages_path()));  // an interrupted install leaves the database's mode
     pages_ = TANIST_TRY(File::open(pages_path(), File::Mode::write));
     have_ = TANIST_TRY(File::open(have_path(), File::Mode::create));
+    // After a failed sync, only what the disk has is staged: see File::write_again().
+    for (const File* file : {&pages_, &have_}) drop_from_cache(file->fd(), 0, 0);
 
     bits_.assign(size_t{db_pages} / 8 + 1, 0);
     TANIST_TRY(have_.read_at(0, bits_));
