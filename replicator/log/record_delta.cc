@@ -1,11 +1,15 @@
 #include "replicator/log/record_delta.h"
 
+#include "replicator/base/limits.h"
 #include "replicator/log/page_delta.h"
 
 namespace tanist {
 namespace {
 
 Error malformed_run() { return corrupt("the deltas of a message are not whole records"); }
+
+// The lengths of a step have 16 bits, so an image of 64 KiB is two pieces.
+size_t piece_bytes(uint32_t page_bytes) { return std::min<size_t>(page_bytes, 32u << 10); }
 
 }  // namespace
 
@@ -30,6 +34,40 @@ Status RunEncoder::add(const RecordHeader& header, const View& view, Bytes& out)
         append_delta(image, images_.of(pgno, header.page_bytes), out);
     }
     return ok_status();
+}
+
+void RunEncoder::add_chunk(ByteView chunk, ByteView numbers, uint32_t page_bytes, Bytes& out) {
+    ByteReader in(chunk);
+    const ByteView plain = in.raw(chunk.size() - numbers.size() / 4 * page_bytes);
+    ByteWriter(out).fields(page_bytes, static_cast<uint32_t>(plain.size()));
+    ByteWriter(out).raw(plain);
+    const size_t piece = piece_bytes(page_bytes);
+    for (ByteReader list(numbers); list.left() > 0;) {
+        const uint32_t pgno = list.u32();
+        ByteWriter(out).u32(pgno);
+        const MutableBytes base = images_.of(pgno, page_bytes);
+        for (size_t at = 0; at < page_bytes; at += piece)
+            append_delta(in.raw(piece), base.subspan(at, piece), out);
+    }
+}
+
+Result<DeltaChunk> split_chunk(ByteView chunk) {
+    const auto malformed = [] { return corrupt("the deltas of a chunk are not whole pages"); };
+    ByteReader in(chunk);
+    const uint32_t page_bytes = in.u32();
+    const ByteView plain = in.raw(in.u32());
+    if (!in.ok() || !limits::is_page_size(page_bytes)) return malformed();
+    DeltaImages images{page_bytes, 0, chunk.subspan(in.at())};
+    const size_t piece = piece_bytes(page_bytes);
+    do {
+        in.u32();
+        for (size_t at = 0; at < page_bytes; at += piece) {
+            if (!skip_delta(in, piece)) return malformed();
+        }
+        images.bytes += page_bytes;
+        if (plain.size() + images.bytes > kDeltaChunkBytesMax) return malformed();
+    } while (in.left() > 0);
+    return DeltaChunk{plain, images};
 }
 
 Result<std::vector<DeltaRecord>> RunSplitter::split(ByteView run) {
@@ -59,6 +97,16 @@ void RunDecoder::decode(const DeltaRecord& record, const std::function<void(Byte
     for (ByteReader numbers(list); in.left() > 0;) {
         const MutableBytes image = images_.of(numbers.u32(), record.header.page_bytes);
         apply_delta(in, image);
+        take(image);
+    }
+}
+
+void RunDecoder::decode(const DeltaImages& images, const std::function<void(ByteView)>& take) {
+    const size_t piece = piece_bytes(images.page_bytes);
+    for (ByteReader in(images.pages); in.left() > 0;) {
+        const MutableBytes image = images_.of(in.u32(), images.page_bytes);
+        for (size_t at = 0; at < image.size(); at += piece)
+            apply_delta(in, image.subspan(at, piece));
         take(image);
     }
 }

@@ -1,5 +1,5 @@
-// Sends whole records as their differences from the records before them. Several records form a
-// run. Format: docs/wire-protocol.md, "Deltas". Pure.
+// Sends records as their differences from the records before them. Several short records form a
+// run. A long one is cut into chunks. Format: docs/wire-protocol.md, "Deltas". Pure.
 //
 //   sender: RunEncoder ══> receiver: RunSplitter (headers) ──> RunDecoder (pages)
 //
@@ -15,9 +15,10 @@
 
 namespace tanist {
 
-// All three are part of the format, and count whole pages.
+// These are part of the format, and count whole pages.
 constexpr size_t kRunRecordBytesMax = 64u << 10;  // also of a run, for an older replica
 constexpr size_t kRunBytesMax = 1u << 20;
+constexpr size_t kDeltaChunkBytesMax = 224u << 10;
 constexpr size_t kDeltaCacheBytes = 8u << 20;  // of the images that each side keeps
 
 // The last image in each slot; zeros at first.
@@ -37,6 +38,9 @@ class RunEncoder {
     // Appends one record to `out`, at most 3 % longer than it is. Requires: it has at most
     // kRunRecordBytesMax. Errors: those of `view`.
     Status add(const RecordHeader& header, const View& view, Bytes& out);
+    // Appends one chunk of a record to `out`, at most 3 % longer than it is. The chunk ends with
+    // one image for each u32 in `numbers`.
+    void add_chunk(ByteView chunk, ByteView numbers, uint32_t page_bytes, Bytes& out);
 
   private:
     std::array<uint8_t, kRecordHeaderBytes> header_{};
@@ -47,6 +51,19 @@ struct DeltaRecord {
     RecordHeader header;
     ByteView pages;  // the page numbers and the steps, within the run
 };
+
+struct DeltaImages {
+    uint32_t page_bytes = 0;
+    uint64_t bytes = 0;  // decoded
+    ByteView pages;      // each page's number and steps, within the chunk
+};
+
+struct DeltaChunk {
+    ByteView plain;  // the record's bytes before `images`
+    DeltaImages images = {};
+};
+// Accepts any input. Errors: corrupt.
+Result<DeltaChunk> split_chunk(ByteView chunk);
 
 class RunSplitter {
   public:
@@ -62,6 +79,8 @@ class RunDecoder {
     // Calls `take` with the payload: first the page numbers, then each image. The bytes are valid
     // during that call. Nothing is compared with its hash. Requires: `record` is from split().
     void decode(const DeltaRecord& record, const std::function<void(ByteView)>& take);
+    // The same with images alone. Requires: they are from split_chunk().
+    void decode(const DeltaImages& images, const std::function<void(ByteView)>& take);
 
   private:
     BaseImages images_;

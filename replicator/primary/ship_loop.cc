@@ -261,6 +261,7 @@ void ShipLoop::receive_all() {
             peer.takes_deltas = (welcome->capabilities & kTakesDeltas) != 0;
             if ((welcome->capabilities & kTakesLongRuns) != 0)
                 peer.deltas.run_bytes_max = kRunBytesMax;
+            peer.deltas.in_chunks = (welcome->capabilities & kTakesDeltaChunks) != 0;
             peer.takes_needed = (welcome->capabilities & kTakesNeeded) != 0;
             if (!reached_by(peer, welcome->node)) continue;
             member_list_sender_->say_list(member);

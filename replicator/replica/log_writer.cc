@@ -146,8 +146,20 @@ void LogWriter::handle(receiver_action::AppendBegin& command) {
 
 void LogWriter::handle(receiver_action::AppendPart& command) {
     write(command.bytes);
+    report_written(command.bytes.size());
+}
+
+void LogWriter::handle(receiver_action::AppendImages& command) {
+    runs_.decode(command.images, [&](ByteView image) {
+        if (command.kept) write(image);
+    });
+    if (command.kept) return report_written(command.images.bytes);
+    to_net_.push_back(receiver_event::Written{command.images.bytes});
+}
+
+void LogWriter::report_written(uint64_t bytes) {
     if (failed_) return;
-    taken_bytes_ += command.bytes.size();
+    taken_bytes_ += bytes;
     if (taken_bytes_ < kPublishWritten) return;
     to_net_.push_back(receiver_event::Written{taken_bytes_});
     shared_.to_net.put_all(to_net_);

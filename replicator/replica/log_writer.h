@@ -38,6 +38,7 @@ class LogWriter {
     bool may_append_here(const std::vector<StoreCommand>& commands) const;
     void handle(receiver_action::AppendBegin& command);
     void handle(receiver_action::AppendPart& command);
+    void handle(receiver_action::AppendImages& command);
     void handle(receiver_action::AppendFinish& command);
     void handle(receiver_action::AppendRun& command);
     void handle(receiver_action::EndRuns&) { runs_ = {}; }
@@ -49,6 +50,7 @@ class LogWriter {
     void begin(const RecordHeader& header);
     void write(ByteView part);
     void finish(const RecordHeader& header);
+    void report_written(uint64_t bytes);
     void report_appended(const RecordHeader& header);
     void fail(const Error& error);
     void pause_under_load();

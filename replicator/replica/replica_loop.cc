@@ -264,6 +264,11 @@ void ReplicaLoop::act(receiver_action::AppendPart& action) {
     to_store_.push_back(std::move(action));
 }
 
+void ReplicaLoop::act(receiver_action::AppendImages& action) {
+    action.frame = frame_;
+    to_store_.push_back(std::move(action));
+}
+
 void ReplicaLoop::act(receiver_action::AppendRun& action) {
     action.frame = frame_;
     to_store_.push_back(std::move(action));

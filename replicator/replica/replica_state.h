@@ -23,11 +23,11 @@
 namespace tanist {
 
 // net -> store: the Receiver's actions that concern the log. Adopt creates the log.
-using StoreCommand = std::variant<receiver_action::AppendBegin, receiver_action::AppendPart,
-                                  receiver_action::AppendFinish, receiver_action::AppendRun,
-                                  receiver_action::EndRuns, receiver_action::AppendAbandon,
-                                  receiver_action::BeginSyncLog, receiver_action::DropSyncLog,
-                                  receiver_action::KeepSyncLog, receiver_action::Adopt>;
+using StoreCommand = std::variant<
+    receiver_action::AppendBegin, receiver_action::AppendPart, receiver_action::AppendFinish,
+    receiver_action::AppendImages, receiver_action::AppendRun, receiver_action::EndRuns,
+    receiver_action::AppendAbandon, receiver_action::BeginSyncLog, receiver_action::DropSyncLog,
+    receiver_action::KeepSyncLog, receiver_action::Adopt>;
 
 // net, store -> apply: these two, and the Receiver's actions that concern the database.
 namespace apply_command {

@@ -11,7 +11,8 @@ constexpr size_t kTextBytesMax = 1024;
 constexpr uint8_t kIsWitness = 1, kIsNofailover = 2;
 
 uint16_t flags_known(MessageType type) {
-    if (type == MessageType::data) return kDataLast | kDataReceiptWanted | kDataDeltas;
+    if (type == MessageType::data)
+        return kDataLast | kDataReceiptWanted | kDataDeltas | kDataDeltaChunk;
     if (type == MessageType::sync_pages) return kSyncPagesLast;
     return 0;
 }
@@ -382,7 +383,8 @@ Bytes encode_data(const Envelope& envelope, Lsn committed, bool last, Bytes& bod
     SpanWriter(body).fields(committed);
     Envelope header = envelope;
     header.type = MessageType::data;
-    header.flags = (envelope.flags & (kDataReceiptWanted | kDataDeltas)) | (last ? kDataLast : 0);
+    header.flags = (envelope.flags & (kDataReceiptWanted | kDataDeltas | kDataDeltaChunk)) |
+                   (last ? kDataLast : 0);
     Bytes out;
     write_envelope(header, body, out);
     return out;

@@ -120,10 +120,11 @@ struct Hello {
 // Welcome::capabilities: the replica applies late because an operator wants it to. Its log does not
 // lag.
 constexpr uint32_t kAppliesLate = 1;
-constexpr uint32_t kTakesDeltas = 2;     // the replica knows kDataDeltas
-constexpr uint32_t kIsHeld = 4;          // an operator holds it, so it is not elected
-constexpr uint32_t kTakesNeeded = 8;     // it reads Heartbeat::needed
-constexpr uint32_t kTakesLongRuns = 16;  // of deltas, up to kRunBytesMax
+constexpr uint32_t kTakesDeltas = 2;        // the replica knows kDataDeltas
+constexpr uint32_t kIsHeld = 4;             // an operator holds it, so it is not elected
+constexpr uint32_t kTakesNeeded = 8;        // it reads Heartbeat::needed
+constexpr uint32_t kTakesLongRuns = 16;     // of deltas, up to kRunBytesMax
+constexpr uint32_t kTakesDeltaChunks = 32;  // it knows kDataDeltaChunk
 
 enum class ReplicaState : uint16_t { empty = 1, following = 2, needs_sync = 3 };
 
@@ -159,6 +160,8 @@ constexpr uint16_t kDataLast = 1;
 constexpr uint16_t kDataReceiptWanted = 2;
 // The bytes are whole records as deltas (log/record_delta.h). Credit counts the decoded bytes.
 constexpr uint16_t kDataDeltas = 4;
+// The same for one chunk of a long record.
+constexpr uint16_t kDataDeltaChunk = 8;
 constexpr size_t kDataPrefixBytes = 8;
 
 struct Heartbeat {

@@ -50,6 +50,18 @@ void try_deltas(ByteView bytes) {
     }
 }
 
+void try_delta_chunk(ByteView bytes) {
+    const Result<DeltaChunk> chunk = split_chunk(bytes);
+    if (!chunk) return;
+    RunDecoder decoder, second;
+    const Bytes whole = decode_chunk(decoder, *chunk);
+    require(whole.size() == chunk->plain.size() + chunk->images.bytes);
+    const uint32_t page_bytes = chunk->images.page_bytes;
+    Bytes again;
+    RunEncoder().add_chunk(whole, Bytes(chunk->images.bytes / page_bytes * 4), page_bytes, again);
+    require(decode_chunk(second, split_chunk(again).value()) == whole);
+}
+
 // A scan stops at the hash of the stored bytes, but a reader decodes without it.
 void try_stored_deltas(ByteView bytes) {
     const StoredRead read = source_of(bytes).read;
@@ -97,6 +109,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     try_record(bytes);
     try_segment(bytes);
     try_deltas(bytes);
+    try_delta_chunk(bytes);
     try_stored_deltas(bytes);
     return 0;
 }

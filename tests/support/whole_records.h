@@ -19,4 +19,10 @@ inline Bytes decode_record(RunDecoder& decoder, DeltaRecord record) {
     return whole;
 }
 
+inline Bytes decode_chunk(RunDecoder& decoder, const DeltaChunk& chunk) {
+    Bytes whole(chunk.plain.begin(), chunk.plain.end());
+    decoder.decode(chunk.images, [&](ByteView image) { ByteWriter(whole).raw(image); });
+    return whole;
+}
+
 }  // namespace tanist

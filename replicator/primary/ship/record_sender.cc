@@ -44,21 +44,52 @@ Result<uint64_t> take_deltas(LogReader& log, Lsn last, uint64_t budget, Sent& se
     return bytes;
 }
 
-Result<uint64_t> take_chunk(LogReader& log, uint64_t budget, Sent& sent, Bytes& body) {
-    auto header = TANIST_TRY(log.header_of(sent.next));
-    const uint64_t left = header.record_bytes() - sent.next_offset;
-    const uint64_t count = std::min<uint64_t>(left, limits::kBodyBytesMax);
+// Appends the chunk [from, to) as deltas. The encoder gets nothing unless all of it can be read.
+Status encode_chunk(LogReader& log, const RecordHeader& header, uint64_t from, uint64_t to,
+                    RunEncoder& encoder, Bytes& body) {
+    const auto number_at = [&](uint64_t offset) {
+        const uint64_t images = offset - std::min(offset, header.image_at(0));
+        return kRecordHeaderBytes + images / header.page_bytes * 4;
+    };
+    Bytes numbers(number_at(to) - number_at(from));
+    Bytes chunk(to - from);
+    TANIST_TRY(log.read(header.lsn, number_at(from), numbers));
+    TANIST_TRY(log.read(header.lsn, from, chunk));
+    encoder.add_chunk(chunk, numbers, header.page_bytes, body);
+    return ok_status();
+}
+
+// A record beyond the cache would displace its own bases, so its deltas would not pay.
+bool has_delta_chunks(const RecordHeader& header, const SessionDeltas* deltas) {
+    return deltas != nullptr && deltas->in_chunks && header.page_count != 0 &&
+           header.record_bytes() <= kDeltaCacheBytes;
+}
+static_assert(kRecordHeaderBytes + kDeltaCacheBytes / limits::kPageBytesMin * 4 +
+                      limits::kPageBytesMax <=
+                  kDeltaChunkBytesMax,
+              "the first chunk reaches an image");
+
+Result<uint64_t> take_chunk(LogReader& log, uint64_t budget, Sent& sent, Bytes& body,
+                            SessionDeltas* deltas, uint16_t& flags) {
+    const RecordHeader header = TANIST_TRY(log.header_of(sent.next));
+    const bool as_deltas = has_delta_chunks(header, deltas);
+    const uint64_t from = sent.next_offset;
+    uint64_t to = std::min(header.record_bytes(),
+                           from + (as_deltas ? kDeltaChunkBytesMax : limits::kBodyBytesMax));
+    if (as_deltas) to -= (to - header.image_at(0)) % header.page_bytes;
     // No smaller chunks: credit returns long before it is used up, and the first chunk must hold
     // the whole header.
-    if (count > budget) return uint64_t{0};
-    body.resize(kDataPrefixBytes + count);
-    TANIST_TRY(log.read(sent.next, sent.next_offset, MutableBytes(body).subspan(kDataPrefixBytes)));
-    sent.next_offset += count;
-    if (count == left) {
-        sent.next = sent.next.next();
-        sent.next_offset = 0;
+    if (to - from > budget) return uint64_t{0};
+    if (as_deltas) {
+        flags |= kDataDeltaChunk;
+        TANIST_TRY(encode_chunk(log, header, from, to, deltas->encoder, body));
+    } else {
+        body.resize(kDataPrefixBytes + to - from);
+        TANIST_TRY(log.read(sent.next, from, MutableBytes(body).subspan(kDataPrefixBytes)));
     }
-    return count;
+    sent.next_offset = to % header.record_bytes();
+    if (sent.next_offset == 0) sent.next = sent.next.next();
+    return to - from;
 }
 
 }  // namespace
@@ -80,7 +111,8 @@ Result<Sent> send_records(LogReader& log, const SendRecords& action,
                                       : take_run(log, action.last, budget, sent, body);
         }
         if (taken.ok() && *taken != 0 && deltas != nullptr) envelope.flags |= kDataDeltas;
-        if (taken.ok() && *taken == 0) taken = take_chunk(log, budget, sent, body);
+        if (taken.ok() && *taken == 0)
+            taken = take_chunk(log, budget, sent, body, deltas, envelope.flags);
         if (!taken.ok() && taken.error().code != Errc::not_found) return std::move(taken).error();
         if (!taken.ok() || *taken == 0) break;
         Bytes sealed = encode_data(envelope, action.committed, sent.next_offset == 0, body);

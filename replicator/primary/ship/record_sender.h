@@ -12,13 +12,15 @@ namespace tanist {
 // The state of one session whose replica takes deltas.
 struct SessionDeltas {
     size_t run_bytes_max = kRunRecordBytesMax;
+    bool in_chunks = false;  // long records may be deltas, too
     RunEncoder encoder;
 };
 
 // `send` takes an envelope and a body, and returns false if the connection is gone. With `deltas`,
-// small records are sent as deltas. If retention has dropped the next record, sending ends early;
-// the next LogView tells ReplicaProgress. Errors: unreachable if `send` returned false; else the
-// log could not be read, or has dropped a record that was half encoded. The session must then end.
+// records up to kDeltaCacheBytes are sent as deltas. If retention has dropped the next record,
+// sending ends early; the next LogView tells ReplicaProgress. Errors: unreachable if `send`
+// returned false; else the log could not be read, or has dropped a record that was half encoded.
+// The session must then end.
 Result<replica_progress_event::Sent> send_records(
     LogReader& log, const replica_progress_action::SendRecords& action,
     const std::function<bool(ByteView, Bytes)>& send, SessionDeltas* deltas = nullptr);

@@ -59,4 +59,13 @@ Result<RecordAssembly::Step> RecordAssembly::take(const From& from, ByteView byt
     return step;
 }
 
+Status RecordAssembly::take_images(const From& from, uint64_t bytes) {
+    if (!open_ || offset_ < header_.image_at(0) || bytes > header_.record_bytes() - offset_)
+        return corrupt("the deltas of a chunk are not images of its record");
+    TANIST_TRY(check_order(from, {}));
+    offset_ += bytes;
+    open_ = offset_ < header_.record_bytes();
+    return ok_status();
+}
+
 }  // namespace tanist

@@ -25,6 +25,8 @@ class RecordAssembly {
     // invalid (out of order), corrupt and version (not a record), refused (another history).
     // Requires: not empty.
     Result<Step> take(const From& from, ByteView bytes, const LogPoint& previous, GroupId group);
+    // The same for `bytes` of the open record's images, which the caller has as deltas.
+    Status take_images(const From& from, uint64_t bytes);
     // The same checks for a record that has come whole.
     Status check_whole(const From& from, const RecordHeader& header, const LogPoint& previous,
                        GroupId group) const;

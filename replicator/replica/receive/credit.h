@@ -20,8 +20,6 @@ class CreditWindow {
         chunks_.push_back({queued_, body_bytes});
         taken_to(taken_);
     }
-    // A body of which nothing is kept.
-    void discarded(uint64_t body_bytes) { consumed_ += body_bytes; }
     // The log has taken everything up to this value of queued().
     void taken_to(uint64_t queued) {
         taken_ = std::min(std::max(taken_, queued), queued_);

@@ -184,7 +184,7 @@ void Receiver::State::welcome() {
     welcome.node = self.node;
     welcome.name = self.name;
     welcome.state = state;
-    welcome.capabilities = kTakesDeltas | kTakesLongRuns | kTakesNeeded |
+    welcome.capabilities = kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesNeeded |
                            (self.late ? kAppliesLate : 0) | (self.held ? kIsHeld : 0);
     welcome.end = received.position;
     welcome.end_chain = received.chain;
@@ -228,7 +228,7 @@ void Receiver::State::data(const Envelope& envelope, const Data& data) {
     session->is_urgent = (envelope.flags & kDataReceiptWanted) != 0;
     session->receipt_wanted |= session->is_urgent;
     const bool is_run = (envelope.flags & kDataDeltas) != 0;
-    const Status taken = is_run ? take_run(envelope, data.bytes) : take_bytes(envelope, data.bytes);
+    const Status taken = is_run ? take_run(envelope, data.bytes) : take_chunk(envelope, data.bytes);
     if (taken) return;
     const bool other = taken.error().code == Errc::refused;
     break_session(other ? RefuseCode::diverged : RefuseCode::protocol, taken.error().message);
@@ -263,16 +263,30 @@ Status Receiver::State::take_run(const Envelope& envelope, ByteView bytes) {
     return follows;
 }
 
-Status Receiver::State::take_bytes(const Envelope& envelope, ByteView bytes) {
-    const uint64_t body_bytes = kDataPrefixBytes + bytes.size();
-    if (!wants_records(envelope)) {
-        session->credit.discarded(body_bytes);
-        return ok_status();
-    }
+Status Receiver::State::take_chunk(const Envelope& envelope, ByteView bytes) {
+    DeltaChunk chunk{bytes};
+    if ((envelope.flags & kDataDeltaChunk) != 0) chunk = TANIST_TRY(split_chunk(bytes));
+    const bool wanted = wants_records(envelope);
     RecordAssembly::From from{envelope.lsn, envelope.offset, envelope.epoch};
+    if (wanted) TANIST_TRY(take_plain(from, chunk.plain));
+    const bool kept = wanted && !at_gap;
+    if (chunk.images.bytes != 0) {
+        if (kept) TANIST_TRY(assembly.take_images(from, chunk.images.bytes));
+        session->credit.part(chunk.images.bytes);
+        emit(act::AppendImages{chunk.images, kept});
+        if (kept && !assembly.open()) finish_record();
+    }
+    if (kept && ((envelope.flags & kDataLast) != 0) == assembly.open()) return bad_length();
+    session->credit.accepted(kDataPrefixBytes + chunk.plain.size() + chunk.images.bytes);
+    return ok_status();
+}
+
+// Moves `from` behind the bytes. Stops at a gap.
+Status Receiver::State::take_plain(RecordAssembly::From& from, ByteView bytes) {
     while (!bytes.empty()) {
         auto step = TANIST_TRY(assembly.take(from, bytes, accepted, self.group));
         bytes = bytes.subspan(step.used);
+        from.offset += step.used;
         if (step.begins && assembly.header().kind == RecordKind::gap) {
             meet_gap(assembly.header().lsn);
             break;
@@ -281,17 +295,16 @@ Status Receiver::State::take_bytes(const Envelope& envelope, ByteView bytes) {
         if (step.begins) emit(act::AppendBegin{assembly.header()});
         if (!step.part.empty()) emit(act::AppendPart{step.part});
         if (!step.finishes) break;
-        accepted = assembly.header().point();
-        unanswered.push_back({accepted, session->credit.queued()});
-        emit(act::AppendFinish{assembly.header()});
-        from = {from.lsn.next(), 0, envelope.epoch};
+        finish_record();
+        from = {from.lsn.next(), 0, from.epoch};
     }
-    if (!at_gap && ((envelope.flags & kDataLast) != 0) == assembly.open()) {
-        assembly.drop();
-        return bad_length();
-    }
-    session->credit.accepted(body_bytes);
     return ok_status();
+}
+
+void Receiver::State::finish_record() {
+    accepted = assembly.header().point();
+    unanswered.push_back({accepted, session->credit.queued()});
+    emit(act::AppendFinish{assembly.header()});
 }
 
 // Reports settled records before they are durable here, so that they can be applied as soon as they

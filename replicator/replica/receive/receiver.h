@@ -156,6 +156,13 @@ struct AppendPart {
     ByteView bytes;    // of the payload, no padding
     Frame frame = {};  // the caller's place for the owner of the bytes
 };
+// A part as deltas. If it is not `kept`, Written answers it. It must be decoded in any case, as a
+// run must.
+struct AppendImages {
+    DeltaImages images;
+    bool kept = false;
+    Frame frame = {};  // the caller's place for the owner of the bytes
+};
 struct AppendFinish {
     RecordHeader header;
 };  // answered by Appended or AppendFailed
@@ -218,12 +225,12 @@ struct Alarm {
 using ReceiverAction = std::variant<
     receiver_action::Send, receiver_action::Adopt, receiver_action::PersistEpoch,
     receiver_action::AppendBegin, receiver_action::AppendPart, receiver_action::AppendFinish,
-    receiver_action::AppendRun, receiver_action::EndRuns, receiver_action::AppendAbandon,
-    receiver_action::CommittedUpTo, receiver_action::BeginSyncLog, receiver_action::DropSyncLog,
-    receiver_action::KeepSyncLog, receiver_action::SyncBegan, receiver_action::SyncGotPages,
-    receiver_action::SyncComplete, receiver_action::SyncAborted, receiver_action::Compare,
-    receiver_action::PrimaryHeard, receiver_action::Report, receiver_action::KeepCopy,
-    receiver_action::Alarm>;
+    receiver_action::AppendImages, receiver_action::AppendRun, receiver_action::EndRuns,
+    receiver_action::AppendAbandon, receiver_action::CommittedUpTo, receiver_action::BeginSyncLog,
+    receiver_action::DropSyncLog, receiver_action::KeepSyncLog, receiver_action::SyncBegan,
+    receiver_action::SyncGotPages, receiver_action::SyncComplete, receiver_action::SyncAborted,
+    receiver_action::Compare, receiver_action::PrimaryHeard, receiver_action::Report,
+    receiver_action::KeepCopy, receiver_action::Alarm>;
 
 // A refused primary asks again within seconds. If it has stopped asking, the refusal is no longer
 // shown.

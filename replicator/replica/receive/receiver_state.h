@@ -96,7 +96,9 @@ struct Receiver::State {
     void ack_after(Instant since);
     void data(const Envelope& envelope, const Data& data);
     bool wants_records(const Envelope& envelope) const;
-    Status take_bytes(const Envelope& envelope, ByteView bytes);
+    Status take_chunk(const Envelope& envelope, ByteView bytes);
+    Status take_plain(RecordAssembly::From& from, ByteView bytes);
+    void finish_record();
     Status take_run(const Envelope& envelope, ByteView bytes);
     void publish_committed();
     void publish_settled(Lsn to) {

@@ -98,4 +98,19 @@ TEST_CASE_FIXTURE(DeltaSession, "deltas: a short message cannot grow beyond the 
     CHECK_FALSE(receiver.split(many).ok());
 }
 
+TEST_CASE("deltas: a chunk has the bytes of the format page, and is refused if it is cut") {
+    Bytes plain{7, 7, 9}, chunk;
+    plain.resize(2 + 512);
+    RunEncoder().add_chunk(plain, Bytes{5, 0, 0, 0}, 512, chunk);
+    CHECK(chunk == Bytes{0, 2, 0, 0, 2, 0, 0, 0, 7, 7, 5, 0, 0, 0, 1, 0, 9, 0xFF, 1, 0});
+    for (size_t size = 0; size <= chunk.size(); ++size)
+        CHECK(split_chunk(ByteView(chunk).first(size)).ok() == (size == chunk.size()));
+}
+
+TEST_CASE("deltas: a short message cannot grow beyond the longest chunk") {
+    Bytes chunk;
+    RunEncoder().add_chunk(Bytes(4 * 65536), Bytes(4 * 4), 65536, chunk);
+    CHECK_FALSE(split_chunk(chunk).ok());
+}
+
 }  // namespace tanist

@@ -3,7 +3,8 @@
 
 #include <deque>
 
-#include "replicator/log/record.h"
+#include "replicator/base/hash.h"
+#include "replicator/log/record_delta.h"
 #include "replicator/wire/link.h"
 
 namespace tanist {
@@ -12,6 +13,33 @@ struct Record {
     RecordHeader header;
     Bytes bytes;  // as stored
 };
+
+inline Record sealed_record(RecordHeader header, ByteView payload) {
+    header.payload_hash = hash128(payload);
+    Bytes bytes(header.record_bytes());
+    seal_record(header, std::span(bytes).first<kRecordHeaderBytes>());
+    std::copy(payload.begin(), payload.end(), bytes.begin() + kRecordHeaderBytes);
+    return {header, std::move(bytes)};
+}
+
+// Appends `count` bytes of the record. True: they end with whole images, which became deltas.
+inline bool fill_chunk(const Record& record, size_t from, size_t count, RunEncoder& encoder,
+                       Bytes& body) {
+    const RecordHeader& header = record.header;
+    const ByteView chunk = ByteView(record.bytes).subspan(from, count);
+    uint32_t first = 0, end = 0;
+    for (uint32_t i = 0; i < header.page_count; ++i) {
+        first += header.image_at(i) < from;
+        if (header.image_at(i + 1) == from + count) end = i + 1;
+    }
+    if (first >= end) {
+        ByteWriter(body).raw(chunk);
+        return false;
+    }
+    const ByteView list = ByteView(record.bytes).subspan(kRecordHeaderBytes, 4 * end);
+    encoder.add_chunk(chunk, list.subspan(4 * first), header.page_bytes, body);
+    return true;
+}
 
 struct Packet {
     Bytes envelope, body;

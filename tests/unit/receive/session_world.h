@@ -83,15 +83,9 @@ class World {
         header.epoch = Epoch(1);
         header.lsn = primary_.end.position.lsn.next();
         header.previous = primary_.end.chain;
-        header.payload_hash = hash128(payload);
-        std::array<uint8_t, kRecordHeaderBytes> sealed;
-        seal_record(header, sealed);
-        Bytes bytes(header.record_bytes());
-        std::ranges::copy(sealed, bytes.begin());
-        std::ranges::copy(payload, bytes.begin() + kRecordHeaderBytes);
-        primary_.end = {header.position(), header.chain};
-        primary_.bytes += bytes.size();
-        records_[header.lsn] = {header, std::move(bytes)};
+        const Record& record = records_[header.lsn] = sealed_record(header, payload);
+        primary_.end = record.header.point();
+        primary_.bytes += record.bytes.size();
     }
 
     // One random thing happens; `faults`: also bad things.
@@ -332,18 +326,18 @@ class World {
             size_t count = std::min<size_t>(left, kRecordHeaderBytes + roll(3000));
             if (sent.body_bytes + kDataPrefixBytes + count > send.budget_bytes) break;
             Packet packet;
-            packet.body.resize(kDataPrefixBytes + count);
-            std::copy_n(record.bytes.begin() + static_cast<ptrdiff_t>(sent.next_offset), count,
-                        packet.body.begin() + kDataPrefixBytes);
+            packet.body.resize(kDataPrefixBytes);
             Envelope envelope = send.envelope;
             envelope.lsn = sent.next;
             envelope.offset = sent.next_offset;
             envelope.flags = roll(2) == 0 ? kDataReceiptWanted : uint16_t{0};
-
-            size_t body_bytes = packet.body.size();
-            if (count == record.bytes.size()) {
+            size_t body_bytes = kDataPrefixBytes + count;
+            if (count == record.bytes.size() && roll(4) != 0) {
                 envelope.flags |= kDataDeltas;
                 body_bytes = fill_run(send, sent, packet.body);
+            } else if (fill_chunk(record, sent.next_offset, count, deltas_[envelope.session],
+                                  packet.body)) {
+                envelope.flags |= kDataDeltaChunk;
             }
             if ((spent_[envelope.session] += body_bytes) > granted_[envelope.session])
                 broke("more was sent than granted");
@@ -429,6 +423,10 @@ class World {
     }
     void act(ract::AppendPart& a, Events&) {
         store_.push_back({StoreCommand::part, {}, {a.bytes.begin(), a.bytes.end()}, {}});
+    }
+    void act(ract::AppendImages& a, Events&) {
+        const auto kind = a.kept ? StoreCommand::part : StoreCommand::skip;
+        store_.push_back({kind, {}, decode_chunk(decoder_, {{}, a.images}), {}, a.images.bytes});
     }
     void act(ract::AppendFinish& a, Events&) {
         store_.push_back({StoreCommand::finish, a.header, {}, {}});

@@ -41,6 +41,10 @@ struct SenderFixture : LogFixture {
         for (size_t i = 0; i < bodies.size(); ++i) {
             REQUIRE(bodies[i].size() <= kDataPrefixBytes + limits::kBodyBytesMax);
             const ByteView bytes = ByteView(bodies[i]).subspan(kDataPrefixBytes);
+            if ((envelopes[i].flags & kDataDeltaChunk) != 0) {
+                ByteWriter(all).raw(decode_chunk(decoder, split_chunk(bytes).value()));
+                continue;
+            }
             if ((envelopes[i].flags & kDataDeltas) == 0) {
                 ByteWriter(all).raw(bytes);
                 continue;
@@ -114,7 +118,7 @@ TEST_CASE_FIXTURE(SenderFixture, "record_sender: deltas and long records arrive 
     SUBCASE("plain") {}
     SUBCASE("sealed") { options = {.cipher = std::make_shared<LogCipher>(LogKey{}), .seal = true}; }
     REQUIRE(reopen());
-    deltas.emplace().run_bytes_max = kRunBytesMax;
+    deltas = {kRunBytesMax, true, {}};
     for (const uint32_t pages : {100, 1, 200, 3, 600, 126}) append(8, pages);
     CHECK(send(2, 48).next == Lsn(49));
     CHECK((stream() == stored(2, 48)));
@@ -133,4 +137,30 @@ TEST_CASE_FIXTURE(SenderFixture, "record_sender: deltas count against the budget
     const auto sent = send(1, 100, 100'000);
     CHECK(sent.body_bytes == kDataPrefixBytes + stored(1, sent.next.value - 1).size());
     CHECK(sent.body_bytes <= 100'000);
+}
+
+TEST_CASE_FIXTURE(SenderFixture, "record_sender: unchanged pages of a long record do not travel") {
+    deltas.emplace().in_chunks = true;
+    for (const uint32_t page_bytes : {512, 4096, 65536}) {
+        REQUIRE((try_append(600'000 / page_bytes, page_bytes) && log->publish()));
+        send(end_lsn(), end_lsn());
+        const size_t before = bodies.back().size();
+        CHECK(send(end_lsn(), end_lsn()).body_bytes ==
+              3 * kDataPrefixBytes + stored(end_lsn()).size());
+        CHECK(bodies.back().size() < before / 50);
+        CHECK(as_text(stream()).ends_with(as_text(stored(end_lsn()))));
+    }
+}
+
+TEST_CASE_FIXTURE(SenderFixture, "record_sender: a long record goes whole if deltas cannot serve") {
+    SUBCASE("an older replica") {
+        append(1, 200);
+        deltas.emplace();
+    }
+    SUBCASE("a bulk load") {
+        append(1, kDeltaCacheBytes / 512);
+        deltas.emplace().in_chunks = true;
+    }
+    send(1, 1);
+    CHECK((envelopes.at(0).flags & kDataDeltaChunk) == 0);
 }
