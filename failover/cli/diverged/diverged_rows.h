@@ -6,7 +6,7 @@
 // them as pages.
 #pragma once
 
-#include "replicator/peer/local/table_tree.h"
+#include "replicator/sync/table_tree.h"
 
 namespace tanist {
 

@@ -11,9 +11,9 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/log_options.h"
-#include "replicator/peer/local/table_tree.h"
 #include "replicator/sqlite/sqlite_handle.h"
 #include "replicator/sync/page_reader.h"
+#include "replicator/sync/table_tree.h"
 
 namespace tanist {
 namespace {

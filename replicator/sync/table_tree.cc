@@ -1,4 +1,4 @@
-#include "replicator/peer/local/table_tree.h"
+#include "replicator/sync/table_tree.h"
 
 #include <algorithm>
 #include <array>
