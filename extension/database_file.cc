@@ -442,11 +442,14 @@ bool DatabaseFile::is_replaced(sqlite3_file* real) const {
 }
 
 // The answer is cached, because a stat() would cost a small commit 7 %.
-bool DatabaseFile::has_left_group() {
-    if (!in_group()) return false;
+bool DatabaseFile::has_lost_name() {
     std::optional<uint32_t> changes;
-    if (control && role() == Role::primary && engine_sign(*control) == EngineSign::at_work)
+    if (!in_group()) {
+        changes = control ? control->file_changes.load() : 0;
+        if (changes == 0u) return false;
+    } else if (control && role() == Role::primary && engine_sign(*control) == EngineSign::at_work) {
         changes = control->group.name_changes.load();
+    }
     if (changes && changes == in_place_at) return false;
     const Result<FileStat> found = stat_path(opened_as);
     const bool has_left = !found || found->id() != id;

@@ -82,8 +82,8 @@ struct DatabaseFile {
     // lasts.
     bool role_allows_write() const;
     LeaseGate lease() const;
-    bool has_left_group();                // its name in the group now means another file, or none
-    std::optional<uint32_t> in_place_at;  // ControlGroup::name_changes at the last check
+    bool has_lost_name();                 // its name now means another file, or none
+    std::optional<uint32_t> in_place_at;  // name_changes or file_changes at the last check
     std::string why_replaced() const;
     bool group_pauses() const;  // a change of role has not ended: group/packer.h
     // Checked at the moment a commit completes. A writer that began before a hand-over may still

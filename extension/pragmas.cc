@@ -104,7 +104,7 @@ Result<std::string> position_text(DatabaseFile& file) {
         const Epoch epoch{applied != 0 ? applied : file.control->epoch.load()};
         const Lsn lsn = file.in_group() ? file.control.shown_by(file.name_in_group)
                                         : Lsn(file.control->applied_lsn.load());
-        if (file.has_left_group()) return Error{Errc::refused, file.why_replaced()};
+        if (file.has_lost_name()) return Error{Errc::refused, file.why_replaced()};
         return to_string(Position{epoch, lsn});
     }
     if (!file.in_group()) return captured_position(file);

@@ -90,7 +90,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     int rc;
     if ((flags & SQLITE_SHM_LOCK) != 0) {
         // A replica's daemon deletes and renames files under their readers.
-        if (!alone && !exclusive && file.has_left_group()) return SQLITE_READONLY_DBMOVED;
+        if (!exclusive && file.has_lost_name()) return SQLITE_READONLY_DBMOVED;
         if (reads) is_among_writers_ = false;
         if (reads && turn_.take_starving()) wait_for_writer(file, real);
         if (reads) turn_.about_to_read(file.control->turn, file.settings.commit.pipelines());
@@ -191,9 +191,9 @@ int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
         turn_.was_refused(word(kChangeAt), boot_now());
     if (rc != SQLITE_OK) return rc;
     // A drain relies on a check that is made under the lock.
-    if (writer && (file.group_pauses() || file.has_left_group())) {
+    if (writer && (file.group_pauses() || file.has_lost_name())) {
         real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
-        return file.has_left_group() ? SQLITE_READONLY_DBMOVED : SQLITE_BUSY;
+        return file.has_lost_name() ? SQLITE_READONLY_DBMOVED : SQLITE_BUSY;
     }
     if (!writer && engine_must_mark(file)) {
         real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);

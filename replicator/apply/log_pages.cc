@@ -1,7 +1,6 @@
 #include "replicator/apply/log_pages.h"
 
 #include <algorithm>
-#include <tuple>
 
 namespace tanist {
 namespace {
@@ -58,10 +57,13 @@ void LogPages::finish() {
     order_.clear();
     order_.reserve(places_.size());
     for (const auto& [pgno, place] : places_) order_.push_back({place, Pgno(pgno)});
-    std::ranges::sort(order_, [](const Entry& a, const Entry& b) {
-        return std::tie(a.place.record, a.place.image) < std::tie(b.place.record, b.place.image);
-    });
+    std::ranges::sort(order_, {}, &Entry::place);
     buffered_count_ = 0;
+}
+
+uint32_t LogPages::index_of(Pgno pgno) const {
+    const auto found = std::ranges::lower_bound(order_, places_.at(pgno.value), {}, &Entry::place);
+    return static_cast<uint32_t>(found - order_.begin());
 }
 
 // Reads this entry and the following ones that are adjacent to it in the same record.

@@ -28,6 +28,7 @@ class LogPages : public PageSource {
     size_t pages_added() const { return places_.size(); }  // distinct, before finish()
     size_t room() const { return kept_.size() - kept_bytes_; }
     bool contains(Pgno pgno) const { return places_.contains(pgno.value); }
+    uint32_t index_of(Pgno pgno) const;  // for page(). Requires: contains(), after finish()
 
     uint32_t page_count() const override { return static_cast<uint32_t>(order_.size()); }
     uint32_t page_bytes() const override { return page_bytes_; }
@@ -39,6 +40,7 @@ class LogPages : public PageSource {
     struct Place {
         uint32_t record = 0;  // index into records_, or kKept
         uint32_t image = 0;   // index within the record, or within kept_
+        auto operator<=>(const Place&) const = default;
     };
     struct Entry {
         Place place;

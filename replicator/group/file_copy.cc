@@ -8,6 +8,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sync/cached_schema.h"
 #include "replicator/sync/page_reader.h"
 
 namespace tanist {
@@ -95,6 +96,17 @@ Status move_with_wal(const std::string& from, const std::string& to) {
 Status write_again(const std::string& path) {
     File file = TANIST_TRY(File::open_unchecked(path, File::Mode::write));
     return file.write_again(UINT64_MAX);
+}
+
+// Whether one WAL transaction can turn the view into the packed file, also for its readers.
+Result<bool> can_change_in_place(FileView& view, Pack& pack, const PackedFile& packed) {
+    if (view.page_bytes() != packed.page_bytes) return false;
+    const auto present = [&](uint32_t pgno, MutableBytes out) { return view.read(pgno, out); };
+    const auto next = [&](uint32_t pgno, MutableBytes out) { return pack.read(packed, pgno, out); };
+    const bool may_overlook = TANIST_TRY(
+        may_overlook_schema(packed.page_bytes, {view.pages(), present}, {packed.pages, next}));
+    TANIST_TRY(view.check());
+    return !may_overlook;
 }
 
 Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {
@@ -285,15 +297,18 @@ Result<bool> FileCopy::refresh(FileView& view) {
 Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t bytes_max) {
     FileView view(api_, path_);
     const Result<bool> viewed = refresh(view);
-    if (!viewed || view.page_bytes() != packed.page_bytes) {
+    if (!viewed || !TANIST_TRY(can_change_in_place(view, pack, packed))) {
         const bool is_absent = !viewed && viewed.error().code == Errc::not_found;
         if (!viewed && !is_absent && !is_no_database(viewed.error())) return viewed.error();
         if (packed.pages > bytes_max / packed.page_bytes) return false;
         view.close();
         const bool was_ours =
             !doubted_ && (viewed || (known_.tag != 0 && viewed.error().code == Errc::corrupt));
+        Result<File> former = File::open_unchecked(path_, File::Mode::read);
         if (!is_absent)
             TANIST_TRY(set_aside(was_ours ? layout_.removed() : layout_.diverged_files()));
+        if (former && is_locked_by_other_process(*former, kDatabaseLocks))
+            former_ = std::move(*former);
         TANIST_TRY(create(pack, packed));
         return true;
     }

@@ -6,6 +6,7 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/sync/cached_schema.h"
 #include "replicator/sync/own_database.h"
 #include "replicator/sync/record_check.h"
 #include "replicator/sync/staging.h"
@@ -217,10 +218,7 @@ void ApplyLoop::maintain_former_readers() {
     if (!former_file_.is_open()) return;
     const bool is_read = former_file_.others();
     if (!is_read) former_file_ = {};
-    shared_.control.set_notice(is_read ? shared_.layout.db +
-                                             " is a new file, and a program still reads the former "
-                                             "one; restart its readers, or they see no new commit"
-                                       : "");
+    shared_.control.set_notice(is_read ? has_former_readers(shared_.layout.db) : "");
 }
 
 // Closes the descriptor of a file that has left the path, unless it has readers. A deleted file
@@ -229,6 +227,7 @@ void ApplyLoop::follow_file() {
     Result<SharedLock> file = SharedLock::open(shared_.layout.db);
     SharedLock former = std::exchange(file_, file ? std::move(*file) : SharedLock());
     if (former.is_open() && former.others()) former_file_ = std::move(former);
+    shared_.control->file_changes.fetch_add(1);
 }
 
 std::string ApplyLoop::why_log_does_not_fit(const LogPoint& at) {

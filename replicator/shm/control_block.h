@@ -393,6 +393,7 @@ struct ControlBlock {
     std::atomic<uint32_t> ack_as_primary;     // the packed AckRule at which commits would fail here
     std::atomic<uint32_t> needed_at_primary;  // replica: needed_by_connections(), as last heard
     std::atomic<int64_t> expects_until_ns;    // engine, boot clock; see prepare_slot.h
+    std::atomic<uint32_t> file_changes;  // a replica adds 1 if its database may be another file
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

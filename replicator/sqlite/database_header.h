@@ -11,6 +11,7 @@ namespace tanist {
 inline constexpr std::string_view kDatabaseMagic{"SQLite format 3\0", 16};
 inline constexpr size_t kWriteVersionAt = 18;  // 1 rollback journal, 2 WAL, 3 read-only for SQLite
 inline constexpr size_t kReadVersionAt = 19;   // 1 rollback journal, 2 WAL
+inline constexpr size_t kSchemaCookieAt = 40;
 inline constexpr unsigned char kWalModeVersion = 2;
 // The write version of what `tanist move` leaves behind. It is read-only in every role.
 inline constexpr unsigned char kWriteVersionMoved = 4;

@@ -15,7 +15,8 @@
 //
 // An existing database gets the staged pages and the records in one WAL transaction: readers see
 // the old state or the new one. If there is no database, or its page size differs (which no WAL
-// transaction can change), the staged pages become the database. Connections that have the old file
+// transaction can change), the staged pages become the database. So they do if its readers
+// might overlook the new schema (sync/cached_schema.h). Connections that have the old file
 // open keep its last state until they reopen it.
 //
 // One thread. Memory: one bit per page, the pages of one SyncAsk, and the places of the pages in
@@ -78,9 +79,11 @@ class SyncSink {
     };
     void open_old_copy();
     Status reopen_old_copy();
-    Status has_room() const;
+    Status has_room(uint64_t bytes) const;
     Status hash_range(SyncAsk& ask);
     Result<LogPoint> gather(LogReader& log, Lsn up_to, LogPages& records) const;
+    Result<bool> needs_new_file(LogPages& records, uint32_t db_pages);
+    Status stage_current();
     Status stage_rest(LogPages& records);
     Status write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database,
                       IntentFile& intent);

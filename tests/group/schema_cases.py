@@ -1,0 +1,49 @@
+"""Open connections meet another schema under the same cookie: in a group, and with a single database."""
+from groups import *
+
+MOVED = sqlite3.SQLITE_READONLY_DBMOVED
+
+
+def for_group_and_single(test):
+    """The test gets node(), which gives the path that commands take for a node."""
+    for kind, suffix in ('in_a_group', '/'), ('with_a_single_database', '/x.db'):
+        def one(lab, suffix=suffix):
+            node = lambda name: name + suffix
+            lab.start = lambda name: lab.serve(name, '--db', node(name))
+            create('a/x.db', 1, megabytes=3), os.mkdir('b', 0o700), lab.must('init', node('a'))
+            lab.start('b'), lab.add(node('a'), 'b'), lab.start('a'), shows('b/x.db', 1)
+            test(lab, node)
+        one.__name__ = f'{test.__name__}_{kind}'
+        case(one)
+
+
+def replace_with(lab, script):
+    lab.nodes['a'].terminate(), lab.nodes['a'].wait(), run('a/x.db', 'SELECT * FROM t')
+    run('new', script), os.rename('new', 'a/x.db'), lab.start('a')
+
+
+@for_group_and_single
+def a_reader_takes_no_table_for_another_after_a_rebuild(lab, node):
+    assert not failure(pool := lab.connect('b/x.db'), 'SELECT * FROM t')
+    replace_with(lab, 'CREATE TABLE ballast(b); CREATE TABLE t(v); INSERT INTO t VALUES(2)'), shows('b/x.db', 2)
+    eventually(lambda: 'restart its readers' in str(lab.must('status', node('b'))['notice']))
+    assert failure(pool, 'SELECT * FROM t') == MOVED
+    pool.close(), eventually(lambda: not lab.must('status', node('b'))['notice'])
+
+
+@for_group_and_single
+def a_reader_goes_on_after_a_restore_with_the_same_schema(lab, node):
+    assert not failure(pool := lab.connect('b/x.db'), 'SELECT * FROM t')
+    replace_with(lab, 'CREATE TABLE t(v); CREATE TABLE ballast(b); INSERT INTO t VALUES(2); PRAGMA schema_version=1')
+    eventually(lambda: pool.execute('SELECT v FROM t').fetchall() == [(2,)])
+
+
+@for_group_and_single
+def a_discarded_migration_lets_no_connection_write_another_table(lab, node):
+    lab.kill('b'), (pool := lab.connect('a/x.db')).execute('CREATE TABLE scratch(v)')
+    lab.kill('a'), lab.start('b'), lab.fail_over('a', node('b')), lab.start('a')
+    insert(new := lab.waiting('b/x.db', 'applied:1'), 2)
+    new.executescript('CREATE TABLE payments(v); INSERT INTO payments VALUES(1)')
+    lab.must('switchover', node('b'), '--to', lab.endpoint('a'))
+    assert failure(pool, 'DELETE FROM scratch') == MOVED
+    pool.close(), become_equal('a', 'b')
