@@ -243,7 +243,7 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     TANIST_TRY(make_parents(layout_.root(), name_));
     if (const Status alone = refuse_own_node(path_); !alone)
         return found ? alone.error() : Result<bool>(true);
-    if (found && known_.tag == 0) TANIST_TRY(check_unknown_file());
+    if (found) TANIST_TRY(check_unknown_file());
     if (found) return repair(pack, *found, bytes_max);
     TANIST_TRY(remove(pack));
     return true;
@@ -268,8 +268,11 @@ Result<bool> FileCopy::has_pages(Pack& pack, const PackedFile& packed, const Pag
     return true;
 }
 
-// A file that was here before is about to get the primary's data.
+// A file that this node has not written is about to get the primary's data.
 Status FileCopy::check_unknown_file() const {
+    const Result<FileStamp> stamp = stamp_of(path_);
+    if (known_.tag != 0 && stamp && stamp->identity() == known_.place.stamp.identity())
+        return ok_status();
     std::error_code absent;
     const auto kind = std::filesystem::symlink_status(path_, absent);
     if (is_directory(kind) ||

@@ -1,0 +1,27 @@
+"""Names that come to mean something else: hard links, directories, and renames at a bad moment."""
+import shutil
+
+from groups import *
+
+
+def reports(lab, node, words):
+    eventually(lambda: words in str(lab.databases(node)['problems']), f'{node} reports "{words}"', min(PATIENCE, 30))
+
+
+def link_over(source, target):
+    os.link(source, 'link'), os.rename('link', target)
+
+
+@case
+def a_replica_mixes_no_databases_that_were_made_one_file(lab):
+    create('a/x.db', 0), shutil.copy('a/x.db', 'a/y.db'), lab.cluster(), link_over('b/x.db', 'b/y.db')
+    run('a/x.db', 'INSERT INTO t VALUES(1)'), run('a/y.db', 'INSERT INTO t VALUES(2)')
+    reports(lab, 'b', 'second name'), os.remove('b/y.db')
+    shows('b/x.db', 0, 1), shows('b/y.db', 0, 2)
+
+
+@case
+def a_directory_in_the_place_of_a_database_stays_there(lab):
+    create('a/x.db', 0), lab.cluster(), lab.nodes['b'].terminate(), lab.nodes['b'].wait()
+    os.remove('b/x.db'), os.mkdir('b/x.db'), lab.start('b')
+    reports(lab, 'b', 'is a directory'), os.rmdir('b/x.db'), shows('b/x.db', 0)
