@@ -1,6 +1,7 @@
 #include "replicator/group/ledger.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include "replicator/base/limits.h"
 #include "replicator/os/clock.h"
@@ -102,6 +103,21 @@ void Ledger::distrust(const std::string& name) {
     KnownFile known = get(name);
     known.tag = tag_of_earlier_boot(known.tag);
     set(name, known);
+}
+
+Status Ledger::refuse_if_served(const std::string& name) const {
+    const std::string path = layout_.path_of(name);
+    TANIST_TRY(refuse_own_node(path));
+    std::error_code absent;
+    if (std::filesystem::hard_link_count(path, absent) == 1) return ok_status();
+    const Result<FileStamp> stamp = stamp_of(path);
+    if (!stamp || stamp->identity() == get(name).place.stamp.identity()) return ok_status();
+    for (const auto& [other, known] : files_) {
+        if (known.place.stamp.identity() == stamp->identity() &&
+            std::filesystem::equivalent(path, layout_.path_of(other), absent))
+            return invalid(path + " is a second name of " + other + "; replace it with a copy");
+    }
+    return ok_status();
 }
 
 void Ledger::set_problem(const std::string& name, const Status& outcome) {

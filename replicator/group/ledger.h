@@ -43,6 +43,8 @@ class Ledger {
     KnownFile get(const std::string& name) const;
     void set(const std::string& name, const KnownFile& known);  // with tag 0: forgets the file
     void distrust(const std::string& name);  // as after a boot: every page is compared
+    // invalid: the file has a node of its own, or is a hard link to a database of the group.
+    Status refuse_if_served(const std::string& name) const;
     size_t size() const { return files_.size(); }
     const std::unordered_map<std::string, KnownFile>& files() const { return files_; }
     // `name` begins with a dot if the problem is not that of one database.

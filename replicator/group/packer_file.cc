@@ -73,7 +73,7 @@ Status Packer::refresh(const std::string& name, Work& work) {
         return here;
     }
     Status belongs = check_name(name);
-    if (belongs) belongs = refuse_own_node(layout_.path_of(name));
+    if (belongs) belongs = ledger_.refuse_if_served(name);
     if (!belongs && path_exists(layout_.path_of(name))) return belongs;
     FileView& view = work.view;
     const Instant now = boot_now();
@@ -249,7 +249,7 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
     KnownFile known = ledger_.get(name);
     const std::string path = layout_.path_of(name);
     if (known.marked == marked && is_at_rest(path, known.place)) return ok_status();
-    if (!refuse_own_node(path) || is_write_protected(path)) return ok_status();
+    if (!ledger_.refuse_if_served(name) || is_write_protected(path)) return ok_status();
     Status viewed = view.refresh();
     if (!viewed && (marked || known.marked)) viewed = view.hold();
     if (!viewed) {

@@ -83,7 +83,8 @@ Status Packer::refuse_unpacked_commits() {
         if (work.failing_since.ns == 0 || ledger_.get(name).tag == 0 || behind_.contains(name))
             continue;
         const std::string path = layout_.path_of(name);
-        if (work.failure.code == Errc::io || !refuse_own_node(path) || !link_target(path).empty())
+        if (work.failure.code == Errc::io || !ledger_.refuse_if_served(name) ||
+            !link_target(path).empty())
             return refusal(name, work.failure);
     }
     return ok_status();
@@ -163,7 +164,12 @@ void Packer::compare_stamps() {
 // All renames are found before any is made, because the old name of one may be the new name of
 // another. They precede the jobs, so a reused name does not displace the data that it had.
 Status Packer::find_renames() {
-    if (!arrivals_.empty()) control_->group.name_changes.fetch_add(1);
+    if (arrivals_.empty()) return ok_status();
+    control_->group.name_changes.fetch_add(1);
+    // A second name may have become the only one.
+    for (const auto& [name, work] : work_) {
+        if (work.failing_since.ns != 0) arrivals_.insert(name);
+    }
     std::map<std::string, FileStamp> strangers;
     for (const std::string& name : std::exchange(arrivals_, {})) {
         const Result<FileStamp> stamp = stamp_of(layout_.path_of(name));

@@ -64,7 +64,7 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
     }
     Instant committed = boot_now();
     for (const std::string& name : *names) {
-        if (!check_name(name) || !refuse_own_node(layout.path_of(name))) continue;
+        if (!check_name(name) || !ledger.refuse_if_served(name)) continue;
         FileView view(api, layout.path_of(name));
         // The packer goes on trying, and reports the file.
         for (int polls = 0; polls < kFilePolls; ++polls, pause_for(kBetweenPolls)) {

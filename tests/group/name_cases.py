@@ -25,3 +25,16 @@ def a_directory_in_the_place_of_a_database_stays_there(lab):
     create('a/x.db', 0), lab.cluster(), lab.nodes['b'].terminate(), lab.nodes['b'].wait()
     os.remove('b/x.db'), os.mkdir('b/x.db'), lab.start('b')
     reports(lab, 'b', 'is a directory'), os.rmdir('b/x.db'), shows('b/x.db', 0)
+
+
+@case
+def a_second_name_on_the_primary_is_reported_and_stops_no_switchover(lab):
+    create('a/x.db', 0), lab.cluster(), os.link('a/x.db', 'a/y.db'), reports(lab, 'a', 'second name of x.db')
+    lab.must('switchover', 'a', '--to', 'b'), insert(lab.waiting('b/x.db', 'applied:1'), 1), shows('a/x.db', 0, 1)
+
+
+@case
+def a_second_name_that_becomes_the_only_one_is_a_rename(lab):
+    create('a/x.db', 0), lab.cluster(), os.link('a/x.db', 'a/y.db'), reports(lab, 'a', 'second name')
+    os.remove('a/x.db'), shows('b/y.db', 0)
+    assert lab.databases('a')['renamed'] == 1
