@@ -111,6 +111,9 @@ Status Packer::accept_directory(const std::string& directory,
     };
     const std::string entry = directory + birth + subvolume_of(path);
     const Status known = check_directory(directory);
+    // A mark that stayed would accept a later copy of this directory.
+    if (directories_.contains(entry) && path_exists(path + kAccept))
+        return remove_path(path + kAccept);
     if (directory.empty() || birth.empty() || directories_.contains(entry) ||
         (!known && !path_exists(path + kAccept) && std::ranges::any_of(packed, is_missing)))
         return known;

@@ -38,3 +38,14 @@ def a_second_name_that_becomes_the_only_one_is_a_rename(lab):
     create('a/x.db', 0), lab.cluster(), os.link('a/x.db', 'a/y.db'), reports(lab, 'a', 'second name')
     os.remove('a/x.db'), shows('b/y.db', 0)
     assert lab.databases('a')['renamed'] == 1
+
+
+def with_directory(lab, path):
+    os.makedirs('a/' + path), create(f'a/{path}/x.db', 0), lab.must('init', 'a', '--pattern', path + '/*.db')
+    lab.cluster()
+
+
+@case
+def a_needless_acceptance_does_not_stay_for_a_later_copy(lab):
+    with_directory(lab, 'eu'), open('a/eu/.group-accept', 'w').close(), lab.kill('a'), lab.start('a')
+    eventually(lambda: not os.path.exists('a/eu/.group-accept'))
