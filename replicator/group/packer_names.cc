@@ -153,6 +153,10 @@ Status Packer::take_backlog() {
 void Packer::compare_stamps() {
     stamps_due_ = boot_now() + kStampsEvery;
     if (!is_writable()) return;
+    // Nor does it report that a directory above it was renamed.
+    for (const std::string& directory : watch_.patterns().directories()) {
+        if (!check_directory(directory)) scan_due_ = std::min(scan_due_, stamps_due_);
+    }
     if (uncompared_.empty()) {
         for (const auto& [name, known] : ledger_.files()) uncompared_.push_back(name);
     }

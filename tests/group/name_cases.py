@@ -49,3 +49,9 @@ def with_directory(lab, path):
 def a_needless_acceptance_does_not_stay_for_a_later_copy(lab):
     with_directory(lab, 'eu'), open('a/eu/.group-accept', 'w').close(), lab.kill('a'), lab.start('a')
     eventually(lambda: not os.path.exists('a/eu/.group-accept'))
+
+
+@case
+def a_renamed_parent_is_reported_before_the_next_scan(lab):
+    with_directory(lab, 'data/eu'), lab.kill('a'), lab.start('a'), lab.streams('a')
+    os.rename('a/data', 'a/old'), os.makedirs('a/data/eu'), reports(lab, 'a', 'is not the directory')
