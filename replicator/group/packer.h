@@ -106,6 +106,7 @@ class Packer {
     Status refuse_unpacked_commits();
     Status take_backlog();
     void compare_stamps();
+    Status keep_behind(const std::string& from, const std::string& to);
     Status find_renames();
     // packer_file.cc
     Status catch_up(const std::string& name);

@@ -168,6 +168,15 @@ void Packer::compare_stamps() {
     }
 }
 
+// A file that lacks commits takes its closed gate to the new name. catch_up() releases both names.
+Status Packer::keep_behind(const std::string& from, const std::string& to) {
+    NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
+    if (doubted.contains(from)) doubted.insert(to);
+    TANIST_TRY(write_names(layout_.doubted(), doubted));
+    behind_.insert(to);
+    return write_names(layout_.behind(), behind_);
+}
+
 // All renames are found before any is made, because the old name of one may be the new name of
 // another. They precede the jobs, so a reused name does not displace the data that it had.
 Status Packer::find_renames() {
@@ -191,7 +200,7 @@ Status Packer::find_renames() {
     std::map<std::string, std::tuple<std::string, int64_t, KnownFile>> renames;
     for (const auto& [name, stamp] : strangers) {
         const std::string& from = owners[stamp.identity()];
-        if (!check_name(from) || behind_.contains(from)) continue;
+        if (!check_name(from)) continue;
         const KnownFile known = ledger_.get(from);
         const Result<FileStamp> left = stamp_of(layout_.path_of(from));
         const bool is_proved =
@@ -202,6 +211,9 @@ Status Packer::find_renames() {
         if (!moved || !replaced) return moved ? replaced.error() : moved.error();
         if (*replaced) untidy_.insert((*replaced)->id);
         if (*moved) renames[from] = {name, (*moved)->id, known};
+    }
+    for (const auto& [from, rename] : renames) {
+        if (behind_.contains(from)) TANIST_TRY(keep_behind(from, std::get<0>(rename)));
     }
     for (const auto& [from, rename] : renames) ledger_.set(from, {});
     for (const auto& [from, rename] : renames) {

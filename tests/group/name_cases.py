@@ -55,3 +55,13 @@ def a_needless_acceptance_does_not_stay_for_a_later_copy(lab):
 def a_renamed_parent_is_reported_before_the_next_scan(lab):
     with_directory(lab, 'data/eu'), lab.kill('a'), lab.start('a'), lab.streams('a')
     os.rename('a/data', 'a/old'), os.makedirs('a/data/eu'), reports(lab, 'a', 'is not the directory')
+
+
+@case
+def a_file_that_lacks_commits_gets_them_under_its_new_name(lab):
+    create('a/x.db', 0), lab.cluster()
+    with stock('b/x.db') as reader:
+        reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t'), insert(lab.waiting('a/x.db'), 1)
+        lab.fail_over(), reports(lab, 'b', 'lacks commits'), lab.kill('b')
+    os.rename('b/x.db', 'b/z.db'), lab.start('b'), shows('b/z.db', 0, 1)
+    assert not os.path.exists('b/x.db')
