@@ -111,8 +111,12 @@ Exit list_saved_databases(const Options& options) {
                 name = directory + flat.substr(directory.size());
         }
         const int64_t saved_ns = std::atoll(file.c_str());
-        list.push_back({{"name", name}, {"saved_unix_ns", saved_ns}, {"path", path}});
-        rows.push_back({name, to_string(utc_time_of(saved_ns)), path});
+        const Result<FileStat> saved = stat_path(path);
+        const bool deleted = saved && saved->bytes == 0;
+        list.push_back(
+            {{"name", name}, {"saved_unix_ns", saved_ns}, {"path", path}, {"deleted", deleted}});
+        rows.push_back({name, to_string(utc_time_of(saved_ns)),
+                        deleted ? "was deleted; the failover may have brought it back" : path});
     }
     return print_done({{"database", layout.named()}, {"diverged", list}},
                       !list.empty()          ? table(rows)

@@ -175,12 +175,26 @@ Result<Patterns> Pack::patterns() {
 Result<std::vector<std::string>> Pack::names() { return names_changed_by(INT64_MAX); }
 
 Result<std::vector<std::string>> Pack::names_changed_by(uint64_t transactions) {
+    return select_names(
+        "SELECT name FROM files WHERE name NOT NULL AND "
+        "txn > (SELECT txn FROM changes ORDER BY number DESC) - ?",
+        transactions);
+}
+
+// A name that is gone was deleted, unless its last change is a rename.
+Result<std::vector<std::string>> Pack::names_deleted_by(uint64_t transactions) {
+    return select_names(
+        "SELECT name FROM (SELECT name, txn, is_rename, max(number) FROM ("
+        "SELECT name, txn, 0 AS is_rename, number FROM changes UNION ALL "
+        "SELECT old_name, txn, 1, number FROM changes) GROUP BY name) WHERE NOT is_rename AND "
+        "txn > (SELECT txn FROM changes ORDER BY number DESC) - ? EXCEPT SELECT name FROM files",
+        transactions);
+}
+
+Result<std::vector<std::string>> Pack::select_names(const char* sql, uint64_t transactions) {
     std::vector<std::string> names;
-    TANIST_TRY(
-        sql_.run("SELECT name FROM files WHERE name NOT NULL AND "
-                 "txn > (SELECT txn FROM changes ORDER BY number DESC) - ?",
-                 {static_cast<int64_t>(transactions)},
-                 [&](const SqlRow& row) { names.push_back(row.text(0)); }));
+    TANIST_TRY(sql_.run(sql, {static_cast<int64_t>(transactions)},
+                        [&](const SqlRow& row) { names.push_back(row.text(0)); }));
     for (const std::string& name : names) TANIST_TRY(check_name(name));
     return names;
 }

@@ -77,6 +77,8 @@ class Pack {
     Result<std::vector<std::string>> names();
     // At least the files that the last `transactions` have changed.
     Result<std::vector<std::string>> names_changed_by(uint64_t transactions);
+    // The names that they have deleted, as far as the list of changes reaches back.
+    Result<std::vector<std::string>> names_deleted_by(uint64_t transactions);
     Result<std::optional<PackedFile>> find(const std::string& name);
     Result<std::map<int64_t, std::string>> names_by_identity();
     Status read(const PackedFile& file, uint32_t pgno, MutableBytes image);
@@ -120,6 +122,7 @@ class Pack {
     Result<int64_t> integer(const char* sql, Statements::Values values = {});
     Result<bool> get(int64_t key, MutableBytes image);
     Status put(int64_t key, ByteView image);
+    Result<std::vector<std::string>> select_names(const char* sql, uint64_t transactions);
     Result<int64_t> add_change(const Change& change, const PackedFile& before, ByteView pages);
 
     const SqliteApi& api_;

@@ -92,13 +92,19 @@ Status extract_named(Pack& pack, const std::string& name, const Extraction& how)
 }
 
 // The files enter the folder above `unfinished` when all of them are durable.
-Status save_files(Pack& pack, const std::vector<std::string>& names,
-                  const std::string& unfinished) {
+Status save_files(Pack& pack, uint64_t transactions, const std::string& unfinished) {
+    const auto names = TANIST_TRY(pack.names_changed_by(transactions));
+    const auto deleted = TANIST_TRY(pack.names_deleted_by(transactions));
+    if (names.empty() && deleted.empty()) return ok_status();
     const std::string folder = directory_of(unfinished);
     TANIST_TRY(make_directory(directory_of(folder)));
     for (const std::string& name : names) {
         const std::string path = TANIST_TRY(dated_path(unfinished, name));
         TANIST_TRY(extract_named(pack, name, {path}));
+    }
+    for (const std::string& name : deleted) {
+        const std::string path = TANIST_TRY(dated_path(unfinished, name));
+        TANIST_TRY(File::open(path, File::Mode::create_new));
     }
     TANIST_TRY(sync_file_system(unfinished));
     const std::vector<std::string> files = TANIST_TRY(list_directory(unfinished));
@@ -323,8 +329,7 @@ Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t t
     const auto save = [&]() -> Status {
         const bool is_copied = TANIST_TRY(copy_complete(copy));
         const auto pack = TANIST_TRY(open_to_read(api, is_copied ? copy : layout.db));
-        const auto names = TANIST_TRY(pack->names_changed_by(transactions));
-        return names.empty() ? ok_status() : save_files(*pack, names, unfinished);
+        return save_files(*pack, transactions, unfinished);
     };
     // A failed attempt is repeated, so it must leave no copy behind.
     const auto clean = [&] {

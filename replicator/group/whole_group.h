@@ -41,8 +41,8 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
 // make_pack() ends the restore.
 Status extract_restored(const SqliteApi& api, const std::string& pack, const Layout& layout);
 // Copies at least the databases that the last `transactions` of the log have changed to
-// Layout::diverged_files(). If the pack lacks some transactions, `copy_complete` writes a complete
-// pack to a path, and returns true.
+// Layout::diverged_files(). An empty file stands for a deleted one. If the pack lacks some
+// transactions, `copy_complete` writes a complete pack to a path, and returns true.
 using CopyComplete = std::function<Result<bool>(const std::string& path)>;
 Status save_changed_files(const SqliteApi& api, const Layout& layout, uint64_t transactions,
                           const CopyComplete& copy_complete);

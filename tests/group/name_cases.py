@@ -65,3 +65,11 @@ def a_file_that_lacks_commits_gets_them_under_its_new_name(lab):
         lab.fail_over(), reports(lab, 'b', 'lacks commits'), lab.kill('b')
     os.rename('b/x.db', 'b/z.db'), lab.start('b'), shows('b/z.db', 0, 1)
     assert not os.path.exists('b/x.db')
+
+
+@case
+def a_discarded_deletion_is_reported_and_a_rename_is_none(lab):
+    create('a/x.db', 0), create('a/y.db', 0), lab.cluster(), lab.kill('b'), run('a/y.db', 'INSERT INTO t VALUES(1)')
+    os.remove('a/x.db'), eventually(lambda: lab.databases('a')['removed']), os.rename('a/y.db', 'a/z.db')
+    lab.must('backup', 'a', 'packed'), lab.kill('a'), lab.start('b'), lab.fail_over(), lab.start('a'), shows('a/x.db', 0)
+    assert [one['name'] for one in lab.must('diverged', 'list', 'a')['diverged'] if one['deleted']] == ['x.db']
