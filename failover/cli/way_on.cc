@@ -146,6 +146,15 @@ bool is_heard(const Json& failover, const std::string& name) {
     });
 }
 
+// The cluster may have gone on without this node, in a way that it cannot follow.
+Json way_to_rejoin(const Asked& self, const Asked& other) {
+    if (self.said.votes && !other.said.votes && other.said.open) {
+        return way(other.name + " leads without voters; stop this tanistd, and before its start",
+                   self, "members forget-voters", "");
+    }
+    return {};
+}
+
 Json way_without_primary(const Layout& layout, const Json& status, const MemberList& keys,
                          const Asked& self) {
     const Json& failover = at(status, "failover");
@@ -183,6 +192,7 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     }
     if (members.empty()) missing.push_back("the primary");
     for (const Asked& node : answering) {
+        if (Json rejoin = way_to_rejoin(self, node); rejoin.is_object()) return rejoin;
         if (node.said.role == "fenced" && !node.said.votes &&
             node.said.log_end >= best_of(answering)->said.log_end)
             return way(node.said.suspect ? "start the replicas, or to set their commits aside"

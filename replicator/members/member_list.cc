@@ -193,9 +193,7 @@ std::string why_list_untrusted(const MemberList& held, const MemberList& offered
 std::string why_list_refused(const MemberList& held, const MemberList& offered,
                              const NodeKey& first_signer) {
     const std::string why = why_list_untrusted(held, offered, first_signer);
-    const bool newer =
-        std::pair(offered.epoch, offered.version) > std::pair(held.epoch, held.version);
-    if (!why.empty() || newer || !held.has_keys()) return why;
+    if (!why.empty() || offered.is_later_than(held) || !held.has_keys()) return why;
     return "the member list has version " + std::to_string(offered.version) +
            ", this node holds version " + std::to_string(held.version) + " of epoch " +
            std::to_string(held.epoch.value);

@@ -55,6 +55,9 @@ struct MemberList {
     Member* named(const std::string& name_or_endpoint);
     // The nodes that `self` can connect to.
     std::vector<Member> others(const NodeKey& self) const;
+    bool is_later_than(const MemberList& other) const {
+        return std::pair(epoch, version) > std::pair(other.epoch, other.version);
+    }
     bool has_keys() const;
     // Whether `self` accepts only the keys of this list. A plain member trusts the local user.
     bool binds(const NodeKey& self) const;

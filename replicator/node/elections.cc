@@ -86,6 +86,8 @@ void Elections::adopt(const MemberList& received) {
     // This node's address may belong to a voter that lost its disk. Until this node is a voter
     // itself, it follows without a token.
     if (manual() && !config.votes(self_)) return;
+    // The sender may have been away when the operator made the members forget these voters.
+    if (manual() && list_.voters.empty() && !received.is_later_than(list_)) return;
     // Only the primary changes keys and rights. From another node's list, take only the voters.
     MemberList next = received;
     const NodeKey leader = site_.host.epoch_guard().leader();

@@ -1,0 +1,48 @@
+"""A member is away while keys, members or the kind of failover change."""
+import re
+import shutil
+import socket
+
+from groups import *
+
+OWN = '/.group-tanist/'
+
+
+def keyed_cluster(lab, nodes='abc', *options):
+    ports = {}
+    for node in 'abcd':  # each has an address of its own, so no outgoing connection takes its port
+        with socket.create_server((f'127.0.0.{ord(node)}', 0)) as probe:
+            ports[node] = 'tcp://%s:%d' % probe.getsockname()
+
+    def add(primary, node):
+        address = next(filter(None, (re.search(r'tanist://\S+invite=[\w-]+', line) for line in lab.nodes[node].stdout)))
+        lab.must('members', 'add', primary, address[0], '--name', node)
+    lab.endpoint, lab.add = ports.get, add
+    create('a/x.db'), lab.cluster(nodes, '--curve', 'true', *options)
+
+
+def key(lab, node):
+    return lab.must('status', node)['key']
+
+
+def knows_rotation(node):
+    return 'old_key' in open(node + OWN + 'members').read()
+
+
+def switch_over(lab, old, new):
+    eventually(lambda: 'error' not in lab.tanist('switchover', old, '--to', lab.endpoint(new), '--dry-run'))
+    lab.must('switchover', old, '--to', lab.endpoint(new))
+
+
+def way_on(lab, node, words):
+    return eventually(lambda: words in str(way := lab.must('status', node)['way_on']) and way, 'the way on has ' + words)
+
+
+@case
+def a_voter_that_was_away_brings_no_forgotten_voters_back(lab):
+    lab.cluster('abc', *AUTOMATIC), eventually(lambda: all(os.path.exists(node + OWN + 'token') for node in 'abc'))
+    lab.kill(*'abc'), lab.must('members', 'forget-voters', 'a'), lab.must('members', 'forget-voters', 'b')
+    lab.options = ()
+    lab.start('a'), lab.start('b'), lab.start('c'), way_on(lab, 'c', 'forget-voters')
+    assert not lab.must('status', 'a')['failover'] and not lab.must('status', 'b')['failover']
+    lab.kill('c'), lab.must('members', 'forget-voters', 'c'), lab.start('c'), lab.streams('a', 2)
