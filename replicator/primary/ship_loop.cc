@@ -200,12 +200,13 @@ void ShipLoop::maintain_keys() {
             !member_list_sender_->may_keep(peer->server, peer->member.server_key()))
             step(*peer, replica_progress_event::LinkFailed{"its key was taken off the list"});
     }
+    // An engine that does not ship has no peers, so it cannot tell what the members keep.
     if (options_.ships) {
         members.insert(members.end(), witnesses_.begin(), witnesses_.end());
         witness_links_->maintain(witnesses_, now);
+        if (may_take_list()) member_list_sender_->maintain(members, links);
+        members_kept_.store(member_list_sender_->kept_by_all(members));
     }
-    if (may_take_list()) member_list_sender_->maintain(members, links);
-    members_kept_.store(member_list_sender_->kept_by_all(members));
     if (options_.self.node == peer_auth_->identity().key()) return;
     options_.self.node = peer_auth_->identity().key();
     for (auto& peer : peers_) {

@@ -46,3 +46,9 @@ def a_voter_that_was_away_brings_no_forgotten_voters_back(lab):
     lab.start('a'), lab.start('b'), lab.start('c'), way_on(lab, 'c', 'forget-voters')
     assert not lab.must('status', 'a')['failover'] and not lab.must('status', 'b')['failover']
     lab.kill('c'), lab.must('members', 'forget-voters', 'c'), lab.start('c'), lab.streams('a', 2)
+
+
+@case
+def a_superseded_primary_takes_no_key_that_nobody_knows(lab):
+    keyed_cluster(lab), lab.kill('b', 'c'), lab.must('keys', 'rotate', 'a'), lab.kill('a')
+    lab.start('b'), lab.start('c'), lab.must('promote', 'b', '--yes'), lab.start('a'), lab.streams('b', 2)
