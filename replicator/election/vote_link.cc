@@ -65,7 +65,7 @@ void VoteLink::reopen(Peer& peer, Instant now) {
     peer.used = false;
     NodeKey key = peer.address.server_key();
     if (const Member* node = rotating(peer)) {
-        key = peer.attempts++ % 2 == 0 ? node->key : node->old_key;
+        if (peer.attempts++ % 2 != 0) key = key == node->key ? node->old_key : node->key;
         if (node->holds(peer.speaks_as)) key = peer.speaks_as;
     }
     auto link = peer_auth_.connect(peer.address.endpoint, key);

@@ -239,7 +239,8 @@ Status Elections::start_manual() {
     for (const PolledStatus& said :
          poll_status(site_.layout, site_.settings, unsure, kPollPatience)) {
         Member& member = *known.named(said.endpoint);
-        if (!member.plain && !said.reached) std::swap(member.key, member.old_key);
+        if (!member.plain && said.key != to_string(member.key))
+            std::swap(member.key, member.old_key);
         NodeKey key;
         if (said.role == "primary" || said.role == "fenced")
             key = site_.host.epoch_guard().greeted().leader;  // an earlier version reports no key

@@ -19,7 +19,10 @@ void log_failure(const char* what, const Status& outcome) {
 NodeKey MemberListSender::key_for(const NodeKey& member_key, unsigned attempt) const {
     const Member* node = peer_auth_.list().node_of(member_key);
     if (node == nullptr) return member_key;
-    return attempt % 2 == 0 || node->old_key.is_zero() ? node->key : node->old_key;
+    if (node->old_key.is_zero()) return node->key;
+    const Result<failover::Config> voters = config_of(peer_auth_.list());
+    const bool has_switched = all_keep_list() || (voters && voters->votes(node->key));
+    return has_switched == (attempt % 2 == 0) ? node->key : node->old_key;
 }
 
 bool MemberListSender::may_keep(const NodeKey& server, const NodeKey& member_key) const {
@@ -36,10 +39,18 @@ void MemberListSender::send_list(const MemberLink& member) {
     const uint64_t version = peer_auth_.list().version;
     if (member.link == 0 || version == 0) return;
     Sent& sent = sent_[member.link];
-    if (sent.version == version && (sent.kept || boot_now() - sent.at < kSendListEvery)) return;
-    sent = {version, boot_now(), false};
-    send_message(peer_auth_.link(), member.link, member.session, Epoch{},
-                 MembersList{encode_member_list(peer_auth_.list())});
+    const Member* node = peer_auth_.list().node_of(member.server);
+    const bool keeps_old_key = node != nullptr && !node->old_key.is_zero() && !all_keep_list();
+    if (sent.version == version && sent.keeps_old_key == keeps_old_key &&
+        (sent.kept || boot_now() - sent.at < kSendListEvery))
+        return;
+    sent = {version, boot_now(), false, keeps_old_key};
+    const Envelope envelope{.session = member.session,
+                            .epoch = {},
+                            .lsn = {},
+                            .offset = keeps_old_key ? kKeepOldKey : 0};
+    send_message(peer_auth_.link(), member.link,
+                 {envelope, MembersList{encode_member_list(peer_auth_.list())}});
 }
 
 void MemberListSender::ask(const MemberLink& member) {
@@ -117,14 +128,13 @@ uint64_t MemberListSender::kept_by_all(const std::vector<Member>& members) const
     return version;
 }
 
-void MemberListSender::finish_own(const std::vector<Member>& members) {
+void MemberListSender::finish_own() {
     const NodeKey present = peer_auth_.identity().key();
     const Member* self = peer_auth_.list().node_of(present);
     if (self == nullptr || self->old_key.is_zero()) return;
     if (self->old_key == present) {
         // For a voter the list of voters decides when to switch (node/voter_rotation.cc).
-        if (peer_auth_.is_voter()) return;
-        if (kept_by_all(members) < peer_auth_.list().version) return;
+        if (peer_auth_.is_voter() || !all_keep_list()) return;
         Status taken = peer_auth_.take_next_identity();
         log_failure("the new key is not used", taken);
         if (!taken) return;
@@ -137,7 +147,8 @@ void MemberListSender::maintain(const std::vector<Member>& members,
                                 const std::vector<MemberLink>& links) {
     if (polls_.allows(boot_now())) {
         peer_auth_.reload();
-        finish_own(members);
+        kept_by_all_ = kept_by_all(members);
+        finish_own();
         for (const MemberLink& member : links) {
             if (host_ != nullptr && host_->seeks_voters()) ask(member);
         }

@@ -1,6 +1,6 @@
 // The primary's side of key management. Each member receives the signed member list when
 // a session begins and when the list changes. The member answers with the version that it keeps.
-// Both key rotations depend on this (members/member_list.h). The primary switches to its own new
+// Both key rotations depend on this (members/member_list.h). A node switches to its new
 // key once every member keeps the list with both keys. For a member, the primary enters the new key
 // in the list.
 //
@@ -33,8 +33,8 @@ class MemberListSender {
     // Asks a member about itself. The host, if there is one, gets the answer.
     void ask(const MemberLink& member);
 
-    // Returns the key to connect to. During a member's rotation this alternates between its new and
-    // its old key.
+    // Returns the key to connect to. During a member's rotation this alternates between its two
+    // keys. `attempt`: the connections since its last answer; 0 gives the more likely key.
     NodeKey key_for(const NodeKey& member_key, unsigned attempt) const;
     // True if a connection that was opened to `server` still reaches that member.
     bool may_keep(const NodeKey& server, const NodeKey& member_key) const;
@@ -50,10 +50,11 @@ class MemberListSender {
     uint64_t kept_by_all(const std::vector<Member>& members) const;
 
   private:
+    bool all_keep_list() const { return kept_by_all_ >= peer_auth_.list().version; }
     void send_list(const MemberLink& member);
     Status enter_new_key(const NodeKey& old_key, const NewKey& announced);
     Status store(const ListChange& change);
-    void finish_own(const std::vector<Member>& members);
+    void finish_own();
 
     PeerAuth& peer_auth_;
     RoleHost* host_;
@@ -64,9 +65,11 @@ class MemberListSender {
         uint64_t version = 0;
         Instant at{0};
         bool kept = false;
+        bool keeps_old_key = false;
         uint64_t new_keys = 0;
     };
     std::map<LinkId, Sent> sent_;  // last on this connection
+    uint64_t kept_by_all_ = 0;     // as of the last maintain()
     RateLimit polls_{500ms};
 };
 

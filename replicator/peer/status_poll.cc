@@ -37,13 +37,10 @@ class Poll {
   public:
     Poll(Link& link, Instant began) : link_(link), began_(began) {}
 
+    // During a rotation the member uses either key.
     void ask(PeerAuth& peer_auth, const Member& member, Nanos patience, PolledStatus& answer) {
-        EndpointProbe probe(member.endpoint);
-        if (probe.poll() == EndpointProbe::Seen::refused) return;
-        auto to = peer_auth.connect(member.endpoint, member.server_key());
-        if (!to) return;
-        if (!send_message(link_, *to, 0, Epoch{}, StatusAsk{})) return;
-        asked_.push_back({*to, &answer, std::move(probe), began_ + patience});
+        ask(peer_auth, member.server_key(), patience, answer);
+        if (!member.old_key.is_zero()) ask(peer_auth, member.old_key, patience, answer);
     }
 
     void run() {
@@ -60,6 +57,15 @@ class Poll {
     }
 
   private:
+    void ask(PeerAuth& peer_auth, const NodeKey& key, Nanos patience, PolledStatus& answer) {
+        EndpointProbe probe(answer.endpoint);
+        if (probe.poll() == EndpointProbe::Seen::refused) return;
+        auto to = peer_auth.connect(answer.endpoint, key);
+        if (!to) return;
+        if (!send_message(link_, *to, 0, Epoch{}, StatusAsk{})) return;
+        asked_.push_back({*to, &answer, std::move(probe), began_ + patience});
+    }
+
     void take(const Incoming& incoming) {
         const auto at = std::find_if(asked_.begin(), asked_.end(), [&](const Question& question) {
             return question.link == incoming.from;
@@ -69,7 +75,8 @@ class Poll {
         if (auto body = decode_body(*envelope, incoming.body.bytes())) {
             read_status(std::get<StatusText>(*body).json, envelope->epoch, *at->answer);
         }
-        asked_.erase(at);
+        std::erase_if(asked_,
+                      [answer = at->answer](const Question& one) { return one.answer == answer; });
     }
 
     // Reads the probes, and removes the questions that are given up.

@@ -312,6 +312,7 @@ std::string ShipLoop::why_double(const Peer& peer) const {
 
 // False: the session has been ended.
 bool ShipLoop::reached_by(Peer& peer, const NodeKey& node) {
+    peer.attempts = 0;
     peer.answered_as = node;
     peer.answered_at = boot_now();
     if (std::string why = why_double(peer); !why.empty()) {

@@ -55,6 +55,7 @@ bool WitnessLinks::takes(const Incoming& incoming, const Envelope& envelope) {
     auto body = decode_body(envelope, incoming.body.bytes());
     if (!body) return true;
     peer.unanswered = 0;
+    peer.attempts = 0;
     const MemberLink member{peer.link, peer.session, peer.server, found->first};
     member_list_sender_.takes(member, *body);
     member_list_sender_.end_rotation(peer.server);

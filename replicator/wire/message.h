@@ -241,6 +241,8 @@ struct Joined {
     std::string name;
 };
 
+// Envelope::offset of a MembersList: some member may not know the receiver's new key yet.
+constexpr uint64_t kKeepOldKey = 1;
 struct MembersList {
     Bytes list;
 };

@@ -52,3 +52,11 @@ def a_voter_that_was_away_brings_no_forgotten_voters_back(lab):
 def a_superseded_primary_takes_no_key_that_nobody_knows(lab):
     keyed_cluster(lab), lab.kill('b', 'c'), lab.must('keys', 'rotate', 'a'), lab.kill('a')
     lab.start('b'), lab.start('c'), lab.must('promote', 'b', '--yes'), lab.start('a'), lab.streams('b', 2)
+
+
+@case
+def a_replica_keeps_its_key_until_an_absent_member_knows_the_next(lab):
+    keyed_cluster(lab), lab.kill('c'), (old := key(lab, 'b')), lab.must('keys', 'rotate', 'b')
+    eventually(lambda: knows_rotation('b')), switch_over(lab, 'a', 'b'), switch_over(lab, 'b', 'a'), switch_over(lab, 'a', 'b')
+    assert key(lab, 'b') == old
+    lab.start('c'), eventually(lambda: key(lab, 'b') != old), insert(lab.waiting('b/x.db', 'durable:2'), 1)
