@@ -128,6 +128,19 @@ uint64_t MemberListSender::kept_by_all(const std::vector<Member>& members) const
     return version;
 }
 
+// As a replica, this node may have made a key that its primary never heard of.
+void MemberListSender::begin_own() {
+    const Result<Identity> next = Identity::load(peer_auth_.layout().next_identity());
+    if (!next || !peer_auth_.keyed() || peer_auth_.list().node_of(next->key()) != nullptr) return;
+    const Status stored = store([&](MemberList& list, const NodeKey& self) {
+        // `tanist keys rotate` may have had the lock meanwhile.
+        const bool is_done = list.node_of(next->key()) != nullptr ||
+                             !path_exists(peer_auth_.layout().next_identity());
+        return is_done ? ok_status() : begin_rotation(list, self, next->key());
+    });
+    show_list_write(peer_auth_.layout(), stored);
+}
+
 void MemberListSender::finish_own() {
     const NodeKey present = peer_auth_.identity().key();
     const Member* self = peer_auth_.list().node_of(present);
@@ -149,6 +162,7 @@ void MemberListSender::maintain(const std::vector<Member>& members,
         peer_auth_.reload();
         kept_by_all_ = kept_by_all(members);
         finish_own();
+        begin_own();
         for (const MemberLink& member : links) {
             if (host_ != nullptr && host_->seeks_voters()) ask(member);
         }

@@ -54,6 +54,7 @@ class MemberListSender {
     void send_list(const MemberLink& member);
     Status enter_new_key(const NodeKey& old_key, const NewKey& announced);
     Status store(const ListChange& change);
+    void begin_own();
     void finish_own();
 
     PeerAuth& peer_auth_;

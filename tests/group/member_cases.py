@@ -60,3 +60,9 @@ def a_replica_keeps_its_key_until_an_absent_member_knows_the_next(lab):
     eventually(lambda: knows_rotation('b')), switch_over(lab, 'a', 'b'), switch_over(lab, 'b', 'a'), switch_over(lab, 'a', 'b')
     assert key(lab, 'b') == old
     lab.start('c'), eventually(lambda: key(lab, 'b') != old), insert(lab.waiting('b/x.db', 'durable:2'), 1)
+
+
+@case
+def a_promoted_replica_finishes_the_change_of_its_key(lab):
+    keyed_cluster(lab), lab.kill('a'), (old := key(lab, 'b')), lab.must('keys', 'rotate', 'b')
+    lab.must('promote', 'b', '--yes'), lab.start('a'), eventually(lambda: key(lab, 'b') != old)
