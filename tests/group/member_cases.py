@@ -66,3 +66,9 @@ def a_replica_keeps_its_key_until_an_absent_member_knows_the_next(lab):
 def a_promoted_replica_finishes_the_change_of_its_key(lab):
     keyed_cluster(lab), lab.kill('a'), (old := key(lab, 'b')), lab.must('keys', 'rotate', 'b')
     lab.must('promote', 'b', '--yes'), lab.start('a'), eventually(lambda: key(lab, 'b') != old)
+
+
+@case
+def a_plain_voter_does_not_give_up_its_key(lab):
+    lab.cluster('abc', *AUTOMATIC), lab.leader(), lab.kill('a')
+    assert 'would lose its vote' in str(lab.tanist('keys', 'rotate', 'a')['error'])

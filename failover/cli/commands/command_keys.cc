@@ -81,6 +81,11 @@ void print_keys(const Json& keys) {
 // primary also begins a new epoch: its replicas would otherwise take it for a second primary of the
 // old one.
 Status replace_identity(const Layout& layout, const Identity& fresh, NodeFile node) {
+    if (has_voters(layout)) {
+        return refused(
+            "this voter would lose its vote, and its key protects nothing in a cluster on one "
+            "machine; keep that key");
+    }
     if (engine_lives(layout.ship_lock())) {
         return Error{Errc::busy, "a tanistd or engine serves " + layout.named() +
                                      " under the old key; stop it first"};
