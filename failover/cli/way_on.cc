@@ -147,12 +147,25 @@ bool is_heard(const Json& failover, const std::string& name) {
 }
 
 // The cluster may have gone on without this node, in a way that it cannot follow.
-Json way_to_rejoin(const Asked& self, const Asked& other) {
+Json way_to_rejoin(const Layout& layout, const MemberList& list, const Asked& self,
+                   const Asked& other) {
     if (self.said.votes && !other.said.votes && other.said.open) {
         return way(other.name + " leads without voters; stop this tanistd, and before its start",
                    self, "members forget-voters", "");
     }
-    return {};
+    if (other.said.role != "replica" || other.said.sessions.empty() || !other.may_lead ||
+        !list.has_keys() || other.said.list <= self.said.list)
+        return {};
+    // A node may have been added again under its name, with another key.
+    const std::string& primary = other.said.sessions.front();
+    const std::optional<NodeKey> key = from_hex<NodeKey>(other.said.primary_key);
+    if (!key || list.node_of(*key) != nullptr) return {};
+    return {{"why",
+             other.name + " follows " + primary +
+                 ", whose key this node lacks; stop this tanistd, fetch the file `members` from " +
+                 other.name + ", and before the start"},
+            {"on", self.name},
+            {"command", "cp members " + shell_word(layout.members())}};
 }
 
 Json way_without_primary(const Layout& layout, const Json& status, const MemberList& keys,
@@ -192,7 +205,8 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     }
     if (members.empty()) missing.push_back("the primary");
     for (const Asked& node : answering) {
-        if (Json rejoin = way_to_rejoin(self, node); rejoin.is_object()) return rejoin;
+        if (Json rejoin = way_to_rejoin(layout, keys, self, node); rejoin.is_object())
+            return rejoin;
         if (node.said.role == "fenced" && !node.said.votes &&
             node.said.log_end >= best_of(answering)->said.log_end)
             return way(node.said.suspect ? "start the replicas, or to set their commits aside"

@@ -145,6 +145,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
     for (const Json& member : at(json, "members")) {
         if (text(member, "state") == state) into.sessions.push_back(text(member, "name"));
+        if (text(member, "state") == "primary") into.primary_key = text(member, "key");
     }
     const Json& rule = at(json, "commit_rule");
     into.unmet = text(rule, "unmet");

@@ -32,6 +32,7 @@ struct PolledStatus {
     Position primary_synced;
     std::string database;
     std::vector<std::string> sessions;  // names of the members with which it exchanges records
+    std::string primary_key;            // hex, by its member list
     std::string key;  // hex; "": the node runs a version with member lists of format 1
     std::pair<Epoch, uint64_t> list;  // epoch and version of its member list
     std::string members;              // digest of the names, keys and rights in that list

@@ -72,3 +72,26 @@ def a_promoted_replica_finishes_the_change_of_its_key(lab):
 def a_plain_voter_does_not_give_up_its_key(lab):
     lab.cluster('abc', *AUTOMATIC), lab.leader(), lab.kill('a')
     assert 'would lose its vote' in str(lab.tanist('keys', 'rotate', 'a')['error'])
+
+
+def returns_to_unknown_primary(lab):
+    lab.kill('c'), lab.start('d'), lab.add('a', 'd'), lab.streams('a', 2), switch_over(lab, 'a', 'd')
+    eventually(lambda: all(f'signer = "{key(lab, "d")}"' in open(node + OWN + 'members').read() for node in 'ab'))
+    for node in 'ab':  # for a moment they still hand on the former list, which c would trust
+        lab.kill(node), lab.start(node)
+    lab.start('c')
+    way = way_on(lab, 'c', 'whose key this node lacks')
+    lab.kill('c'), shutil.copy('b' + OWN + 'members', '.'), subprocess.run(way['command'], shell=True, check=True)
+    lab.start('c'), lab.streams('d', 3)
+
+
+@case
+def a_replica_that_lacks_the_key_of_its_primary_says_how_to_get_it(lab):
+    keyed_cluster(lab), returns_to_unknown_primary(lab)
+
+
+@case
+def a_voter_that_lacks_the_key_of_its_primary_says_how_to_get_it(lab):
+    with unittest.mock.patch.dict(os.environ, TANIST_ACK='durable:1'):
+        keyed_cluster(lab, 'abc', *AUTOMATIC), eventually(lambda: os.path.exists('c' + OWN + 'token'))
+        returns_to_unknown_primary(lab)
