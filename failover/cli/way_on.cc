@@ -168,6 +168,16 @@ Json way_to_rejoin(const Layout& layout, const MemberList& list, const Asked& se
             {"command", "cp members " + shell_word(layout.members())}};
 }
 
+// The others tell a removed member nothing, so they look dead to it.
+void warn_if_shut_out(Json& way, const std::vector<PolledStatus>& answers) {
+    const auto silent = std::ranges::find_if(
+        answers, [](const PolledStatus& answer) { return answer.runs && !answer.reached; });
+    if (silent == answers.end()) return;
+    way["why"] = silent->endpoint +
+                 " runs and gives no answer, so see there whether this node was removed; if not, " +
+                 text(way, "why");
+}
+
 Json way_without_primary(const Layout& layout, const Json& status, const MemberList& keys,
                          const Asked& self) {
     const Json& failover = at(status, "failover");
@@ -223,6 +233,7 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
             {"on", moved->name},
             {"command", "tanist status DATABASE"}};
     }
+    if (chosen.is_object() && keys.has_keys()) warn_if_shut_out(chosen, answers);
     // A primary that does not listen cannot be asked.
     if (chosen.is_object() && self.said.role == "replica" && !self.said.votes && missing.empty()) {
         chosen["why"] = "the primary is not heard; start it, or if it is lost";

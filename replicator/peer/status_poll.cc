@@ -89,6 +89,7 @@ class Poll {
             }
             const bool hoped = question.probe.fd() >= 0;
             const auto seen = question.probe.poll();
+            question.answer->runs |= seen == EndpointProbe::Seen::greeted;
             const bool again = question.probes_again < kProbesAgainAfter.size();
             const bool due = question.probes_at != kNever;
             if (seen == EndpointProbe::Seen::dropped && again && !due)

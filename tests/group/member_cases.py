@@ -95,3 +95,8 @@ def a_voter_that_lacks_the_key_of_its_primary_says_how_to_get_it(lab):
     with unittest.mock.patch.dict(os.environ, TANIST_ACK='durable:1'):
         keyed_cluster(lab, 'abc', *AUTOMATIC), eventually(lambda: os.path.exists('c' + OWN + 'token'))
         returns_to_unknown_primary(lab)
+
+
+@case
+def a_removed_member_is_warned_before_a_forced_promotion(lab):
+    keyed_cluster(lab), lab.must('members', 'remove', 'a', 'c'), way_on(lab, 'c', 'whether this node was removed')
