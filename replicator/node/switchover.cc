@@ -17,8 +17,8 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
         return {"runs an earlier version of Tanist; upgrade it first", Nanos(0)};
     if (!member.whole) return {"cannot lead with its data as it is; see its status", Nanos(0)};
     if (!member.differs.empty()) return {"may be damaged: " + member.differs, Nanos(0)};
+    if (member.held) return {"is held; first: tanist hold --release", Nanos(0)};
     if (list.voters.empty()) {
-        if (member.held) return {"is held; first: tanist hold --release", Nanos(0)};
         const bool knows = member.list == std::pair(list.epoch, list.version);
         return {knows ? "" : "lacks the newest member list; it is told soon", kPollAgain};
     }

@@ -100,3 +100,9 @@ def a_voter_that_lacks_the_key_of_its_primary_says_how_to_get_it(lab):
 @case
 def a_removed_member_is_warned_before_a_forced_promotion(lab):
     keyed_cluster(lab), lab.must('members', 'remove', 'a', 'c'), way_on(lab, 'c', 'whether this node was removed')
+
+
+@case
+def a_switchover_to_a_held_voter_is_refused_beforehand(lab):
+    lab.cluster('abc', *AUTOMATIC), lab.leader(), lab.must('hold', 'b')
+    eventually(lambda: 'is held' in str(lab.tanist('switchover', 'a', '--to', 'b', '--dry-run')))
