@@ -258,8 +258,10 @@ void Elections::take(failover::event::Received& vote) {
     --votes_queued_;
     if (!manual() || role_.file().role == Role::witness) return;
     const failover::NodeRole does = host_ ? host_->view().role : failover::NodeRole::stopped;
-    const bool outdated = does == failover::NodeRole::replica &&
-                          (list().nodes != started_with_ || !voters_.config.votes(vote.from));
+    const bool outdated =
+        does == failover::NodeRole::replica &&
+        (list().nodes != started_with_ || !voters_.config.votes(vote.from) ||
+         !voters_.config.votes(self_) || voters_.config.group != role_.file().group);
     if ((does == failover::NodeRole::stopped || outdated) && !start_manual()) return;
     needed_ = boot_now();
     host_->post(std::move(vote));

@@ -106,3 +106,8 @@ def a_removed_member_is_warned_before_a_forced_promotion(lab):
 def a_switchover_to_a_held_voter_is_refused_beforehand(lab):
     lab.cluster('abc', *AUTOMATIC), lab.leader(), lab.must('hold', 'b')
     eventually(lambda: 'is held' in str(lab.tanist('switchover', 'a', '--to', 'b', '--dry-run')))
+
+
+@case
+def a_switchover_succeeds_after_one_that_came_too_early(lab):
+    keyed_cluster(lab, 'ab'), lab.start('c'), lab.add('a', 'c'), switch_over(lab, 'a', 'c')
