@@ -181,7 +181,7 @@ void JoinHandler::take_list(const Incoming& incoming, const Envelope& envelope,
     primary_ = incoming.from;
     session_ = envelope.session;
     announced_ = {};
-    may_switch_ = list && list->version == held.version && envelope.offset != kKeepOldKey;
+    if (list && envelope.offset != kKeepOldKey) kept_by_all_ = list->signature;
     announce();
 }
 
@@ -205,7 +205,7 @@ void JoinHandler::announce() {
     if (self != nullptr && self->key == fresh) {
         // A voter is identified by its key, so the list of voters decides when to switch
         // (node/voter_rotation.cc).
-        if (peer_auth_.is_voter() || !may_switch_) return;
+        if (peer_auth_.is_voter() || peer_auth_.list().signature != kept_by_all_) return;
         primary_ = 0;
         if (Status taken = peer_auth_.take_next_identity(); !taken) {
             note(NoteLevel::error, "the new key is not used", {{"reason", taken.error().message}});

@@ -51,7 +51,7 @@ class JoinHandler {
     LinkId primary_ = 0;         // sender of the last member list, and its session
     uint64_t session_ = 0;
     NodeKey announced_;
-    bool may_switch_ = false;  // that list is in force, and came without kKeepOldKey
+    Signature kept_by_all_;  // of the last list that came without kKeepOldKey
     RateLimit polls_{500ms};
 };
 

@@ -63,6 +63,13 @@ def a_replica_keeps_its_key_until_an_absent_member_knows_the_next(lab):
 
 
 @case
+def a_former_primary_keeps_its_key_until_an_absent_member_knows_the_next(lab):
+    keyed_cluster(lab), lab.kill('c'), switch_over(lab, 'a', 'b'), (old := key(lab, 'b')), lab.must('keys', 'rotate', 'b')
+    eventually(lambda: knows_rotation('a')), switch_over(lab, 'b', 'a'), lab.streams('a')
+    assert key(lab, 'b') == old
+
+
+@case
 def a_promoted_replica_finishes_the_change_of_its_key(lab):
     keyed_cluster(lab), lab.kill('a'), (old := key(lab, 'b')), lab.must('keys', 'rotate', 'b')
     lab.must('promote', 'b', '--yes'), lab.start('a'), eventually(lambda: key(lab, 'b') != old)
