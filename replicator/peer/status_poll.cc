@@ -19,6 +19,7 @@ constexpr int kAnswerAfterGreetings = 8;
 // A dying process drops connections shortly before its port refuses them: probe again. A
 // ConnectionLimiter that bars this node drops them for minutes: stop soon.
 constexpr std::array<Nanos, 3> kProbesAgainAfter = {10ms, 40ms, 160ms};
+constexpr Nanos kConnectPoll = 5ms;
 
 constexpr Instant kNever{INT64_MAX};
 
@@ -50,6 +51,8 @@ class Poll {
             for (const Question& question : asked_) {
                 if (question.probe.fd() >= 0) probes.push_back(question.probe.fd());
                 until = std::min({until, question.give_up, question.probes_at});
+                if (question.probe.is_connecting())
+                    until = std::min(until, boot_now() + kConnectPoll);
             }
             link_.wait(probes, std::max(until - boot_now(), Nanos(0)));
             while (auto incoming = link_.receive()) take(*incoming);

@@ -7,9 +7,10 @@
 
 namespace tanist {
 
-// A connection attempt in the background. Destroying the object ends the attempt. The server of a
-// Link sends the first byte, so `greeted` comes after one round trip. Host names are not looked up:
-// for them poll() always returns `nothing`.
+// A connection attempt in the background. Destroying the object ends the attempt. A secured
+// endpoint accepts no silent connection, so the probe sends the first byte of ZeroMQ's greeting.
+// `greeted` comes after two round trips. Host names are not looked up: for them poll() always
+// returns `nothing`.
 class EndpointProbe {
   public:
     enum class Seen {
@@ -23,10 +24,13 @@ class EndpointProbe {
 
     // Readable when poll() may return something new. -1: the result is final.
     int fd() const { return fd_.get(); }
+    // True: fd() will not become readable before a later poll() has sent that byte.
+    bool is_connecting() const { return fd_ && !has_sent_; }
     Seen poll();
 
   private:
     OwnedFd fd_;
+    bool has_sent_ = false;
     Seen seen_ = Seen::nothing;
 };
 

@@ -66,7 +66,8 @@ EndpointProbe::EndpointProbe(const std::string& endpoint) {
 EndpointProbe::Seen EndpointProbe::poll() {
     if (!fd_) return seen_;
     char first = 0;
-    const ssize_t got = ::recv(fd(), &first, 1, MSG_DONTWAIT);
+    has_sent_ = has_sent_ || ::send(fd(), "\xff", 1, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
+    const ssize_t got = has_sent_ ? ::recv(fd(), &first, 1, MSG_DONTWAIT) : -1;
     if (got < 0 && (errno == EAGAIN || errno == EINTR || errno == ENOTCONN)) return seen_;
     if (got > 0) {
         seen_ = Seen::greeted;
