@@ -193,6 +193,9 @@ TEST_CASE("permissions: a user without permission to write reads the replica whi
     Pair pair("CREATE TABLE t(x)");
     REQUIRE(::chmod(pair.dir.root().c_str(), 0755) == 0);
     REQUIRE(pair.equal_soon());
+    // After a commit the daemon has made its -shm, so the chmod below cannot miss that file.
+    Application(pair.primary).run("CREATE TABLE applied(x)");
+    REQUIRE(pair.equal_soon());
     // A new replica is readable for its owner alone, with all its files.
     REQUIRE(shell(pair.dir, "sh -c 'chmod a+r replica.db*'").code == 0);
     Application writer(pair.primary);
