@@ -10,6 +10,7 @@
 #include "extension/host/host.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
+#include "replicator/shm/outdated_schemas.h"
 #include "replicator/shm/prepare_slot.h"
 #include "replicator/shm/waited.h"
 #include "replicator/sqlite/wal_index.h"
@@ -82,6 +83,16 @@ WalMoment WalGate::moment() const {
             word(kMaxFrameAt)};
 }
 
+bool WalGate::has_outdated_schema(DatabaseFile& file) {
+    if (first_read_.ns == 0) first_read_ = boot_now();
+    if (!file.control || !is_schema_outdated(*file.control, file.id.inode, first_read_))
+        return false;
+    file.last_error =
+        "the schema of " + file.opened_as + " went back by a restore or a failover; open it again";
+    log_line(file, file.last_error);
+    return true;
+}
+
 int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, int flags) {
     const uint32_t slots = mask_of(first, count);
     const bool exclusive = (flags & SQLITE_SHM_EXCLUSIVE) != 0;
@@ -90,7 +101,8 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     int rc;
     if ((flags & SQLITE_SHM_LOCK) != 0) {
         // A replica's daemon deletes and renames files under their readers.
-        if (!exclusive && file.has_lost_name()) return SQLITE_READONLY_DBMOVED;
+        if (!exclusive && (file.has_lost_name() || has_outdated_schema(file)))
+            return SQLITE_READONLY_DBMOVED;
         if (reads) is_among_writers_ = false;
         if (reads && turn_.take_starving()) wait_for_writer(file, real);
         if (reads) turn_.about_to_read(file.control->turn, file.settings.commit.pipelines());

@@ -42,6 +42,7 @@ class WalGate {
     volatile void* region() const { return region0_; }
 
   private:
+    bool has_outdated_schema(DatabaseFile& file);
     int take_write(DatabaseFile& file, sqlite3_file* real);
     void wait_for_writer(DatabaseFile& file, sqlite3_file* real);
     int wait_for_engine(DatabaseFile& file, sqlite3_file* real);
@@ -85,6 +86,7 @@ class WalGate {
     int64_t wal_is_long_since_ns_ = 0;  // boot clock; since when the WAL is too long, or 0
     bool overrun_noted_ = false;
     WriterTurn turn_;
+    Instant first_read_{0};  // SQLite has parsed no schema before
 };
 
 }  // namespace tanist

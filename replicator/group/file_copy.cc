@@ -7,6 +7,7 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/random.h"
+#include "replicator/shm/outdated_schemas.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sync/cached_schema.h"
 #include "replicator/sync/page_reader.h"
@@ -98,15 +99,13 @@ Status write_again(const std::string& path) {
     return file.write_again(UINT64_MAX);
 }
 
-// Whether one WAL transaction can turn the view into the packed file, also for its readers.
-Result<bool> can_change_in_place(FileView& view, Pack& pack, const PackedFile& packed) {
-    if (view.page_bytes() != packed.page_bytes) return false;
+Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& packed) {
     const auto present = [&](uint32_t pgno, MutableBytes out) { return view.read(pgno, out); };
     const auto next = [&](uint32_t pgno, MutableBytes out) { return pack.read(packed, pgno, out); };
-    const bool may_overlook = TANIST_TRY(
+    const bool outdates = TANIST_TRY(
         may_overlook_schema(packed.page_bytes, {view.pages(), present}, {packed.pages, next}));
     TANIST_TRY(view.check());
-    return !may_overlook;
+    return outdates;
 }
 
 Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& file) {
@@ -300,18 +299,15 @@ Result<bool> FileCopy::refresh(FileView& view) {
 Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t bytes_max) {
     FileView view(api_, path_);
     const Result<bool> viewed = refresh(view);
-    if (!viewed || !TANIST_TRY(can_change_in_place(view, pack, packed))) {
+    if (!viewed || view.page_bytes() != packed.page_bytes) {
         const bool is_absent = !viewed && viewed.error().code == Errc::not_found;
         if (!viewed && !is_absent && !is_no_database(viewed.error())) return viewed.error();
         if (packed.pages > bytes_max / packed.page_bytes) return false;
         view.close();
         const bool was_ours =
             !doubted_ && (viewed || (known_.tag != 0 && viewed.error().code == Errc::corrupt));
-        Result<File> former = File::open_unchecked(path_, File::Mode::read);
         if (!is_absent)
             TANIST_TRY(set_aside(was_ours ? layout_.removed() : layout_.diverged_files()));
-        if (former && is_locked_by_other_process(*former, kDatabaseLocks))
-            former_ = std::move(*former);
         TANIST_TRY(create(pack, packed));
         return true;
     }
@@ -321,6 +317,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
         return false;
     PageList differing = TANIST_TRY(differing_pages(view, pack, packed, suspects));
     const bool is_equal = differing.empty() && view.pages() == packed.pages;
+    const bool outdates = !is_equal && TANIST_TRY(outdates_schemas(view, pack, packed));
     if (saves && !is_equal)
         TANIST_TRY(save(view, doubted_ ? layout_.diverged_files() : layout_.removed()));
     // Another database lay here, whose mode says nothing about this one.
@@ -339,8 +336,10 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
         note(NoteLevel::warning, "a database differed from the pack and is repaired",
              {{"name", name_}});
     }
+    if (outdates) TANIST_TRY(outdate_schemas(layout_, path_, view.has_other_users()));
     view.close();
     TANIST_TRY(write(pack, packed, std::move(differing)));
+    if (outdates) TANIST_TRY(outdate_schemas(layout_, path_, false));
     return true;
 }
 

@@ -4,8 +4,6 @@
 // One thread at a time.
 #pragma once
 
-#include <utility>
-
 #include "replicator/group/ledger.h"
 
 namespace tanist {
@@ -49,8 +47,6 @@ class FileCopy {
     const KnownFile& known() const { return known_; }
     bool is_doubted() const { return doubted_; }
     bool is_open() const { return handle_ != nullptr; }
-    // The file that update() has replaced under its readers. It is not open if there is none.
-    File take_former() { return std::exchange(former_, {}); }
     // False: a reader still needs the WAL.
     bool write_back();
     void close();
@@ -78,7 +74,6 @@ class FileCopy {
     bool doubted_;
     bool avoids_connection_ = false;
     std::unique_ptr<SqliteHandle> handle_;
-    File former_;
 };
 
 }  // namespace tanist

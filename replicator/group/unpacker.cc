@@ -5,7 +5,6 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
-#include "replicator/sync/cached_schema.h"
 
 namespace tanist {
 namespace {
@@ -45,7 +44,6 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late) {
     round(applied, follows_ ? limits::kLargeFileBytes : UINT64_MAX);
     if (boot_now() >= close_due_) {
         close_idle();
-        report_former_readers();
         if (watch_ && !control_.was_removed())
             ledger_.set_problem(".files", watch_->patterns().restore(layout_));
     }
@@ -311,9 +309,7 @@ FileCopy& Unpacker::copy_of(const std::string& name) {
 }
 
 void Unpacker::updated(const std::string& name, const Result<bool>& outcome) {
-    FileCopy& copy = *open_.at(name).copy;
-    if (File former = copy.take_former(); former.is_open() && former_.size() < open_max_)
-        former_.emplace(name, std::move(former));
+    const FileCopy& copy = *open_.at(name).copy;
     ledger_.set(name, copy.known());
     if (!copy.is_doubted()) doubted_.erase(name);
     Behind& behind = behind_.at(name);
@@ -358,15 +354,6 @@ void Unpacker::close(const std::string& name) {
     if (!open) return;
     open.mapped().copy->close();
     ledger_.set(name, open.mapped().copy->known());
-}
-
-// SQLite does not notice that a reader's file was replaced.
-void Unpacker::report_former_readers() {
-    if (former_.empty()) return;
-    std::erase_if(former_, [](const auto& one) {
-        return !is_locked_by_other_process(one.second, kDatabaseLocks);
-    });
-    control_.set_notice(former_.empty() ? "" : has_former_readers(former_.begin()->first));
 }
 
 void Unpacker::close_idle() {

@@ -58,7 +58,6 @@ class Unpacker {
     void end_long_work();
     void close(const std::string& name);
     void close_idle();
-    void report_former_readers();
 
     const SqliteApi& api_;
     const Layout layout_;
@@ -70,10 +69,9 @@ class Unpacker {
     std::optional<DirectoryWatch> watch_;
     std::map<std::string, Behind> behind_;
     std::unordered_map<std::string, Open> open_;
-    std::multimap<std::string, File> former_;  // see FileCopy::take_former()
-    std::set<std::string> backlog_;            // to check when there is time
-    std::optional<Lsn> backlog_shows_;         // nothing: they are believed to be up to date
-    NameSet uncompared_;                       // see compare_all()
+    std::set<std::string> backlog_;     // to check when there is time
+    std::optional<Lsn> backlog_shows_;  // nothing: they are believed to be up to date
+    NameSet uncompared_;                // see compare_all()
     struct {
         std::string name;  // the present or the last one
         uint32_t pages = 0;

@@ -6,7 +6,6 @@
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
-#include "replicator/sync/cached_schema.h"
 #include "replicator/sync/own_database.h"
 #include "replicator/sync/record_check.h"
 #include "replicator/sync/staging.h"
@@ -218,7 +217,10 @@ void ApplyLoop::maintain_former_readers() {
     if (!former_file_.is_open()) return;
     const bool is_read = former_file_.others();
     if (!is_read) former_file_ = {};
-    shared_.control.set_notice(is_read ? has_former_readers(shared_.layout.db) : "");
+    shared_.control.set_notice(is_read ? shared_.layout.db +
+                                             " is a new file, and a program still reads the former "
+                                             "one; restart its readers, or they see no new commit"
+                                       : "");
 }
 
 // Closes the descriptor of a file that has left the path, unless it has readers. A deleted file

@@ -3,6 +3,7 @@
 
 #include "replicator/os/notes.h"
 #include "replicator/replica/apply_loop.h"
+#include "replicator/shm/outdated_schemas.h"
 #include "replicator/sync/page_hashes.h"
 
 namespace tanist {
@@ -26,8 +27,12 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     syncing_ = true;
     asks_in_flight_ = 0;
     end_.reset();
+    const auto outdate = [this] {
+        return outdate_schemas(shared_.layout, shared_.layout.db,
+                               file_.is_open() && file_.others());
+    };
     sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
-                                       shared_.staged_form);
+                                       shared_.staged_form, outdate);
     Status begun = sink_->begin(command.begin, applier_ ? &applier_->handle() : nullptr,
                                 intent_.fsync_failed());
     if (!begun) return sync_failed(begun.error());

@@ -3,6 +3,7 @@
 #include "replicator/apply/intent.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/local/log_options.h"
+#include "replicator/shm/outdated_schemas.h"
 #include "replicator/sync/install_plan.h"
 #include "replicator/sync/sync_log.h"
 #include "replicator/sync/sync_sink.h"
@@ -16,7 +17,8 @@ Status finish_database(const SqliteApi& api, const Layout& layout, const Setting
     auto log = TANIST_TRY(Log::open(log_directory, group, options));
     const StagedForm form = options.seal ? StagedForm(options.cipher) : StagedForm();
     const std::unique_ptr<LogReader> reader = log->reader();
-    return SyncSink(api, layout.db, layout.base(), form).finish_install(*reader, intent);
+    const auto outdate = [&] { return outdate_schemas(layout, layout.db, false); };
+    return SyncSink(api, layout.db, layout.base(), form, outdate).finish_install(*reader, intent);
 }
 
 bool may_pass(Errc code) {

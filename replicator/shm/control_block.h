@@ -207,6 +207,12 @@ struct ControlGroup {
 // The subject of a problem or notice, for code that withdraws only its own.
 enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2, capture = 3 };
 
+struct ControlOutdated {  // see outdated_schemas.h
+    static constexpr uint64_t kSeveral = UINT64_MAX;
+    std::atomic<uint64_t> inode;
+    std::atomic<int64_t> at_ns;  // boot clock; stored last
+};
+
 // See rules_in_force.h.
 struct alignas(4) DegradeOrder {
     ReplicaCounts counts;
@@ -329,7 +335,8 @@ struct ControlBlock {
     // The engine's notice of its death (os/death_notice.h).
     std::atomic<uint32_t> engine_life;
 
-    uint8_t reserved6[1020];
+    uint8_t reserved6[12];
+    ControlOutdated outdated[63];
     // Replica: the epoch of the record at applied_lsn; stored after that. 0: an older daemon.
     std::atomic<uint64_t> applied_epoch;
 

@@ -16,16 +16,8 @@ struct DatabasePages {
     std::function<Status(uint32_t pgno, MutableBytes image)> read;
 };
 
-// True: a connection to `before` may overlook the schema of `after`, so `after` must become a new
-// file. Errors: those of `read`.
+// True: a connection to `before` may overlook the schema of `after`. Errors: those of `read`.
 Result<bool> may_overlook_schema(uint32_t page_bytes, const DatabasePages& before,
                                  const DatabasePages& after);
-
-// For the status, while a connection has the file that was replaced.
-inline std::string has_former_readers(const std::string& name) {
-    return name +
-           " is a new file, and a program still reads the former one; restart its readers, or they "
-           "see no new commit";
-}
 
 }  // namespace tanist

@@ -73,10 +73,11 @@ class InstalledPages : public PageSource {
 
 }  // namespace
 
-Status SyncSink::has_room(uint64_t bytes) const {
+Status SyncSink::has_room() const {
     const Result<uint64_t> room = free_bytes(directory_);
-    if (!room || *room >= bytes) return ok_status();
-    return Error{Errc::no_space, "the copy of the database needs " + size_text(bytes) + ", and " +
+    if (!room || *room >= progress_.bytes_total) return ok_status();
+    return Error{Errc::no_space, "the copy of the database needs " +
+                                     size_text(progress_.bytes_total) + ", and " +
                                      size_text(*room) + " are free on the disk of " + directory_};
 }
 
@@ -120,7 +121,7 @@ Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool fsync
     if (replaces_) old_copy_.reset();
     TANIST_TRY(staging_.begin(begin.page_bytes, begin.db_pages));
     const bool is_first = !current_ && staging_.empty();
-    return is_first ? has_room(progress_.bytes_total) : ok_status();
+    return is_first ? has_room() : ok_status();
 }
 
 // Fills in the hash of each page that the replica has, staged or in the present database. A missing
@@ -225,7 +226,6 @@ Result<LogPoint> SyncSink::install(LogReader& log, Lsn up_to, IntentFile& intent
     LogPages records(log, {});
     const LogPoint end = TANIST_TRY(gather(log, up_to, records));
     const uint32_t db_pages = records.db_pages() != 0 ? records.db_pages() : began_.db_pages;
-    if (current_ && TANIST_TRY(needs_new_file(records, db_pages))) TANIST_TRY(stage_current());
     if (replaces_) TANIST_TRY(stage_rest(records));
     if (!replaces_ && applier == nullptr) TANIST_TRY(reopen_old_copy());
     SqliteHandle* database = applier != nullptr ? &applier->handle() : old_copy_.get();
@@ -233,47 +233,10 @@ Result<LogPoint> SyncSink::install(LogReader& log, Lsn up_to, IntentFile& intent
     if (replaces_) {
         TANIST_TRY(replace_database(db_pages, end, intent));
     } else {
-        InstalledPages pages(staging_, records, began_.page_bytes, db_pages);
-        TANIST_TRY(update_database(pages, end, intent, applier));
+        TANIST_TRY(update_database(records, db_pages, end, intent, applier));
     }
     TANIST_TRY(end_install());
     return end;
-}
-
-Result<bool> SyncSink::needs_new_file(LogPages& records, uint32_t db_pages) {
-    const auto present = [&](uint32_t pgno, MutableBytes out) { return current_->read(pgno, out); };
-    const auto next = [&](uint32_t pgno, MutableBytes out) -> Status {
-        if (!records.contains(Pgno(pgno)))
-            return staging_.has(pgno) ? staging_.read(pgno, out) : present(pgno, out);
-        TANIST_TRY(records.page(records.index_of(Pgno(pgno)), out));
-        return ok_status();
-    };
-    return may_overlook_schema(began_.page_bytes, {current_->db_pages(), present},
-                               {db_pages, next});
-}
-
-// Copies the pages that the sync has found in place, so that the staged pages are the whole
-// database.
-Status SyncSink::stage_current() {
-    std::vector<uint32_t> missing;
-    for (uint32_t pgno = 1; pgno <= std::min(began_.db_pages, current_->db_pages()); ++pgno) {
-        if (!staging_.has(pgno)) missing.push_back(pgno);
-    }
-    const size_t page_bytes = began_.page_bytes;
-    TANIST_TRY(has_room(missing.size() * page_bytes));
-    Bytes images;
-    for (std::span<const uint32_t> rest = missing; !rest.empty();) {
-        const auto some = rest.first(std::min(rest.size(), kInstallReadBytes / page_bytes));
-        images.resize(some.size() * page_bytes);
-        for (size_t i = 0; i < some.size(); ++i)
-            TANIST_TRY(current_->read(some[i], {&images[i * page_bytes], page_bytes}));
-        TANIST_TRY(staging_.put(some, images));
-        rest = rest.subspan(some.size());
-    }
-    current_.reset();
-    old_copy_.reset();
-    replaces_ = true;
-    return ok_status();
 }
 
 // From here on a crash does not undo the install: the next start finishes it. Everything that the
@@ -322,13 +285,38 @@ Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
     LogPages records(log, {});
     const LogPoint end = TANIST_TRY(gather(log, plan.end.position.lsn, records));
     if (end != plan.end) return corrupt("the log of a sync is another one");
-    InstalledPages pages(staging_, records, plan.page_bytes, plan.db_pages);
-    TANIST_TRY(update_database(pages, end, intent, nullptr));
+    TANIST_TRY(update_database(records, plan.db_pages, end, intent, nullptr));
     return end_install();
 }
 
-Status SyncSink::update_database(PageSource& pages, const LogPoint& end, IntentFile& intent,
-                                 Applier* applier) {
+Result<bool> SyncSink::outdates_schemas(SqliteHandle& database, LogPages& records,
+                                        uint32_t db_pages) {
+    PageReader reader = TANIST_TRY(PageReader::open(database));
+    const auto present = [&](uint32_t pgno, MutableBytes out) { return reader.read(pgno, out); };
+    const auto next = [&](uint32_t pgno, MutableBytes out) -> Status {
+        if (!records.contains(Pgno(pgno)))
+            return staging_.has(pgno) ? staging_.read(pgno, out) : present(pgno, out);
+        TANIST_TRY(records.page(records.index_of(Pgno(pgno)), out));
+        return ok_status();
+    };
+    if (reader.page_bytes() != began_.page_bytes) return true;
+    return may_overlook_schema(began_.page_bytes, {reader.db_pages(), present}, {db_pages, next});
+}
+
+// A schema that cannot be read counts as another one. The install may be its repair.
+Status SyncSink::update_database(LogPages& records, uint32_t db_pages, const LogPoint& end,
+                                 IntentFile& intent, Applier* applier) {
+    const Result<bool> differs =
+        outdates_schemas(applier != nullptr ? applier->handle() : *old_copy_, records, db_pages);
+    const bool outdates = !differs || *differs;
+    if (outdates) TANIST_TRY(outdate_());
+    InstalledPages pages(staging_, records, began_.page_bytes, db_pages);
+    TANIST_TRY(commit(pages, end, intent, applier));
+    return outdates ? outdate_() : ok_status();
+}
+
+Status SyncSink::commit(PageSource& pages, const LogPoint& end, IntentFile& intent,
+                        Applier* applier) {
     if (applier != nullptr) return applier->install(pages, end);
     std::unique_ptr<SqliteHandle> checkpoints = TANIST_TRY(SqliteHandle::open(api_, db_path_, {}));
     WalWriter writer(*old_copy_, *checkpoints);

@@ -15,14 +15,14 @@
 //
 // An existing database gets the staged pages and the records in one WAL transaction: readers see
 // the old state or the new one. If there is no database, or its page size differs (which no WAL
-// transaction can change), the staged pages become the database. So they do if its readers
-// might overlook the new schema (sync/cached_schema.h). Connections that have the old file
+// transaction can change), the staged pages become the database. Connections that have the old file
 // open keep its last state until they reopen it.
 //
 // One thread. Memory: one bit per page, the pages of one SyncAsk, and the places of the pages in
 // the records.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <unordered_map>
@@ -43,12 +43,15 @@ struct SyncProgress {
 
 class SyncSink {
   public:
+    // `outdate` runs before and after an install whose schema readers may overlook
+    // (cached_schema.h).
     SyncSink(const SqliteApi& api, const std::string& db_path, const std::string& staging_directory,
-             StagedForm form)
+             StagedForm form, std::function<Status()> outdate = ok_status)
         : api_(api),
           db_path_(db_path),
           directory_(staging_directory),
-          staging_(staging_directory, db_path, std::move(form)) {}
+          staging_(staging_directory, db_path, std::move(form)),
+          outdate_(std::move(outdate)) {}
     // Begins a sync. `current` reads the present database and must outlive the sync. It is null if
     // no applier has the database open. An old copy of the database may exist all the same; it is
     // then compared and updated like any other, or replaced if it cannot be opened or
@@ -79,23 +82,24 @@ class SyncSink {
     };
     void open_old_copy();
     Status reopen_old_copy();
-    Status has_room(uint64_t bytes) const;
+    Status has_room() const;
     Status hash_range(SyncAsk& ask);
     Result<LogPoint> gather(LogReader& log, Lsn up_to, LogPages& records) const;
-    Result<bool> needs_new_file(LogPages& records, uint32_t db_pages);
-    Status stage_current();
     Status stage_rest(LogPages& records);
     Status write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database,
                       IntentFile& intent);
     Status end_install();
-    Status update_database(PageSource& pages, const LogPoint& end, IntentFile& intent,
-                           Applier* applier);
+    Result<bool> outdates_schemas(SqliteHandle& database, LogPages& records, uint32_t db_pages);
+    Status update_database(LogPages& records, uint32_t db_pages, const LogPoint& end,
+                           IntentFile& intent, Applier* applier);
+    Status commit(PageSource& pages, const LogPoint& end, IntentFile& intent, Applier* applier);
     Status replace_database(uint32_t db_pages, const LogPoint& end, IntentFile& intent);
 
     const SqliteApi& api_;
     std::string db_path_;
     std::string directory_;
     Staging staging_;
+    std::function<Status()> outdate_;
     SyncBegin began_;
     std::unique_ptr<SqliteHandle> old_copy_;  // a database that no applier has open
     std::optional<PageReader> current_;       // of the database that is updated

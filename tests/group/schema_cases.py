@@ -26,9 +26,22 @@ def replace_with(lab, script):
 def a_reader_takes_no_table_for_another_after_a_rebuild(lab, node):
     assert not failure(pool := lab.connect('b/x.db'), 'SELECT * FROM t')
     replace_with(lab, 'CREATE TABLE ballast(b); CREATE TABLE t(v); INSERT INTO t VALUES(2)'), shows('b/x.db', 2)
-    eventually(lambda: 'restart its readers' in str(lab.must('status', node('b'))['notice']))
+    eventually(lambda: 'restart its programs' in str(lab.must('status', node('b'))['notice']))
     assert failure(pool, 'SELECT * FROM t') == MOVED
-    pool.close(), eventually(lambda: not lab.must('status', node('b'))['notice'])
+    assert lab.connect('b/x.db').execute('SELECT v FROM t').fetchall() == [(2,)]
+
+
+@for_group_and_single
+def a_stock_connection_that_has_not_read_yet_finds_the_rebuilt_database(lab, node):
+    with stock('b/x.db') as unused:
+        replace_with(lab, 'CREATE TABLE ballast(b); CREATE TABLE t(v); INSERT INTO t VALUES(2)'), shows('b/x.db', 2)
+        assert unused.execute('SELECT v FROM t').fetchall() == [(2,)]
+
+
+@for_group_and_single
+def a_reader_is_told_of_a_new_file_with_another_page_size(lab, node):
+    assert not failure(pool := lab.connect('b/x.db'), 'SELECT * FROM t')
+    replace_with(lab, 'PRAGMA page_size=1024; CREATE TABLE t(v)'), eventually(lambda: failure(pool, 'SELECT * FROM t') == MOVED)
 
 
 @for_group_and_single
