@@ -72,6 +72,17 @@ const MemberList& Elections::list() {
     return list_;
 }
 
+// The sender may have been away when the operator made the members forget these voters. So their
+// author must lead now, or have just founded them.
+bool Elections::is_in_force(const MemberList& received) {
+    const Member* author = list_.node_of(received.author);
+    if (author == nullptr || author->endpoint.empty()) author = received.node_of(received.author);
+    if (author == nullptr || !author_polls_.allows(boot_now())) return false;
+    const auto said = poll_status(site_.layout, site_.settings, {*author}, kPollPatience)[0];
+    return said.votes && (said.leads || said.elected == Epoch(0)) &&
+           said.list == std::pair(received.epoch, received.version);
+}
+
 void Elections::adopt(const MemberList& received) {
     const failover::Config config = *config_of(received);
     list();
@@ -86,8 +97,7 @@ void Elections::adopt(const MemberList& received) {
     // This node's address may belong to a voter that lost its disk. Until this node is a voter
     // itself, it follows without a token.
     if (manual() && !config.votes(self_)) return;
-    // The sender may have been away when the operator made the members forget these voters.
-    if (manual() && list_.voters.empty() && !received.is_later_than(list_)) return;
+    if (manual() && path_exists(site_.layout.forgot_voters()) && !is_in_force(received)) return;
     // Only the primary changes keys and rights. From another node's list, take only the voters.
     MemberList next = received;
     const NodeKey leader = site_.host.epoch_guard().leader();
@@ -156,6 +166,7 @@ Status Elections::adopt(const failover::Config& config, const NodeKey& founder,
         std::lock_guard lock(mutex_);
         list_id_ = config.id;
     }
+    TANIST_TRY(remove_path(site_.layout.forgot_voters()));
     TANIST_TRY(keep_promise(site_.layout, voters_, voters_of(config, list(), voters_)));
     if (TANIST_TRY(take_voting_key(site_.layout, config, self_))) key_changed_();
     const std::string what = "list " + std::to_string(config.id.epoch.value) + "." +

@@ -78,6 +78,7 @@ class Elections {
     Position synced_log();  // for other voters to remember; zero: unknown
 
   private:
+    bool is_in_force(const MemberList& received);
     Status begin_voting(const failover::Config& list, const NodeKey& founder);
     // `told`: the member list that has these voters; null: this node makes it.
     Status adopt(const failover::Config& voters, const NodeKey& founder,
@@ -125,6 +126,7 @@ class Elections {
     Instant needed_{0};                        // when a manual host was last needed
     std::vector<Member> started_with_;         // the members of that host
     std::atomic<int> votes_queued_{0};
+    RateLimit author_polls_{2s, 4};       // each may hold this thread for a second
     RateLimit revivals_{2s};              // restarts of the host
     std::optional<Instant> app_gone_at_;  // nothing: no application has used the primary
     std::mutex mutex_;  // guards the fields below; only the node thread changes the first two

@@ -135,6 +135,7 @@ Status forget_voters(const Layout& layout) {
     TANIST_TRY(read_set_up_node(layout));
     const ShipLock stopped = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     TANIST_TRY(convert_member_list(layout));
+    TANIST_TRY(replace_file(layout.forgot_voters(), {}));
     TANIST_TRY(change_own_copy(layout, [](MemberList& list, const NodeKey&) {
         list.voters.clear();
         return ok_status();

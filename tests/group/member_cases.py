@@ -49,6 +49,14 @@ def a_voter_that_was_away_brings_no_forgotten_voters_back(lab):
 
 
 @case
+def a_voter_that_forgot_alone_gets_the_voters_back_from_its_leader(lab):
+    lab.cluster('abc', *AUTOMATIC), eventually(lambda: all(os.path.exists(node + OWN + 'token') for node in 'abc'))
+    eventually(lambda: lab.must('status', 'c')['member_list']['epoch'] > 1)  # the list changes no more
+    lab.kill('c'), lab.must('members', 'forget-voters', 'c'), lab.start('c')
+    eventually(lambda: lab.must('status', 'c')['failover'])
+
+
+@case
 def a_superseded_primary_takes_no_key_that_nobody_knows(lab):
     keyed_cluster(lab), lab.kill('b', 'c'), lab.must('keys', 'rotate', 'a'), lab.kill('a')
     lab.start('b'), lab.start('c'), lab.must('promote', 'b', '--yes'), lab.start('a'), lab.streams('b', 2)
