@@ -40,6 +40,7 @@ Result<uint64_t> take_deltas(LogReader& log, Lsn last, uint64_t budget, Sent& se
         if (Status added = deltas.encoder.add(*header, view, body); !added)
             return Error{Errc::io, added.error().message};
         bytes += more;
+        if (header->page_count != 0) deltas.db_pages = header->db_pages;
     }
     return bytes;
 }
@@ -59,10 +60,13 @@ Status encode_chunk(LogReader& log, const RecordHeader& header, uint64_t from, u
     return ok_status();
 }
 
-// A record beyond the cache would displace its own bases, so its deltas would not pay.
+// Deltas do not pay for a bulk load. Its new pages have no base, and a record beyond the cache
+// would displace its own bases.
 bool has_delta_chunks(const RecordHeader& header, const SessionDeltas* deltas) {
-    return deltas != nullptr && deltas->in_chunks && header.page_count != 0 &&
-           header.record_bytes() <= kDeltaCacheBytes;
+    if (deltas == nullptr || !deltas->in_chunks) return false;
+    const uint64_t new_pages = header.db_pages - std::min(header.db_pages, deltas->db_pages);
+    return header.record_bytes() <= kDeltaCacheBytes &&
+           new_pages * 4 < uint64_t{header.page_count} * 3;
 }
 static_assert(kRecordHeaderBytes + kDeltaCacheBytes / limits::kPageBytesMin * 4 +
                       limits::kPageBytesMax <=
@@ -88,7 +92,10 @@ Result<uint64_t> take_chunk(LogReader& log, uint64_t budget, Sent& sent, Bytes& 
         TANIST_TRY(log.read(sent.next, from, MutableBytes(body).subspan(kDataPrefixBytes)));
     }
     sent.next_offset = to % header.record_bytes();
-    if (sent.next_offset == 0) sent.next = sent.next.next();
+    if (sent.next_offset == 0) {
+        sent.next = sent.next.next();
+        if (deltas != nullptr) deltas->db_pages = header.db_pages;
+    }
     return to - from;
 }
 

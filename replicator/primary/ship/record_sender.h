@@ -14,10 +14,11 @@ struct SessionDeltas {
     size_t run_bytes_max = kRunRecordBytesMax;
     bool in_chunks = false;  // long records may be deltas, too
     RunEncoder encoder;
+    uint32_t db_pages = UINT32_MAX;  // after the last commit that was sent to its end
 };
 
 // `send` takes an envelope and a body, and returns false if the connection is gone. With `deltas`,
-// records up to kDeltaCacheBytes are sent as deltas. If retention has dropped the next record,
+// records are sent as deltas where that pays. If retention has dropped the next record,
 // sending ends early; the next LogView tells ReplicaProgress. Errors: unreachable if `send`
 // returned false; else the log could not be read, or has dropped a record that was half encoded.
 // The session must then end.

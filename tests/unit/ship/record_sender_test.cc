@@ -157,7 +157,11 @@ TEST_CASE_FIXTURE(SenderFixture, "record_sender: a long record goes whole if del
         append(1, 200);
         deltas.emplace();
     }
-    SUBCASE("a bulk load") {
+    SUBCASE("new pages") {
+        append(1, 200);
+        deltas = {kRunBytesMax, true, {}, 1};
+    }
+    SUBCASE("more than the cache") {
         append(1, kDeltaCacheBytes / 512);
         deltas.emplace().in_chunks = true;
     }
