@@ -153,7 +153,7 @@ Status Packer::take_backlog() {
 void Packer::compare_stamps() {
     stamps_due_ = boot_now() + kStampsEvery;
     if (!is_writable()) return;
-    // Nor does it report that a directory above it was renamed.
+    // A watch does not report the rename of a parent directory.
     for (const std::string& directory : watch_.patterns().directories()) {
         if (!check_directory(directory)) scan_due_ = std::min(scan_due_, stamps_due_);
     }
