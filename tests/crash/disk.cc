@@ -204,22 +204,31 @@ void Disk::apply(const Pending& pending, Content& content) {
     }
 }
 
-// A third of the files keeps all, a third loses all: those are the cuts that order alone must
-// withstand. In the others each sector has a fate of its own.
+// Sectors with fates of their own hardly ever leave a whole frame or record intact. So most cuts
+// decide for larger parts, which only the order of syncs can withstand.
 Content Disk::survivor(const File& file, testing::Dice& dice, Stakes& stakes) {
+    enum Kept { all, none, some_sectors, some_writes, below_border, above_border, kinds };
     Content content = file.platter;
-    const uint64_t mood = dice.below(3);
+    if (file.pending.empty()) return content;
+    const auto kept = static_cast<Kept>(dice.below(kinds));
+    const Pending& divided = file.pending[dice.below(file.pending.size())];
+    const uint64_t border = (divided.offset + dice.below(divided.bytes.size() + 1)) / kSectorBytes;
     for (const Pending& pending : file.pending) {
         ++stakes.writes_unsynced;
+        const bool keeps_write = kept == all || (kept != none && dice.chance(50));
         if (pending.kind != Pending::Kind::write) {
-            if (mood == 0 || (mood == 2 && dice.chance(50))) apply(pending, content);
+            if (keeps_write) apply(pending, content);
             continue;
         }
         const uint64_t end = pending.offset + pending.bytes.size();
         for (uint64_t from = pending.offset; from < end;) {
-            const uint64_t to = std::min(end, (from / kSectorBytes + 1) * kSectorBytes);
+            const uint64_t sector = from / kSectorBytes;
+            const uint64_t to = std::min(end, (sector + 1) * kSectorBytes);
             const uint8_t* bytes = pending.bytes.data() + (from - pending.offset);
-            const uint64_t roll = mood == 0 ? 0 : mood == 1 ? 99 : dice.below(100);
+            const bool keeps = kept == below_border   ? sector < border
+                               : kept == above_border ? sector >= border
+                                                      : keeps_write;
+            const uint64_t roll = kept == some_sectors ? dice.below(100) : keeps ? 0 : 99;
             if (roll < 55) {
                 put(content, from, bytes, to - from);
                 ++stakes.sectors_kept;
