@@ -182,7 +182,7 @@ Status Applier::gather(LogReader& log, Lsn up_to, Batch& batch) {
     return ok_status();
 }
 
-Status Applier::write(PageSource& pages, bool sync) {
+Status Applier::write(PageSource& pages, Synchronous sync) {
     if (pages.page_count() == 0) return ok_status();
     HashedPages hashed(pages);
     TANIST_TRY(writer_.commit(hashed, sync, kLockPatience));
@@ -208,7 +208,7 @@ Status Applier::commit(Batch& batch) {
         TANIST_TRY(intent_.write({.done = applied_, .target = batch.end, .durable = durable_},
                                  intent_.bounded()));
         cover_ = batch.end.position.lsn;
-        TANIST_TRY(write(batch.pages, false));
+        TANIST_TRY(check_sync(*handle_, write(batch.pages, Synchronous::normal)));
     }
     TANIST_TRY(intent_.write(Intent::at(batch.end, durable_), false));
     applied_ = batch.end;
@@ -256,7 +256,8 @@ Status Applier::install(PageSource& pages, const LogPoint& point) {
     TANIST_TRY(recent_.hash_anew(*handle_, page_bytes_));
     const bool was_syncing = std::exchange(syncing_, true);
     TANIST_TRY(intent_.write({.target = point, .syncing = true}, true));
-    if (Status written = watch_fsync(*handle_, intent_, write(pages, true)); !written.ok()) {
+    if (Status written = watch_fsync(*handle_, intent_, write(pages, Synchronous::full));
+        !written.ok()) {
         const bool nothing_written = written.error().code == Errc::busy;
         if (nothing_written && !was_syncing) TANIST_TRY(take_install_back());
         return written;

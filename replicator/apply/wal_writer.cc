@@ -86,7 +86,7 @@ Result<WalIndexHeader> WalWriter::lock_for_write(Instant deadline) {
     return Error{Errc::busy, handle_.path() + ": the wal-index does not recover"};
 }
 
-Status WalWriter::commit(PageSource& pages, bool sync, Nanos patience) {
+Status WalWriter::commit(PageSource& pages, Synchronous sync, Nanos patience) {
     if (pages.page_count() == 0) return ok_status();
     const uint32_t bytes = TANIST_TRY(page_bytes());
     if (bytes != pages.page_bytes()) {
@@ -101,20 +101,25 @@ Status WalWriter::commit(PageSource& pages, bool sync, Nanos patience) {
     return commit_locked(pages, header, sync);
 }
 
-Status WalWriter::commit_under_lock(PageSource& pages, bool sync) {
+Status WalWriter::commit_under_lock(PageSource& pages, Synchronous sync) {
     const std::optional<WalIndexHeader> header = TANIST_TRY(handle_.header());
     if (!header) return Error{Errc::busy, handle_.path() + ": the wal-index does not settle"};
     return commit_locked(pages, *header, sync);
 }
 
-Status WalWriter::commit_locked(PageSource& pages, WalIndexHeader header, bool sync) {
+Status WalWriter::commit_locked(PageSource& pages, WalIndexHeader header, Synchronous sync) {
     header = TANIST_TRY(restart_if_written_back(header));
     header.page_bytes = pages.page_bytes();
-    if (header.max_frame == 0) TANIST_TRY(start_wal(header));
+    if (header.max_frame == 0) {
+        TANIST_TRY(start_wal(header));
+        // If the disk took new frames before this header, a power cut would leave the first commits
+        // of the old WAL. A recovery would put their pages over the newer ones in the file.
+        if (sync != Synchronous::off) TANIST_TRY(handle_.sync_wal());
+    }
 
     const uint32_t first = header.max_frame + 1;
     TANIST_TRY(write_frames(pages, header));
-    if (sync) TANIST_TRY(handle_.sync_wal());
+    if (sync == Synchronous::full) TANIST_TRY(handle_.sync_wal());
     TANIST_TRY(enter_frames(first, written_));
     volatile void* region = TANIST_TRY(handle_.region(0, true));
     header.version = kWalIndexVersion;

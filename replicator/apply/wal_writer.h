@@ -51,6 +51,13 @@ class FirstPage final : public PageSource {
     uint32_t db_pages_;
 };
 
+// What a power cut may do to a commit, as with SQLite's PRAGMA synchronous.
+enum class Synchronous {
+    off,     // it may damage the database
+    normal,  // it may take the commit back
+    full,    // nothing
+};
+
 class WalWriter {
   public:
     // `handle` takes the WAL locks; `checkpoints` runs passive checkpoints. Both have the replica's
@@ -61,9 +68,9 @@ class WalWriter {
     void as_primary(const WalIndexHeader& expected) { primary_at_ = expected; }
     // If another connection holds the write lock, waits up to `patience`. After an error nothing is
     // visible, and the same commit may be tried again. invalid: the page size differs.
-    Status commit(PageSource& pages, bool sync, Nanos patience);
+    Status commit(PageSource& pages, Synchronous sync, Nanos patience);
     // The same for a caller whose `handle` holds the write lock. The lock stays held.
-    Status commit_under_lock(PageSource& pages, bool sync);
+    Status commit_under_lock(PageSource& pages, Synchronous sync);
     // Runs a passive checkpoint if the WAL has at least `frames` frames to write back.
     Status checkpoint_if_longer_than(uint32_t frames);
     // If all of the WAL is written back and no reader uses it, truncates it to zero bytes. The
@@ -81,7 +88,7 @@ class WalWriter {
 
   private:
     Result<WalIndexHeader> lock_for_write(Instant deadline);
-    Status commit_locked(PageSource& pages, WalIndexHeader header, bool sync);
+    Status commit_locked(PageSource& pages, WalIndexHeader header, Synchronous sync);
     Result<WalIndexHeader> restart_if_written_back(const WalIndexHeader& header);
     Status start_wal(WalIndexHeader& header);
     Status write_frames(PageSource& pages, WalIndexHeader& header);

@@ -403,7 +403,7 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages) {
     }
     if (pages.empty()) pages = {1};  // only a frame can change the size
     PackedPages source(pack, packed, std::move(pages));
-    TANIST_TRY(WalWriter(*handle_, *handle_).commit(source, false, Nanos(0)));
+    TANIST_TRY(WalWriter(*handle_, *handle_).commit(source, Synchronous::off, Nanos(0)));
     known_.tag = packed.tag;
     known_.marked = known_.place.stamp_counts = true;
     TANIST_TRY(record_wal());

@@ -445,8 +445,7 @@ void FileView::release() {
     unlock(file_, kDatabaseLocks);
 }
 
-// This commit may restart the WAL, and later writers rely on its new header being durable. If a
-// power cut kept the old header and only some old frames, a recovery would undo later commits.
+// A switchover marks many files, so only the removal of a mark is synced.
 Status FileView::commit_mark(bool marked) {
     write_back_ = {};
     TANIST_TRY(keep());
@@ -454,7 +453,8 @@ Status FileView::commit_mark(bool marked) {
     TANIST_TRY(read(1, image));
     if (marked) set_replica_page_1(image);
     FirstPage page(std::move(image), pages_);
-    return WalWriter(*connection_, *connection_).commit_under_lock(page, !marked);
+    return WalWriter(*connection_, *connection_)
+        .commit_under_lock(page, marked ? Synchronous::normal : Synchronous::full);
 }
 
 // A connection without a WAL keeps page 1 in its cache until the change counter moves.
@@ -488,7 +488,7 @@ Status commit_moved(SqliteHandle& database, Bytes image) {
     image[kHeaderBytes] = 0x0D;                                          // a table's leaf
     store_be32(&image[kHeaderBytes + 3], (image.size() - image[20]) & 0xFFFF);  // without cells
     FirstPage page(std::move(image), 1);
-    return WalWriter(database, database).commit_under_lock(page, true);
+    return WalWriter(database, database).commit_under_lock(page, Synchronous::full);
 }
 
 Status FileView::commit_moved() {

@@ -317,8 +317,9 @@ Status Move::remove_target() {
 Status Move::copy_changes() {
     return copy_newest([&](PageList list) {
         ViewedPages pages(view, std::move(list));
-        return pages.page_count() == 0 ? view.check()
-                                       : WalWriter(*target, *target).commit_under_lock(pages, true);
+        return pages.page_count() == 0
+                   ? view.check()
+                   : WalWriter(*target, *target).commit_under_lock(pages, Synchronous::full);
     });
 }
 

@@ -219,7 +219,7 @@ Result<uint64_t> replay_local_log(const SqliteApi& api, const std::string& db_pa
     pages.finish();
     WalWriter writer(*handle, *checkpoints);
     writer.as_primary(now);
-    TANIST_TRY(writer.commit(pages, true, kReplayLockPatience));
+    TANIST_TRY(writer.commit(pages, Synchronous::full, kReplayLockPatience));
     note(NoteLevel::warning, "the database lacked commits of its own log and has them again",
          {{"database", db_path},
           {"after", to_string(place->from.position)},

@@ -321,7 +321,8 @@ Status SyncSink::commit(PageSource& pages, const LogPoint& end, IntentFile& inte
     std::unique_ptr<SqliteHandle> checkpoints = TANIST_TRY(SqliteHandle::open(api_, db_path_, {}));
     WalWriter writer(*old_copy_, *checkpoints);
     TANIST_TRY(intent.write({.target = end, .syncing = true}, true));
-    TANIST_TRY(watch_fsync(*old_copy_, intent, writer.commit(pages, true, kInstallLockPatience)));
+    TANIST_TRY(watch_fsync(*old_copy_, intent,
+                           writer.commit(pages, Synchronous::full, kInstallLockPatience)));
     // Pages that the sync found in place may never have been synced to the disk.
     TANIST_TRY(watch_fsync(*old_copy_, intent, old_copy_->sync_db()));
     // The last close writes the WAL back. The intent must be newer than that change of the file.

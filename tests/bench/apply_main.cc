@@ -178,7 +178,7 @@ double run_writer(const std::string& path, const std::vector<Commit>& commits, u
     const auto start = steady_clock::now();
     for (const Commit& commit : commits) {
         CommitPages pages(commit, db_pages);
-        must(writer.commit(pages, false, std::chrono::seconds(5)));
+        must(writer.commit(pages, Synchronous::off, std::chrono::seconds(5)));
         must(writer.checkpoint_if_longer_than(kCheckpointFrames));
     }
     return seconds_since(start);

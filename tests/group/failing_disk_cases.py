@@ -73,7 +73,7 @@ def writer_with_thin_replica(lab):
 @contextlib.contextmanager
 def failed_sync_of_wal(lab):
     db = writer_with_thin_replica(lab)
-    with lab.failing_writes('b'):
+    with lab.failing_writes('b', after_bytes=8192):  # the WAL's header gets through
         commit_until(db, lambda: 'x.db' in problem(lab))
         yield db
 
@@ -93,6 +93,16 @@ def a_replica_writes_again_what_a_failed_fsync_of_its_wal_has_lost(lab):
     with failed_sync_of_wal(lab) as db:
         before = durable_lsn()
     commit_until(db, lambda: durable_lsn() > before)
+    survives_the_primary_and_a_power_cut(lab)
+
+
+@case
+def a_replica_applies_nothing_until_the_header_of_its_wal_is_synced(lab):
+    db = writer_with_thin_replica(lab)
+    with lab.failing_writes('b'):
+        db.executescript("PRAGMA tanist_ack='durable:1'; INSERT INTO t VALUES(2)")
+        eventually(lambda: 'x.db-wal' in problem(lab))
+        assert values('b/x.db') == [1]
     survives_the_primary_and_a_power_cut(lab)
 
 

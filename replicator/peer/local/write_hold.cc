@@ -56,7 +56,7 @@ Result<bool> WriteHold::set_writable(bool writable) {
     if (writable) set_primary_page_1(image);
     WalWriter writer(*handle_, *handle_);
     FirstPage page(std::move(image), reader.db_pages());
-    TANIST_TRY(writer.commit_under_lock(page, true));
+    TANIST_TRY(writer.commit_under_lock(page, Synchronous::full));
     return true;
 }
 

@@ -111,7 +111,7 @@ class ChangedPages : public PageSource {
 Status Pair::copy() {
     Image now = image();
     ChangedPages pages(shipped, now);
-    Status done = writer->commit(pages, false, std::chrono::seconds(5));
+    Status done = writer->commit(pages, Synchronous::normal, std::chrono::seconds(5));
     if (done.ok()) shipped = std::move(now);
     return done;
 }
@@ -207,7 +207,7 @@ TEST_CASE("wal_writer: after an error nothing is visible, and the same commit su
     const Image now = pair.image();
     ChangedPages failing(pair.shipped, now);
     failing.fail_at = failing.page_count() - 1;
-    CHECK_FALSE(pair.writer->commit(failing, false, std::chrono::seconds(1)).ok());
+    CHECK_FALSE(pair.writer->commit(failing, Synchronous::normal, std::chrono::seconds(1)).ok());
     StockSqlite reader(pair.replica_path);
     CHECK(reader.ask("SELECT count(*) FROM t") == "1");
     REQUIRE(pair.copy().ok());
@@ -221,7 +221,7 @@ TEST_CASE("wal_writer: a foreign holder of the write lock makes it busy, not stu
     REQUIRE(pair.sql->lock(kLockWrite, 1, true).ok());
     const Image now = pair.image();
     ChangedPages pages(pair.shipped, now);
-    Status refused = pair.writer->commit(pages, false, std::chrono::milliseconds(5));
+    Status refused = pair.writer->commit(pages, Synchronous::normal, std::chrono::milliseconds(5));
     REQUIRE_FALSE(refused.ok());
     CHECK(refused.error().code == Errc::busy);
     pair.sql->unlock(kLockWrite, 1, true);
@@ -234,7 +234,7 @@ TEST_CASE("wal_writer: another page size is refused") {
     large.primary.must("INSERT INTO t VALUES(2, 'two')");
     const Image now = large.image();
     ChangedPages pages(large.shipped, now);
-    Status refused = small.writer->commit(pages, false, std::chrono::seconds(1));
+    Status refused = small.writer->commit(pages, Synchronous::normal, std::chrono::seconds(1));
     REQUIRE_FALSE(refused.ok());
     CHECK(refused.error().code == Errc::invalid);
 }
@@ -317,7 +317,7 @@ TEST_CASE("wal_writer: killed at each of its calls, the database is whole") {
                 pair.open();
                 KillAtCall killer(*pair.slots, call);
                 ChangedPages pages(pair.shipped, now);
-                pair.writer->commit(pages, true, std::chrono::seconds(1)).ok();
+                pair.writer->commit(pages, Synchronous::full, std::chrono::seconds(1)).ok();
                 _exit(0);
             }
             int status = 0;
