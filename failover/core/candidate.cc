@@ -83,7 +83,7 @@ Nanos Candidate::rank_delay() const {
         const CandidateRank other{known ? seen->second.end : own.end, member.priority, member.node};
         rank += other.goes_before(own) ? 1 : 0;
     }
-    return rank * timing_.round;
+    return rank * timing_.round + (log_.differs ? timing_.lease : Nanos(0));
 }
 
 void Candidate::on_tick() {

@@ -18,6 +18,8 @@ struct LogState {
     // False while an error prevents a primary from writing or syncing its log. Slowness does not
     // count.
     bool writable = true;
+    // The database differed from the leader's. Either may be damaged, so this node campaigns last.
+    bool differs = false;
     bool operator==(const LogState&) const = default;
 };
 

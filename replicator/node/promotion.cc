@@ -174,7 +174,7 @@ PromotionPlan Handover::plan_promotion() {
             "this node does not know the other members, so one of them may be a primary");
     }
     const std::string differs =
-        role_.replica() ? why_files_differ(site_.layout, Role::replica) : "";
+        role_.replica() ? why_node_differs(site_.layout, Role::replica) : "";
     if (!differs.empty()) plan.unsafe.push_back(differs);
     if (!host->manual()) count_replicas(plan, host->list().config);
     const uint64_t lost = plan.json["lost_commits_at_least"];

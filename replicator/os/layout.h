@@ -27,6 +27,7 @@
 //   restore.lock  held by restore_if_missing                archive/restore.h
 //   restored      the history that the database came from   archive/lineage.h
 //   verified      the last comparison of the replicas       primary/verifier.h
+//   differs       the database differed from its primary's  status/differences.h
 //   hold          replica: an operator stopped applying     config/state/hold.h
 //   intent        replica: the LSN of the database          apply/intent.h
 //   layer         on overlayfs: readers see the files' copy members/setup.h
@@ -102,6 +103,7 @@ struct Layout {
     std::string restore_lock() const { return directory + "/restore.lock"; }
     std::string restored() const { return directory + "/restored"; }
     std::string verified() const { return directory + "/verified"; }
+    std::string differs() const { return directory + "/differs"; }
     std::string hold() const { return directory + "/hold"; }
     std::string intent() const { return directory + "/intent"; }
     std::string recent_pages() const { return directory + "/recent-pages"; }

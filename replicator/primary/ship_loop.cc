@@ -152,7 +152,7 @@ void ShipLoop::send_posted() {
             if (peer->member.endpoint != endpoint || peer->main == 0) continue;
             if (const auto* order = std::get_if<NeedSync>(&message))
                 step(*peer, replica_progress_event::SyncOrdered{order->reason});
-            else
+            else if (peer->takes_verdict || !std::holds_alternative<Verdict>(message))
                 send_apart(*peer, std::move(message));
             break;
         }
@@ -264,6 +264,7 @@ void ShipLoop::receive_all() {
                 peer.deltas.run_bytes_max = kRunBytesMax;
             peer.deltas.in_chunks = (welcome->capabilities & kTakesDeltaChunks) != 0;
             peer.takes_needed = (welcome->capabilities & kTakesNeeded) != 0;
+            peer.takes_verdict = (welcome->capabilities & kTakesVerdict) != 0;
             if (!reached_by(peer, welcome->node)) continue;
             member_list_sender_->say_list(member);
             member_list_sender_->end_rotation(member.server);

@@ -81,6 +81,7 @@ class ShipLoop {
         SessionDeltas deltas;
         bool takes_deltas = false;
         bool takes_needed = false;
+        bool takes_verdict = false;
         bool is_held = false;
         LinkId main = 0;
         LinkId sync = 0;

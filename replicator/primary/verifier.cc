@@ -221,6 +221,8 @@ Result<std::string> Verifier::compare_from(Lsn since) {
         std::erase_if(copy.differing, [&](const auto& page) {
             return work.changes.last_change(page.first) > page.second;
         });
+        if (copy.why_not.empty() || !copy.differing.empty())
+            send_(copy.endpoint, Verdict{copy.differing.size()});
     }
     return report_of(work, boot_now() - began);
 }

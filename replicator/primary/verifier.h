@@ -10,7 +10,8 @@
 // So no read transaction is needed. At the end, a replica without such pages equals this database
 // at the position of the report, as soon as it has applied the log up to there.
 //
-// The file <db>-tanist/verified keeps a short form of the last report, for the status.
+// The file <db>-tanist/verified keeps a short form of the last report, for the status. Each
+// replica gets its own result, because a promotion needs it when this node is gone.
 //
 // The work is done on a thread of its own, which starts with the first order, or at once if the
 // databases are compared regularly.

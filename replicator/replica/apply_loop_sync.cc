@@ -137,6 +137,7 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     syncing_ = false;
     stuck_ = false;
     shared_.damaged.store(false);
+    shared_.set_differs(false);
     shared_.control->sync_total_bytes.store(0);
     if (!applier_) {
         if (auto opened = open_applier(); !opened) {

@@ -11,6 +11,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/local/diverged_tail.h"
+#include "replicator/status/differences.h"
 
 namespace tanist {
 namespace {
@@ -61,13 +62,14 @@ void ReplicaLoop::run() {
         if (tail_check_.waiting()) check_tail();
         step(receiver_event::Tick{});
         publish_view();
-        report_diverged(polled);
+        if (!file_polls_.allows(polled)) continue;
+        report_diverged();
+        shared_.differs.store(!why_node_differs(shared_.layout, Role::replica).empty());
     }
 }
 
 // The directory is the truth, because an operator may also move saved commits away by hand.
-void ReplicaLoop::report_diverged(Instant now) {
-    if (!diverged_counts_.allows(now)) return;
+void ReplicaLoop::report_diverged() {
     const ReceiverView view = receiver_->view();
     if (view.link == 0) return;
     const std::pair report(view.session, list_diverged(shared_.layout).size());
@@ -109,6 +111,11 @@ void ReplicaLoop::receive_all() {
         if (const auto* history = std::get_if<History>(&*body)) {
             const bool ours = envelope->session == receiver_->view().session;
             if (ours && tail_check_.answered(*history, *shared_.log)) go_on_with_sync();
+            continue;
+        }
+        if (const auto* verdict = std::get_if<Verdict>(&*body)) {
+            if (incoming->from == receiver_->view().link)
+                shared_.set_differs(verdict->differing_pages != 0);
             continue;
         }
         if (const auto* ask = std::get_if<RecordsAsk>(&*body)) {

@@ -53,7 +53,7 @@ class ReplicaLoop {
     void publish_view();
     void record_primary();
     void keep_synced(Position synced);
-    void report_diverged(Instant now);
+    void report_diverged();
     void check_tail();
     void go_on_with_sync();
 
@@ -72,7 +72,7 @@ class ReplicaLoop {
     Position synced_;  // see primary_synced.h
     File synced_file_;
     RateLimit synced_opens_{100ms};
-    RateLimit diverged_counts_{500ms};
+    RateLimit file_polls_{500ms};
     std::pair<uint64_t, size_t> diverged_reported_;  // session, sets
     Instant promised_poll_;
     std::thread thread_;

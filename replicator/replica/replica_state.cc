@@ -5,6 +5,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/replica/replica.h"
 #include "replicator/replica/replica_archive.h"
+#include "replicator/status/differences.h"
 
 namespace tanist {
 
@@ -92,6 +93,13 @@ Status ReplicaShared::keep_sync_log() {
     durable_lsn.store(durable);
     control->durable_lsn.store(durable);
     return ok_status();
+}
+
+void ReplicaShared::set_differs(bool found) {
+    if (found) differs.store(true);
+    if (const Status kept = keep_differs(layout, found); !kept)
+        note(NoteLevel::warning, "the result of a comparison is not kept",
+             {{"reason", kept.error().message}});
 }
 
 }  // namespace tanist

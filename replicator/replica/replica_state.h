@@ -90,8 +90,10 @@ struct ReplicaShared {
     std::atomic<bool> damaged{false};       // apply writes: see ReplicaCondition::Data
     std::atomic<bool> may_show_all{false};  // apply writes: see Applier::waits_for()
     std::atomic<bool> promoted{false};      // apply the whole log, settled or not
-    std::atomic<bool> held{false};          // apply nothing, by order of an operator
-    std::atomic<bool> holding{false};       // apply writes: the value of `held` in force
+    std::atomic<bool> differs{false};       // see status/differences.h
+    void set_differs(bool found);
+    std::atomic<bool> held{false};     // apply nothing, by order of an operator
+    std::atomic<bool> holding{false};  // apply writes: the value of `held` in force
     bool applies_late() const { return held.load() || settings.apply_delay.count() != 0; }
 
     // apply: the database is about to change in a way that the log does not describe. Waits until

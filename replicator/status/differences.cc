@@ -7,6 +7,27 @@
 #include "replicator/os/file.h"
 
 namespace tanist {
+namespace {
+
+// The disk may have changed the file or the pack. Only another node can tell which.
+std::string why_files_differ(const Layout& group, Role role) {
+    const Result<NameSet> names = read_names(group.differing());
+    if (!names || names->empty()) return names ? "" : names.error().message;
+    std::string files = *names->begin();
+    if (names->size() > 1) files += " (and " + std::to_string(names->size() - 1) + " more)";
+    if (role == Role::replica) {
+        return files +
+               " differs from the pack; run tanist resync on the primary, touch each file that is "
+               "named in " +
+               group.differing() + ", and run tanist verify on the primary";
+    }
+    return files +
+           " differed from the pack before this node's promotion; compare it with another node's "
+           "copy, replace it if it is damaged, and remove " +
+           group.differing();
+}
+
+}  // namespace
 
 Json verified_json(const Layout& layout) {
     constexpr uint64_t kVerifiedBytesMax = 64 << 10;
@@ -39,22 +60,27 @@ std::string why_unequal(const Json& status) {
     return "";
 }
 
-// The disk may have changed the file or the pack. Only another node can tell which.
-std::string why_files_differ(const Layout& group, Role role) {
-    const Result<NameSet> names = read_names(group.differing());
-    if (!names || names->empty()) return names ? "" : names.error().message;
-    std::string files = *names->begin();
-    if (names->size() > 1) files += " (and " + std::to_string(names->size() - 1) + " more)";
+Status keep_differs(const Layout& layout, bool differs) {
+    if (path_exists(layout.differs()) == differs) return ok_status();
+    if (differs) return replace_file(layout.differs(), {});
+    TANIST_TRY(remove_path(layout.differs()));
+    return sync_directory(layout.directory);
+}
+
+// A comparison does not tell which side is damaged.
+std::string why_node_differs(const Layout& layout, Role role) {
+    if (!path_exists(layout.differs()))
+        return layout.is_group() ? why_files_differ(layout, role) : "";
     if (role == Role::replica) {
-        return files +
-               " differs from the pack; run tanist resync on the primary, touch each file that is "
-               "named in " +
-               group.differing() + ", and run tanist verify on the primary";
+        return layout.named() +
+               " differs from its primary; run tanist resync on the primary, or if that is the "
+               "damaged side, remove " +
+               layout.differs();
     }
-    return files +
-           " differed from the pack before this node's promotion; compare it with another node's "
-           "copy, replace it if it is damaged, and remove " +
-           group.differing();
+    return layout.named() +
+           " differed from the former primary and may be damaged; compare it with another node's "
+           "copy before any resync, and remove " +
+           layout.differs();
 }
 
 }  // namespace tanist

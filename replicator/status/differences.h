@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "replicator/base/result.h"
 #include "replicator/base/role.h"
 #include "replicator/base/text/json_text.h"
 #include "replicator/os/layout.h"
@@ -16,7 +17,9 @@ Json verified_json(const Layout& layout);
 uint64_t differing_pages_of(const Json& verified, const std::string& endpoint);
 // "" if no replica in a primary's status is known to differ.
 std::string why_unequal(const Json& status);
-// "" if no file of this node is known to differ from its pack.
-std::string why_files_differ(const Layout& group, Role role);
+// Keeps a primary's verdict on this node's database. Durable on return.
+Status keep_differs(const Layout& layout, bool differs);
+// "" if neither this node's database nor a file of its group is known to differ.
+std::string why_node_differs(const Layout& layout, Role role);
 
 }  // namespace tanist

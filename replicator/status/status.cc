@@ -461,8 +461,9 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         add_problem(json, "stopped",
                     no_engine(layout, role) + (last.empty() ? "" : "; the last one said: " + last));
     }
+    // The first one counts. If this node is the damaged side, a resync would spread the damage.
+    add_problem(json, "differs", why_node_differs(layout, role));
     if (role == Role::primary) add_problem(json, "differs", why_unequal(json));
-    if (layout.is_group()) add_problem(json, "differs", why_files_differ(layout, role));
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);
     // A silent engine does not know of the commits since it last read the WAL.

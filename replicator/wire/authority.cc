@@ -22,6 +22,7 @@ Subject subject_of(MessageType type) {
         case MessageType::members:
         case MessageType::voters:
         case MessageType::records_ask:
+        case MessageType::verdict:
             return Subject::stream;
         case MessageType::vote:
             return Subject::vote;

@@ -151,6 +151,7 @@ void transfer(auto& io, Is<NewKey> auto& m) { io.fields(m.key, m.by_old, m.by_ne
 void transfer(auto& io, Is<HistoryAsk> auto& m) { io.fields(m.lsn); }
 void transfer(auto& io, Is<RecordsAsk> auto& m) { io.fields(m.after); }
 void transfer(auto& io, Is<DivergedHave> auto& m) { io.fields(m.sets); }
+void transfer(auto& io, Is<Verdict> auto& m) { io.fields(m.differing_pages); }
 void transfer(auto& io, Is<Records> auto& m) { transfer_rest(io, m.bytes); }
 
 void transfer(ByteWriter& out, const SyncAsk& m) {
@@ -405,7 +406,8 @@ const char* to_string(MessageType type) {
         "ack",        "need_sync", "sync_begin",     "sync_ask",    "sync_pages", "sync_end",
         "status_ask", "status",    "join",           "joined",      "members",    "members_have",
         "new_key",    "command",   "command_result", "history_ask", "history",    "roster",
-        "vote",       "voters",    "voters_have",    "records_ask", "records",    "diverged_have"};
+        "vote",       "voters",    "voters_have",    "records_ask", "records",    "diverged_have",
+        "verdict"};
     return name_in(kNames, type);
 }
 

@@ -60,8 +60,9 @@ enum class MessageType : uint16_t {
     records_ask = 27,     // primary -> replica, before a session: asks for records that it has lost
     records = 28,         // replica -> primary
     diverged_have = 29,   // replica -> primary: how many sets of diverged commits it keeps
+    verdict = 30,         // primary -> replica: the result of a comparison
 };
-constexpr MessageType kMessageTypeLast = MessageType::diverged_have;
+constexpr MessageType kMessageTypeLast = MessageType::verdict;
 
 enum class RefuseCode : uint16_t {
     version = 1,  // no common protocol version
@@ -125,6 +126,7 @@ constexpr uint32_t kIsHeld = 4;             // an operator holds it, so it is no
 constexpr uint32_t kTakesNeeded = 8;        // it reads Heartbeat::needed
 constexpr uint32_t kTakesLongRuns = 16;     // of deltas, up to kRunBytesMax
 constexpr uint32_t kTakesDeltaChunks = 32;  // it knows kDataDeltaChunk
+constexpr uint32_t kTakesVerdict = 64;      // it knows MessageType::verdict
 
 enum class ReplicaState : uint16_t { empty = 1, following = 2, needs_sync = 3 };
 
@@ -318,11 +320,16 @@ struct DivergedHave {
     uint64_t sets = 0;
 };
 
+// Sent at the end of a comparison. Zero only if all pages were compared.
+struct Verdict {
+    uint64_t differing_pages = 0;
+};
+
 using Body =
     std::variant<Hello, Welcome, Refuse, Data, Heartbeat, Ack, NeedSync, SyncBegin, SyncAsk,
                  SyncPages, SyncEnd, StatusAsk, StatusText, Join, Joined, MembersList, MembersHave,
                  NewKey, Command, CommandResult, HistoryAsk, History, Roster, Vote, Voters,
-                 VotersHave, RecordsAsk, Records, DivergedHave>;
+                 VotersHave, RecordsAsk, Records, DivergedHave, Verdict>;
 
 struct Message {
     Envelope envelope;  // encode() fills type, flags, body_bytes and body_hash

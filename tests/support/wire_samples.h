@@ -84,7 +84,8 @@ inline std::vector<Message> wire_samples() {
         VotersHave{filled<NodeKey>(65), Epoch(7), 3, 100, true, true},
         RecordsAsk{{{Epoch(6), Lsn(104500)}, filled<Chain>(97)}},
         Records{counted(70)},
-        DivergedHave{2}};
+        DivergedHave{2},
+        Verdict{3}};
     std::vector<Message> messages;
     for (Body& body : bodies) {
         Message message{envelope, std::move(body)};

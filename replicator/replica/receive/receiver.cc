@@ -185,7 +185,8 @@ void Receiver::State::welcome() {
     welcome.name = self.name;
     welcome.state = state;
     welcome.capabilities = kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesNeeded |
-                           (self.late ? kAppliesLate : 0) | (self.held ? kIsHeld : 0);
+                           kTakesVerdict | (self.late ? kAppliesLate : 0) |
+                           (self.held ? kIsHeld : 0);
     welcome.end = received.position;
     welcome.end_chain = received.chain;
     welcome.durable = durable;

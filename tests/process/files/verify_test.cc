@@ -10,6 +10,7 @@
 #include "tests/support/application.h"
 #include "tests/support/cluster.h"
 #include "tests/support/daemons.h"
+#include "tests/support/electorate.h"
 
 using namespace tanist;
 using namespace tanist::testing;
@@ -21,6 +22,22 @@ constexpr const char* kSchema =
     "CREATE TABLE old(x); WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<900)"
     " INSERT INTO old SELECT hex(zeroblob(400)) FROM n; CREATE TABLE t(x)";
 
+// Changes one byte of a page that no commit has written since the first sync. As with a failing
+// disk, the file keeps its time. Otherwise the daemon would repair it by itself.
+std::string damage(const std::string& replica, pid_t daemon) {
+    const std::string page =
+        StockSqlite(replica).ask("SELECT max(pageno) FROM dbstat WHERE name = 'old'");
+    // A page in the WAL would hide the file's.
+    REQUIRE(eventually([&] { return std::filesystem::file_size(replica + "-wal") == 0; }));
+    ::kill(daemon, SIGSTOP);
+    REQUIRE(has_stopped(daemon));
+    const auto modified = std::filesystem::last_write_time(replica);
+    std::fstream(replica).seekp((std::stol(page) - 1) * 4096 + 3000) << "!";
+    std::filesystem::last_write_time(replica, modified);
+    ::kill(daemon, SIGCONT);
+    return page;
+}
+
 struct Verified : Pair {
     Verified() : Pair(kSchema) {
         REQUIRE(equal_soon());
@@ -30,20 +47,7 @@ struct Verified : Pair {
         REQUIRE(eventually([&] { return run("status app.db").says(" streaming "); }));
     }
     Outcome run(const std::string& command) const { return shell(dir, kTanist + " " + command); }
-    // Changes one byte of a page that no commit has written since the first sync. As with a failing
-    // disk, the file keeps its time. Otherwise the daemon would repair it by itself.
-    std::string damage_replica() const {
-        const std::string page = ask("SELECT max(pageno) FROM dbstat WHERE name = 'old'");
-        // A page in the WAL would hide the file's.
-        REQUIRE(eventually([&] { return std::filesystem::file_size(replica + "-wal") == 0; }));
-        ::kill(replica_daemon.pid(), SIGSTOP);
-        REQUIRE(has_stopped(replica_daemon.pid()));
-        const auto modified = std::filesystem::last_write_time(replica);
-        std::fstream(replica).seekp((std::stol(page) - 1) * 4096 + 3000) << "!";
-        std::filesystem::last_write_time(replica, modified);
-        ::kill(replica_daemon.pid(), SIGCONT);
-        return page;
-    }
+    std::string damage_replica() const { return damage(replica, replica_daemon.pid()); }
 };
 
 }  // namespace
@@ -93,6 +97,30 @@ TEST_CASE("verify: a replica that differs fails doctor, and is not chosen as the
     CHECK(pair.run("doctor app.db").code == 1);
     const Outcome moved = pair.run("switchover app.db");
     CHECK_MESSAGE(moved.says("may be damaged"), moved.text);
+}
+
+TEST_CASE("verify: a replica knows that it differs, until a resync") {
+    Verified pair;
+    pair.damage_replica();
+    REQUIRE(pair.run("verify app.db").code == 5);
+    CHECK(eventually(
+        [&] { return pair.run("status " + pair.replica).says("differs from its primary"); }));
+    CHECK(pair.run("promote --dry-run " + pair.replica).says("differs from its primary"));
+    REQUIRE(pair.run("resync app.db " + pair.replica_daemon.endpoint()).code == 0);
+    CHECK(eventually([&] { return !pair.run("status " + pair.replica).says("differs"); }));
+}
+
+TEST_CASE("verify: an election passes over a replica that differs") {
+    Electorate nodes(false, "durable:1", {}, [](const Voter& a) {
+        StockSqlite(a.db).must(std::string(kSchema) + "; DROP TABLE t");
+    });
+    for (int i = 0; i < 3; ++i) REQUIRE(nodes.writes_soon(nodes.a, "x"));
+    REQUIRE(nodes.equal_soon(nodes.a, {&nodes.b, &nodes.c}));
+    damage(nodes.b.db, nodes.b.daemon.pid());
+    REQUIRE(nodes.run("verify a.db").code == 5);
+    REQUIRE(eventually([&] { return nodes.run("status b.db").says("differs from its primary"); }));
+    nodes.a.daemon.kill();
+    CHECK(nodes.elected({&nodes.b, &nodes.c}) == &nodes.c);
 }
 
 TEST_CASE("resync: a replica that differs is equal afterwards") {

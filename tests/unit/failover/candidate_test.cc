@@ -235,6 +235,14 @@ TEST_CASE_FIXTURE(CandidateFixture, "candidate: the better heir asks first") {
     CHECK(candidate->deadline() - now < behind_one);
 }
 
+TEST_CASE_FIXTURE(CandidateFixture, "candidate: a node whose database differs asks a lease later") {
+    node_context.log.differs = true;
+    tick_for(config.timing.lease);
+    CHECK(asked() == nullptr);
+    tick_for(config.timing.lease);
+    CHECK(asked() != nullptr);
+}
+
 TEST_CASE_FIXTURE(CandidateFixture, "candidate: nofailover, witness and suspect never ask") {
     config.members[0].nofailover = true;
     again();

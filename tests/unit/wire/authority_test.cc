@@ -23,9 +23,10 @@ bool may(const Caller& caller, MessageType type, const AuthorityPolicy& policy) 
 }
 
 constexpr MessageType kStream[] = {
-    MessageType::hello,    MessageType::data,       MessageType::heartbeat, MessageType::sync_begin,
-    MessageType::sync_ask, MessageType::sync_pages, MessageType::sync_end,  MessageType::refuse,
-    MessageType::voters,   MessageType::records_ask};
+    MessageType::hello,       MessageType::data,     MessageType::heartbeat,
+    MessageType::sync_begin,  MessageType::sync_ask, MessageType::sync_pages,
+    MessageType::sync_end,    MessageType::refuse,   MessageType::voters,
+    MessageType::records_ask, MessageType::verdict};
 
 }  // namespace
 
