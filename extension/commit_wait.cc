@@ -32,13 +32,17 @@ int write_real(sqlite3_file* real, ByteView bytes, int64_t offset) {
     return real->pMethods->xWrite(real, bytes.data(), static_cast<int>(bytes.size()), offset);
 }
 
-// Zeros the header of the last frame that the slot describes.
+int sync_real(sqlite3_file* real) { return real->pMethods->xSync(real, SQLITE_SYNC_NORMAL); }
+
+// Zeros the header of the last frame that the slot describes, also on the disk. Otherwise a power
+// cut could bring that commit back in the place of the next one.
 bool take_header_back(DatabaseFile& file, const ControlPrepare& slot) {
     if (file.wal == nullptr) return false;
     const uint32_t frame = slot.last_frame.load(std::memory_order_relaxed);
     const uint32_t page_bytes = slot.page_bytes.load(std::memory_order_relaxed);
     return write_real(file.wal, kNoHeader,
-                      static_cast<int64_t>(wal_frame_offset(frame, page_bytes))) == SQLITE_OK;
+                      static_cast<int64_t>(wal_frame_offset(frame, page_bytes))) == SQLITE_OK &&
+           sync_real(file.wal) == SQLITE_OK;
 }
 
 void await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable) {
@@ -300,7 +304,7 @@ int CommitWait::decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_byt
             // In parallel with the syncs of the replicas; SQLite's own sync then has only one
             // header left to write. For a small transaction an extra sync takes as long and only
             // delays the replicas.
-            synced = real->pMethods->xSync(real, SQLITE_SYNC_NORMAL);
+            synced = sync_real(real);
         }
         // The system reports a lost write only once: SQLite's own sync would succeed afterwards.
         if (synced == SQLITE_OK) {
@@ -439,7 +443,7 @@ bool CommitWait::decide_slot(Control& control, PreparePhase phase) {
 void CommitWait::withdraw(DatabaseFile& file) {
     if (file.wal != nullptr) {
         write_real(file.wal, kNoHeader, header_at_);
-        file.wal->pMethods->xSync(file.wal, SQLITE_SYNC_NORMAL);
+        sync_real(file.wal);
     }
     withdraw_commit(file.control->prepare, word_);
     file.control.wake_engine(true);

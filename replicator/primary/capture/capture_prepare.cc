@@ -242,7 +242,9 @@ Status Capturer::State::take_header_back(const WalIndexHeader& visible) {
     const WalMoment now{visible.change, visible.salt.salt1, visible.salt.salt2, visible.max_frame};
     if (!is_invisible(slot, now)) return ok_status();
     const std::array<uint8_t, kWalFrameHeaderBytes> zeros{};
-    return handle.write_wal(wal_frame_offset(get(slot.last_frame), get(slot.page_bytes)), zeros);
+    TANIST_TRY(
+        handle.write_wal(wal_frame_offset(get(slot.last_frame), get(slot.page_bytes)), zeros));
+    return handle.sync_wal();  // the disk may have the header
 }
 
 Status Capturer::State::abort_prepared() {
