@@ -6,7 +6,6 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/notes.h"
 #include "replicator/sqlite/sqlite_handle.h"
-#include "replicator/sqlite/wal_format.h"
 #include "replicator/sync/page_reader.h"
 
 namespace tanist {
@@ -32,10 +31,50 @@ Result<bool> ends_at(const RecordHeader& record, const WalEnd& wal, const ShowsC
            record.wal.checksum_b == wal.checksum_b;
 }
 
+// Whether a WAL that goes on after the record has that commit. Its frames may be those of a writer
+// that was killed before, or of a program that wrote after the power cut.
+Result<bool> passes_through(const RecordHeader& record, const WalEnd& wal) {
+    if (record.wal.frame == 0) return true;
+    const WalFrameHeader frame = TANIST_TRY(wal.frame_of(record));
+    const WalChecksum sum{record.wal.checksum_a, record.wal.checksum_b};
+    return sum == WalChecksum{} ? frame.db_pages != 0 : frame.checksum == sum;
+}
+
+// Whether the database file alone has everything up to the log's newest record with a place.
+Result<bool> is_written_back(const RecordHeader& newest, const WalEnd& wal,
+                             const ShowsCommit& shows) {
+    // The WAL was empty then.
+    if (newest.wal.frame == 0) return true;
+    // Or it was restarted since. Each restart adds one to the salt.
+    const uint32_t restarts = wal.salt1 - newest.wal.salt1;
+    if (restarts >= 1 && restarts <= kRestartsMax) return true;
+    // Or the WAL has a random salt, and the note says that it follows this one.
+    if (wal.after && wal.after->salt1 == newest.wal.salt1 && wal.after->salt2 == newest.wal.salt2)
+        return true;
+    // Or the note says that it follows none: a last close had removed the one before.
+    const bool is_unlogged = newest.wal.salt1 - wal.salt1 > kRestartsMax;
+    if (is_unlogged && !wal.header_is_torn && wal.after && wal.after->salt1 == 0 &&
+        wal.after->salt2 == 0)
+        return true;
+    // It may also be so if the next WAL has no header yet, and after a TRUNCATE checkpoint.
+    if (wal.salt1 == 0 && wal.salt2 == 0 && newest.kind == RecordKind::commit) return shows(newest);
+    return false;
+}
+
+Result<WalFrameHeader> read_frame_header(SqliteHandle& handle, uint32_t frame,
+                                         uint32_t page_bytes) {
+    uint8_t bytes[kWalFrameHeaderBytes] = {};
+    TANIST_TRY(handle.read_wal(wal_frame_offset(frame, page_bytes), bytes));
+    return decode_wal_frame_header(bytes);
+}
+
 // SQLite reads the header of a WAL only if a frame follows it.
 Result<WalEnd> read_wal_end(SqliteHandle& handle, const WalIndexHeader& now) {
     WalEnd end{now.salt.salt1, now.salt.salt2, now.max_frame, now.frame_checksum.a,
                now.frame_checksum.b};
+    end.frame_of = [&handle](const RecordHeader& record) {
+        return read_frame_header(handle, record.wal.frame, record.page_bytes);
+    };
     if (end.frame != 0) return end;
     uint8_t bytes[kWalHeaderBytes];
     const size_t found = TANIST_TRY(handle.read_wal(0, bytes));
@@ -104,12 +143,14 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
     const std::unique_ptr<LogReader> reader = log.reader();
     bool met = false;  // met a record of this WAL beyond its present end
     std::optional<RecordHeader> newest;
+    Lsn aborted;
     uint32_t salt = 0;
     int wals = 0;
     for (Lsn lsn = end.position.lsn; lsn > stat.base.position.lsn; lsn = Lsn(lsn.value - 1)) {
         const RecordHeader record = lsn > stat.end.position.lsn
                                         ? more[lsn.value - more.front().lsn.value]
                                         : TANIST_TRY(reader->header_of(lsn));
+        if (record.kind == RecordKind::abort) aborted = record.subject;
         const bool is_gap = record.kind == RecordKind::gap;
         // An EPOCH after a replay says where in the WAL the replayed commits ended.
         const bool is_epoch = record.kind == RecordKind::epoch && record.page_bytes != 0;
@@ -119,26 +160,7 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
             newest = record;
             // This GAP is the log's first and last record, so no replica ever confirmed a commit.
             if (is_gap && lsn == Lsn(1)) return OwnPlace{};
-            // The WAL was empty then, so the database file alone had everything.
-            if (record.wal.frame == 0) return OwnPlace{};
-            // The same holds if the WAL was restarted since. Each restart adds one to the salt.
-            const uint32_t restarts = wal.salt1 - record.wal.salt1;
-            if (restarts >= 1 && restarts <= kRestartsMax) return OwnPlace{};
-            // Or the WAL has a random salt, and the note says that it follows this one.
-            if (wal.after && wal.after->salt1 == record.wal.salt1 &&
-                wal.after->salt2 == record.wal.salt2) {
-                return OwnPlace{};
-            }
-            // Or the note says that it follows none: a last close had removed the one before.
-            const bool is_unlogged = record.wal.salt1 - wal.salt1 > kRestartsMax;
-            if (is_unlogged && !wal.header_is_torn && wal.after && wal.after->salt1 == 0 &&
-                wal.after->salt2 == 0) {
-                return OwnPlace{};
-            }
-            // The same may hold if the next WAL has no header yet, and after a TRUNCATE checkpoint.
-            if (wal.salt1 == 0 && wal.salt2 == 0 && record.kind == RecordKind::commit) {
-                if (TANIST_TRY(shows(record))) return OwnPlace{};
-            }
+            if (TANIST_TRY(is_written_back(record, wal, shows))) return OwnPlace{};
         }
         if (wals == 0 || salt != record.wal.salt2) wals += 1;
         salt = record.wal.salt2;
@@ -148,11 +170,14 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
             // Without a WAL the place is unknown: the program that removed the WAL may have written
             // more than the log knows.
             const bool nowhere = wal.salt1 == 0 && wal.salt2 == 0;
-            return OwnPlace{nowhere ? Kind::unknown : Kind::behind, here};
+            // Later commits do not build on an aborted one.
+            const bool is_dead_end = lsn == aborted && lsn != newest->lsn;
+            return OwnPlace{nowhere || is_dead_end ? Kind::unknown : Kind::behind, here};
         }
         const bool of_wal = same_wal(record, wal);
         if (of_wal && record.wal.frame < wal.frame) {
-            return OwnPlace{met ? Kind::unknown : Kind::covered, {}};
+            const bool covers = !met && (lsn == aborted || TANIST_TRY(passes_through(record, wal)));
+            return OwnPlace{covers ? Kind::covered : Kind::unknown, {}};
         }
         if (wal.frame == 0 && met && !of_wal) return OwnPlace{Kind::behind, here};
         met = met || of_wal;
@@ -174,10 +199,8 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
     const WalEnd wal = header ? TANIST_TRY(read_wal_end(*handle, *header)) : WalEnd{};
     if (!same_wal(*last, wal)) return false;
     if (last->wal.frame < wal.frame) {
-        uint8_t frame[kWalFrameHeaderBytes] = {};
-        TANIST_TRY(handle->read_wal(wal_frame_offset(last->wal.frame, last->page_bytes), frame));
         const WalChecksum sum{last->wal.checksum_a, last->wal.checksum_b};
-        return sum != WalChecksum{} && decode_wal_frame_header(frame).checksum == sum;
+        return sum != WalChecksum{} && TANIST_TRY(passes_through(*last, wal));
     }
     const auto shows = [&](const RecordHeader& record) {
         if (record.lsn < more.front().lsn) return shows_commit(*handle, *log.reader(), record);
@@ -201,9 +224,10 @@ Result<uint64_t> replay_local_log(const SqliteApi& api, const std::string& db_pa
     if (!place) return std::move(place).error();
     if (place->kind == OwnPlace::Kind::covered) return uint64_t{0};
     if (place->kind == OwnPlace::Kind::unknown) {
-        return corrupt(db_path + " cannot be found in its own log, which ends at " +
-                       to_string(log.end().position) +
-                       ": its WAL was written back or removed before an engine ran");
+        return corrupt(
+            db_path + " cannot be found in its own log, which ends at " +
+            to_string(log.end().position) +
+            ": its WAL has other commits, or was written back or removed before an engine ran");
     }
     const Lsn end = log.end().position.lsn;
     LogPages pages(*reader, {});

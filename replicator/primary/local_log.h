@@ -16,6 +16,7 @@
 #include "replicator/log/log.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_api.h"
+#include "replicator/sqlite/wal_format.h"
 
 namespace tanist {
 
@@ -33,6 +34,8 @@ struct WalEnd {
     bool header_is_torn = false;
     // Where the WAL before it ended; absent if the extension noted nothing about this WAL.
     std::optional<WalMoment> after = {};
+    // Reads the header of the frame that a record of this WAL names.
+    std::function<Result<WalFrameHeader>(const RecordHeader&)> frame_of = {};
 };
 
 // Where the database stands in the history of its log.

@@ -18,6 +18,7 @@ struct Tail {
     std::set<uint64_t> shown;        // commits whose pages the database shows
     bool summed = true;              // what is added knows the checksum of its last frame
     std::optional<WalMoment> after;  // what the extension noted of the WAL that is there
+    bool has_other_frames = false;   // the WAL, before its last one
     Tail() {
         group.bytes[0] = 1;
         log = Log::open(dir.path("log"), group, {}).value();
@@ -49,8 +50,14 @@ struct Tail {
         const auto shows = [this](const RecordHeader& record) -> Result<bool> {
             return shown.contains(record.lsn.value);
         };
-        return find_own_place(*log, {salt, salt, frame, frame * 100 + salt, 1, false, after}, shows)
-            .value();
+        WalEnd wal{salt, salt, frame, frame * 100 + salt, 1, false, after};
+        wal.frame_of = [&](const RecordHeader& record) -> Result<WalFrameHeader> {
+            WalFrameHeader found;
+            found.db_pages = 1;
+            found.checksum = {record.wal.frame * 100 + salt, has_other_frames ? 2u : 1u};
+            return found;
+        };
+        return find_own_place(*log, wal, shows).value();
     }
     OwnPlace::Kind kind(uint32_t salt, uint32_t frame) { return find(salt, frame).kind; }
 };
@@ -181,4 +188,21 @@ TEST_CASE("own_tail: what the log does not know is not written over") {
     tail.add(RecordKind::commit, 7, 3);
     CHECK(tail.kind(5, 1) == OwnPlace::Kind::unknown);
     CHECK(tail.kind(7, 2) == OwnPlace::Kind::behind);
+}
+
+TEST_CASE("own_tail: a longer WAL with other commits does not cover the log") {
+    Tail tail;
+    tail.has_other_frames = true;
+    tail.add(RecordKind::commit, 5, 2);
+    CHECK(tail.kind(5, 3) == OwnPlace::Kind::unknown);
+    tail.add(RecordKind::abort, 0, 0);
+    CHECK(tail.kind(5, 3) == OwnPlace::Kind::covered);
+}
+
+TEST_CASE("own_tail: nothing is replayed over an aborted commit") {
+    Tail tail;
+    tail.add(RecordKind::commit, 5, 2);
+    tail.add(RecordKind::abort, 0, 0);
+    tail.add(RecordKind::commit, 5, 4);
+    CHECK(tail.kind(5, 2) == OwnPlace::Kind::unknown);
 }
