@@ -126,6 +126,7 @@ Status WalWriter::commit_locked(PageSource& pages, WalIndexHeader header, Synchr
     header.db_pages = pages.db_pages();
     header.change += 1;
     write_wal_index_header(region, header);
+    if (primary_at_) primary_at_ = header;
     refresh_read_mark(header.max_frame);
     return ok_status();
 }

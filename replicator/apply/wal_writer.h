@@ -66,6 +66,8 @@ class WalWriter {
     // For a primary's database: page 1 is written unchanged. If the wal-index header is no longer
     // `expected`, commit() returns busy.
     void as_primary(const WalIndexHeader& expected) { primary_at_ = expected; }
+    // That header, or the one that commit() has written since.
+    const std::optional<WalIndexHeader>& primary_at() const { return primary_at_; }
     // If another connection holds the write lock, waits up to `patience`. After an error nothing is
     // visible, and the same commit may be tried again. invalid: the page size differs.
     Status commit(PageSource& pages, Synchronous sync, Nanos patience);

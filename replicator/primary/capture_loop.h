@@ -46,6 +46,7 @@ struct CaptureLoopOptions {
     bool in_application = false;
     // If the settings name an archive: the oldest record that it may lack.
     std::function<Lsn()> archiver_needs = {};
+    std::optional<AfterBoot> after_boot = {};
 };
 
 // The state that other threads read.

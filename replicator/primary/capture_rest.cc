@@ -90,7 +90,8 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
                            .database_is_at_log_end = options_.database_is_at_log_end,
                            .file_was_unchanged = std::exchange(left_in_use_, false),
                            .barrier = options_.barrier,
-                           .overwrites = overwrites_};
+                           .overwrites = overwrites_,
+                           .after_boot = options_.after_boot};
     auto capturer = TANIST_TRY(Capturer::start(*handle_, *checkpoints_, log_, control_, capture));
     file_lock_.release();
     left_at_ns_ = 0;
@@ -99,6 +100,7 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     moved_lock_ = {};
     capturer_ = std::move(capturer);
     options_.database_is_at_log_end = options_.barrier = false;
+    options_.after_boot.reset();
     at_rest_.store(false);
     publish_attached();
     return ok_status();

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <atomic>
 
-#include "replicator/apply/intent.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/group/packer.h"
 #include "replicator/group/whole_group.h"
@@ -18,7 +17,6 @@
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/primary/archive_command/archive_command_loop.h"
-#include "replicator/primary/capture/clean_stop.h"
 #include "replicator/primary/capture_loop.h"
 #include "replicator/primary/engine_archive.h"
 #include "replicator/primary/local_log.h"
@@ -26,7 +24,6 @@
 #include "replicator/primary/verifier.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/shm/rules_in_force.h"
-#include "replicator/shm/waited.h"
 #include "replicator/sqlite/foreign_writers.h"
 
 namespace tanist {
@@ -93,8 +90,6 @@ struct Engine::State {
     void open_archive_command();
     Status open_archiver(const SqliteApi& api);
     bool may_lack_own_commits() const;
-    Result<bool> was_left_at_log_end() const;
-    Result<bool> catch_up_with_own_log(const SqliteApi& api);
     bool idle_long_enough();
     bool makes_way();
     void hear_of(const Superseded& news);
@@ -203,46 +198,11 @@ Status Engine::State::open(const SqliteApi& api) {
     return ok_status();
 }
 
-// Runs once in each boot, before anybody may write. After a power cut the database must have the
-// commits that waited for replicas. True: the database was behind, and is at the log's end now.
-Result<bool> Engine::State::catch_up_with_own_log(const SqliteApi& api) {
-    if (!may_lack_own_commits() || !log->last()) return false;
-    if (TANIST_TRY(was_left_at_log_end())) return false;
-    const std::optional<WalBegun> begun = TANIST_TRY(read_wal_begun(layout));
-    auto replayed = replay_local_log(api, layout.db, *log, begun);
-    if (replayed) return *replayed > 0;
-    if (path_exists(layout.waited())) {
-        Error error = std::move(replayed).error();
-        if (error.code == Errc::corrupt) {
-            error.message +=
-                "; commits that replicas confirmed may be missing in it. To go on with "
-                "the database as it is, and make the replicas equal to it, remove " +
-                layout.waited();
-        }
-        return error;
-    }
-    note(NoteLevel::warning, "the database was not compared with its log",
-         {{"database", layout.db}, {"reason", replayed.error().message}});
-    return false;
-}
-
 // A fenced primary keeps its role in the control block, too.
 bool Engine::State::may_lack_own_commits() const {
     const auto role = static_cast<Role>(control->role.load());
     return role != Role::primary && role != Role::fenced && !options.database_is_at_log_end &&
            !options.database_has_log && path_exists(layout.db);
-}
-
-// True: a clean stop or this node's replica has synced the database at the log's end. Capture finds
-// out what others changed since. A replica's records name the WAL of another node, so no search
-// could find the database among them.
-Result<bool> Engine::State::was_left_at_log_end() const {
-    const Bytes bytes = TANIST_TRY(read_if_there(layout.clean_stop(), 4096));
-    const auto stop = decode_clean_stop(bytes);
-    if (stop && stop->log_end == log->end()) return true;
-    if (!path_exists(layout.intent())) return false;
-    const std::optional<Intent> intent = TANIST_TRY(read_intent(layout.intent()));
-    return intent && !intent->syncing && intent->durable == log->end();
 }
 
 // Replicas must report their positions to each new engine. Opening the log made it durable.
@@ -336,19 +296,23 @@ Status Engine::State::run(const SqliteApi& api) {
     publish_rule();
     // A promoted database was read-only until now, and writers would wait for this search.
     if (!options.database_is_at_log_end) TANIST_TRY(refuse_foreign_writers(layout.db));
-    auto caught_up = TANIST_TRY(catch_up_with_own_log(api));
-    if (!options.database_is_at_log_end) control->role.store(static_cast<uint32_t>(node.role));
+    std::optional<AfterBoot> after_boot;
+    if (may_lack_own_commits()) after_boot = {TANIST_TRY(replay_local_log(api, layout, *log))};
+    // The role admits writers. After a replay they wait until the log names the WAL's new end.
+    const bool replayed = after_boot && after_boot->replayed_to;
+    const auto show_role = [this] { control->role.store(static_cast<uint32_t>(node.role)); };
+    if (!options.database_is_at_log_end && !replayed) show_role();
     open_archive_command();
     capture = std::make_unique<CaptureLoop>(
         api,
-        CaptureLoopOptions{layout, options.settings, node.epoch,
-                           options.database_is_at_log_end || caught_up,
+        CaptureLoopOptions{layout, options.settings, node.epoch, options.database_is_at_log_end,
                            options.elected && options.holds_epoch,
                            [this] {
                                if (options.host != nullptr) options.host->epoch_guard().notify();
                            },
                            archive.get(), options.host == nullptr,
-                           [this] { return archiver ? archiver->needs() : Lsn(1); }},
+                           [this] { return archiver ? archiver->needs() : Lsn(1); },
+                           std::move(after_boot)},
         *log, control, [this] {
             if (ship) ship->log_grew();
         });
@@ -370,6 +334,7 @@ Status Engine::State::run(const SqliteApi& api) {
         *log, control, *capture);
     TANIST_TRY(open_archiver(api));
     TANIST_TRY(capture->start());
+    if (replayed) show_role();
     if (layout.is_group()) TANIST_TRY(start_packer(api));
     TANIST_TRY(ship->start());
     if (archive) archive->start();

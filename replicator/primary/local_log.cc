@@ -2,9 +2,12 @@
 
 #include <algorithm>
 
+#include "replicator/apply/intent.h"
 #include "replicator/apply/log_pages.h"
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/notes.h"
+#include "replicator/primary/capture/clean_stop.h"
+#include "replicator/shm/waited.h"
 #include "replicator/sqlite/sqlite_handle.h"
 #include "replicator/sync/page_reader.h"
 
@@ -130,6 +133,99 @@ Result<bool> shows_payload(SqliteHandle& handle, const RecordHeader& record, Byt
     });
 }
 
+// True: a clean stop or this node's replica has synced the database at the log's end. Capture finds
+// out what others changed since. A replica's records name the WAL of another node, so no search
+// could find the database among them.
+Result<bool> was_left_at_log_end(const Layout& layout, const Log& log) {
+    const Bytes bytes = TANIST_TRY(read_if_there(layout.clean_stop(), 4096));
+    const auto stop = decode_clean_stop(bytes);
+    if (stop && stop->log_end == log.end()) return true;
+    if (!path_exists(layout.intent())) return false;
+    const std::optional<Intent> intent = TANIST_TRY(read_intent(layout.intent()));
+    return intent && !intent->syncing && intent->durable == log.end();
+}
+
+// Adds the commits after `from`, and returns their number.
+Result<uint64_t> add_commits(LogReader& log, Lsn from, Lsn end, LogPages& pages) {
+    uint64_t commits = 0;
+    for (Lsn lsn = from.next(); lsn <= end; lsn = lsn.next()) {
+        const RecordHeader record = TANIST_TRY(log.header_of(lsn));
+        if (record.kind != RecordKind::commit || TANIST_TRY(log.is_aborted(record))) continue;
+        TANIST_TRY(pages.add(record));
+        ++commits;
+    }
+    pages.finish();
+    return commits;
+}
+
+// No record names the place after a replay until a later one is durable. So an earlier replay is
+// known by its content: the WAL's last commit has exactly the pages that the commit before lacks.
+Result<bool> ends_with_replay(SqliteHandle& handle, Log& log, WalEnd wal, uint32_t page_bytes) {
+    const uint32_t end = wal.frame;
+    if (end == 0) return false;
+    while (--wal.frame != 0) {
+        const WalFrameHeader frame = TANIST_TRY(read_frame_header(handle, wal.frame, page_bytes));
+        wal.checksum_a = frame.checksum.a;
+        wal.checksum_b = frame.checksum.b;
+        if (frame.db_pages != 0) break;
+    }
+    // The replay hides the pages of earlier commits.
+    const OwnPlace place = TANIST_TRY(
+        find_own_place(log, wal, [](const RecordHeader&) { return Result<bool>(true); }));
+    if (place.kind != OwnPlace::Kind::behind) return false;
+    const std::unique_ptr<LogReader> reader = log.reader();
+    LogPages pages(*reader, {});
+    TANIST_TRY(add_commits(*reader, place.from.position.lsn, log.end().position.lsn, pages));
+    if (pages.page_count() != end - wal.frame || pages.page_bytes() != page_bytes) return false;
+    Bytes logged(page_bytes), frame(kWalFrameHeaderBytes + page_bytes);
+    for (uint32_t i = 0; i < pages.page_count(); ++i) {
+        const Pgno pgno = TANIST_TRY(pages.page(i, logged));
+        TANIST_TRY(handle.read_wal(wal_frame_offset(wal.frame + 1 + i, page_bytes), frame));
+        if (decode_wal_frame_header(frame).pgno != pgno ||
+            !std::ranges::equal(logged, ByteView(frame).subspan(kWalFrameHeaderBytes)))
+            return false;
+    }
+    return true;
+}
+
+using Replayed = std::optional<WalIndexHeader>;
+
+Result<Replayed> replay(const SqliteApi& api, const std::string& db_path, Log& log,
+                        const std::optional<WalBegun>& begun) {
+    auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
+    const auto header = TANIST_TRY(handle->header());
+    if (!header) return Replayed();
+    const WalEnd wal = TANIST_TRY(end_of_wal(*handle, *header, begun));
+    const std::unique_ptr<LogReader> reader = log.reader();
+    const auto shows = [&](const RecordHeader& record) {
+        return shows_commit(*handle, *reader, record);
+    };
+    const OwnPlace place = TANIST_TRY(find_own_place(log, wal, shows));
+    if (place.kind == OwnPlace::Kind::covered) return Replayed();
+    if (place.kind == OwnPlace::Kind::unknown) {
+        if (!TANIST_TRY(ends_with_replay(*handle, log, wal, header->page_bytes))) {
+            return corrupt(
+                db_path + " cannot be found in its own log, which ends at " +
+                to_string(log.end().position) +
+                ": its WAL has other commits, or was written back or removed before an engine ran");
+        }
+        TANIST_TRY(handle->sync_wal());
+        return header;
+    }
+    LogPages pages(*reader, {});
+    const uint64_t commits =
+        TANIST_TRY(add_commits(*reader, place.from.position.lsn, log.end().position.lsn, pages));
+    if (commits == 0) return Replayed();
+    WalWriter writer(*handle, *handle);
+    writer.as_primary(*header);
+    TANIST_TRY(writer.commit(pages, Synchronous::full, kReplayLockPatience));
+    note(NoteLevel::warning, "the database lacked commits of its own log and has them again",
+         {{"database", db_path},
+          {"after", to_string(place.from.position)},
+          {"commits", std::to_string(commits)}});
+    return writer.primary_at();
+}
+
 }  // namespace
 
 // Walks back to the record at which the WAL ends. For an empty WAL, walks back to the record before
@@ -209,46 +305,24 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
     return TANIST_TRY(find_own_place(log, wal, shows, more)).kind != OwnPlace::Kind::unknown;
 }
 
-Result<uint64_t> replay_local_log(const SqliteApi& api, const std::string& db_path, Log& log,
-                                  const std::optional<WalBegun>& begun) {
-    auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
-    auto checkpoints = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
-    auto header = TANIST_TRY(handle->header());
-    if (!header) return uint64_t{0};
-    const WalIndexHeader& now = *header;
-    auto wal_end = TANIST_TRY(end_of_wal(*handle, now, begun));
-    const std::unique_ptr<LogReader> reader = log.reader();
-    auto place = find_own_place(log, wal_end, [&](const RecordHeader& record) {
-        return shows_commit(*handle, *reader, record);
-    });
-    if (!place) return std::move(place).error();
-    if (place->kind == OwnPlace::Kind::covered) return uint64_t{0};
-    if (place->kind == OwnPlace::Kind::unknown) {
-        return corrupt(
-            db_path + " cannot be found in its own log, which ends at " +
-            to_string(log.end().position) +
-            ": its WAL has other commits, or was written back or removed before an engine ran");
+Result<Replayed> replay_local_log(const SqliteApi& api, const Layout& layout, Log& log) {
+    if (!log.last() || TANIST_TRY(was_left_at_log_end(layout, log))) return Replayed();
+    const std::optional<WalBegun> begun = TANIST_TRY(read_wal_begun(layout));
+    Result<Replayed> replayed = replay(api, layout.db, log, begun);
+    if (replayed) return replayed;
+    if (path_exists(layout.waited())) {
+        Error error = std::move(replayed).error();
+        if (error.code == Errc::corrupt) {
+            error.message +=
+                "; commits that replicas confirmed may be missing in it. To go on with "
+                "the database as it is, and make the replicas equal to it, remove " +
+                layout.waited();
+        }
+        return error;
     }
-    const Lsn end = log.end().position.lsn;
-    LogPages pages(*reader, {});
-    uint64_t commits = 0;
-    for (Lsn lsn = place->from.position.lsn.next(); lsn <= end; lsn = lsn.next()) {
-        auto record = TANIST_TRY(reader->header_of(lsn));
-        if (record.kind != RecordKind::commit) continue;
-        if (TANIST_TRY(reader->is_aborted(record))) continue;
-        TANIST_TRY(pages.add(record));
-        ++commits;
-    }
-    if (commits == 0) return commits;
-    pages.finish();
-    WalWriter writer(*handle, *checkpoints);
-    writer.as_primary(now);
-    TANIST_TRY(writer.commit(pages, Synchronous::full, kReplayLockPatience));
-    note(NoteLevel::warning, "the database lacked commits of its own log and has them again",
-         {{"database", db_path},
-          {"after", to_string(place->from.position)},
-          {"commits", std::to_string(commits)}});
-    return commits;
+    note(NoteLevel::warning, "the database was not compared with its log",
+         {{"database", layout.db}, {"reason", replayed.error().message}});
+    return Replayed();
 }
 
 }  // namespace tanist

@@ -14,9 +14,11 @@
 #include <string>
 
 #include "replicator/log/log.h"
+#include "replicator/os/layout.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_api.h"
 #include "replicator/sqlite/wal_format.h"
+#include "replicator/sqlite/wal_index.h"
 
 namespace tanist {
 
@@ -62,10 +64,11 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
 Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log& log,
                           std::span<const RecordHeader> more, std::span<const Bytes> payloads);
 
-// Replays the commits that the database lacks as one commit, and returns their number. `begun`:
-// from shm/waited.h. corrupt: the database's place in the log is unknown. busy: another program
-// writes the database.
-Result<uint64_t> replay_local_log(const SqliteApi& api, const std::string& db_path, Log& log,
-                                  const std::optional<WalBegun>& begun);
+// Call it once in each boot, before anybody may write. Replays the commits that the database lacks
+// as one commit, and returns where the WAL ends then. Nothing: no replay was needed. If no commit
+// has ever waited, most errors are only logged. corrupt: the database's place in the log is
+// unknown. busy: another program writes the database.
+Result<std::optional<WalIndexHeader>> replay_local_log(const SqliteApi& api, const Layout& layout,
+                                                       Log& log);
 
 }  // namespace tanist

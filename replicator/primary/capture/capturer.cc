@@ -119,9 +119,11 @@ Status Capturer::State::resume() {
     resume_from_change();
     file_checked_ns = file_clock_ns();
     see_file();
-    if (options.database_is_at_log_end && log.end().position.lsn.value != 0) {
-        const RecordHeader here = TANIST_TRY(describe_database(*now));
-        known = {here.wal, here.page_bytes, true};
+    // A program without the extension may have committed since a replay.
+    const auto replayed_to = options.after_boot ? options.after_boot->replayed_to : std::nullopt;
+    if (replayed_to || (options.database_is_at_log_end && log.end().position.lsn.value != 0)) {
+        const RecordHeader here = TANIST_TRY(describe_database(replayed_to.value_or(*now)));
+        known = {here.wal, here.page_bytes, !replayed_to};
         gap_due.clear();
     } else {
         TANIST_TRY(resume_from_clean_stop(*now));
@@ -134,7 +136,9 @@ Status Capturer::State::resume() {
         return captured;
     }
     TANIST_TRY(mark_change_when_quiet(boot_now()));
-    return announce();
+    TANIST_TRY(announce());
+    if (replayed_to) TANIST_TRY(log.sync());
+    return ok_status();
 }
 
 // Continues at the last record that says where it stood in this database's WAL.

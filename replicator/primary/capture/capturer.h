@@ -24,6 +24,11 @@
 
 namespace tanist {
 
+// For the first capture of a boot, which may follow a power cut.
+struct AfterBoot {
+    std::optional<WalIndexHeader> replayed_to;  // see replay_local_log()
+};
+
 struct CaptureOptions {
     uint64_t wal_bytes_max = 64u << 20;  // beyond it the engine restarts the WAL itself
     Epoch epoch;                         // of this primary
@@ -40,6 +45,7 @@ struct CaptureOptions {
     bool barrier = false;
     // Follows the database file, also between two Capturers.
     std::shared_ptr<OverwriteWatch> overwrites = std::make_shared<OverwriteWatch>();
+    std::optional<AfterBoot> after_boot = {};
 };
 
 // A change that another program made to the database file without SQLite.
