@@ -267,7 +267,11 @@ Status Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
     const bool leads_on = decision.ok() && decision->action != CaptureDecision::Action::gap;
     if (leads_on && !marked_since) return ok_status();
     CleanStop present = TANIST_TRY(describe_stop(stop->wal));
-    const bool same = present == *stop;
+    // fdatasync does not keep a file's times, so a power cut may hide a checkpoint.
+    const bool may_be_restarted = options.after_boot &&
+                                  TANIST_TRY(stat_if_there(handle.path() + "-wal")).bytes != 0 &&
+                                  !wal_is_first();
+    const bool same = present == *stop && !may_be_restarted;
     if (!same && !(options.file_was_unchanged && now.max_frame > 0 && wal_is_first())) {
         return ok_status();  // a gap; the next look logs it
     }
