@@ -324,7 +324,8 @@ std::string Capturer::State::describe_places(const WalIndexHeader& now) const {
 
 void Capturer::State::forget_clean_stop() {
     unchanged_stop.reset();
-    if (!clean_stop_exists) return;
+    // Until a later record is durable, a power cut may take the log back to the note.
+    if (!clean_stop_exists || Lsn(control->durable_lsn.load()) <= clean_stop_at) return;
     // The note names its log end, so the next record voids it even if it cannot be removed.
     if (remove_path(options.clean_stop_path).ok()) clean_stop_exists = false;
 }

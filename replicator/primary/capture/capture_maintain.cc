@@ -117,6 +117,7 @@ Result<CleanStop> Capturer::State::record_stop() {
     while (boot_now() < give_up && file_clock_ns() <= stop->db_modified_ns) pause_for(kClockPoll);
     TANIST_TRY(replace_file(options.clean_stop_path, encode_clean_stop(*stop)));
     clean_stop_exists = true;
+    clean_stop_at = stop->log_end.position.lsn;
     return stop;
 }
 

@@ -203,6 +203,7 @@ struct Capturer::State {
     bool unpublished = false;       // records are finished and not yet visible to readers
     bool log_is_full = false;       // the last append found no space
     bool clean_stop_exists = true;  // assumed until removed
+    Lsn clean_stop_at = log.end().position.lsn;  // the note names no later record
     std::optional<SeenFile> file_seen;
     std::optional<WalExtent> file_checked_at;  // by the last check_file()
     int64_t file_checked_ns = 0;               // the same, by the file system's clock
