@@ -298,6 +298,8 @@ Status Engine::State::run(const SqliteApi& api) {
     if (!options.database_is_at_log_end) TANIST_TRY(refuse_foreign_writers(layout.db));
     std::optional<AfterBoot> after_boot;
     if (may_lack_own_commits()) after_boot = {TANIST_TRY(replay_local_log(api, layout, *log))};
+    if (after_boot && options.elected && log->end().position.lsn != Lsn(0))
+        after_boot->before_gap = [this] { return options.host->suspect_gap(); };
     // The role admits writers. After a replay they wait until the log names the WAL's new end.
     const bool replayed = after_boot && after_boot->replayed_to;
     const auto show_role = [this] { control->role.store(static_cast<uint32_t>(node.role)); };

@@ -273,6 +273,8 @@ Result<RecordHeader> Capturer::State::describe_database(const WalIndexHeader& no
 
 Status Capturer::State::append_gap(const WalIndexHeader& now, const std::string& reason) {
     gap_due = reason;
+    if (options.after_boot && options.after_boot->before_gap)
+        TANIST_TRY(options.after_boot->before_gap());
     // The replicas will compare all pages, which include every visible commit. But a held-back
     // commit must not be taken back if its writer has said that it is visible.
     Result<bool> ended = end_prepared();

@@ -47,6 +47,7 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
         if (!taken && taken.error().code != Errc::busy) return std::move(taken).error();
     }
     TANIST_TRY(state->resume());
+    state->options.after_boot.reset();
     return std::unique_ptr<Capturer>(new Capturer(std::move(state)));
 }
 
