@@ -211,7 +211,9 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
 // -- from the -wal file
 
 int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, int64_t offset) {
+    if (const int rc = sync_wal_if_due(file); rc != SQLITE_OK) return rc;
     synced_ = false;
+    wal_sync_is_due_ = offset == 0;
     if (header_held_ && offset == header_at_ + int64_t{kWalFrameHeaderBytes}) {
         header_held_ = false;
         if (!ended_ || !withholds_) return write_frame(real, header_, bytes);
@@ -289,7 +291,24 @@ int CommitWait::sync(sqlite3_file* real, int flags) {
     }
     const int rc = real->pMethods->xSync(real, flags);
     synced_ = rc == SQLITE_OK;
+    wal_sync_is_due_ = false;
     return rc;
+}
+
+// A group has no file that tells of other connections' commits.
+bool CommitWait::has_confirmed_commits(const DatabaseFile& file) const {
+    return marked_ || file.settings.commit.rule.waits() ||
+           (!file.in_group() && path_exists(file.layout.waited()));
+}
+
+int CommitWait::sync_wal_if_due(DatabaseFile& file) {
+    if (!std::exchange(wal_sync_is_due_, false) || file.wal == nullptr) return SQLITE_OK;
+    return has_confirmed_commits(file) ? sync_real(file.wal) : SQLITE_OK;
+}
+
+// If SQLite has synced the WAL for this checkpoint, it syncs the file next.
+int CommitWait::after_write_back(DatabaseFile& file, sqlite3_file* real) {
+    return synced_ || !has_confirmed_commits(file) ? SQLITE_OK : sync_real(real);
 }
 
 // The transaction is in the WAL except for one header. SQLITE_OK: SQLite makes it visible.

@@ -75,6 +75,12 @@ class CommitWait {
     // then held back. kRuleImpossible: its rule can be met only after it is visible.
     int decide_before_visible(DatabaseFile& file);
 
+    // -- called by the database file in a checkpoint. In synchronous=OFF SQLite syncs nothing, so a
+    // power cut could take confirmed commits. These functions and write() add the syncs of NORMAL.
+    void checkpoint_begins() { wal_sync_is_due_ = !synced_; }
+    int before_write_back(DatabaseFile& file) { return sync_wal_if_due(file); }  // for each page
+    int after_write_back(DatabaseFile& file, sqlite3_file* real);
+
     // -- called in COMMIT_PHASETWO; WRITE is free again. Returns SQLITE_OK or
     // kCommittedUnconfirmed.
     int confirm(DatabaseFile& file);
@@ -89,7 +95,7 @@ class CommitWait {
     LastCommit last() const { return writing_ ? LastCommit::open : last_; }
 
     // Call before PRAGMA synchronous changes the level.
-    void forget_synchronous() { synchronous_full_ = false; }
+    void forget_synchronous() { synchronous_full_ = synced_ = false; }
 
   private:
     enum class End { confirmed, refused, unconfirmed };
@@ -101,6 +107,8 @@ class CommitWait {
     };
 
     int may_wait(DatabaseFile& file);
+    bool has_confirmed_commits(const DatabaseFile& file) const;
+    int sync_wal_if_due(DatabaseFile& file);
     bool may_sync_later() const;
     int write_frame(sqlite3_file* real, ByteView header, ByteView page) const;
     int decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_bytes);
@@ -124,15 +132,16 @@ class CommitWait {
 
     LastCommit last_ = LastCommit::none;
     StartChecks start_checks_;
-    bool marked_ = false;     // the file Layout::waited() exists
-    bool writing_ = false;    // between began() and ending()
-    CommitPolicy policy_;     // of this transaction
-    bool withholds_ = false;  // this transaction's commit will be held back
-    bool degraded_ = false;   // by its policy, this transaction does not wait
-    bool urgent_ = false;     // this transaction's commit waits for replicas
-    bool synced_ = false;     // SQLite's last operation on the WAL was a sync
-    bool ended_ = false;      // this transaction's last frame is written
-    int sync_later_ = 0;      // flags of a sync that SQLite asked for and that is still to be done
+    bool marked_ = false;           // the file Layout::waited() exists
+    bool writing_ = false;          // between began() and ending()
+    CommitPolicy policy_;           // of this transaction
+    bool withholds_ = false;        // this transaction's commit will be held back
+    bool degraded_ = false;         // by its policy, this transaction does not wait
+    bool urgent_ = false;           // this transaction's commit waits for replicas
+    bool synced_ = false;           // SQLite's last operation on the WAL was a sync
+    bool wal_sync_is_due_ = false;  // in NORMAL, SQLite would sync before its next write
+    bool ended_ = false;            // this transaction's last frame is written
+    int sync_later_ = 0;  // flags of a sync that SQLite asked for and that is still to be done
     // Ticket of that sync, once the transaction is committed; 0: none
     GroupSync::Ticket sync_owed_ = 0;
     bool wal_name_synced_ = false;  // its directory was synced since the WAL was opened

@@ -131,20 +131,21 @@ constexpr sqlite3_io_methods kPlainMethods = {
 int file_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offset) noexcept {
     if (database(file).journal == Journal::barred) return kUnreplicated;
     return guarded(SQLITE_IOERR, [&] {
+        if (const int rc = database(file).commits.before_write_back(database(file));
+            rc != SQLITE_OK)
+            return rc;
         const void* bytes = database(file).write_version.restore(in, count, offset);
         return real_of(file)->pMethods->xWrite(real_of(file), bytes, count, offset);
     });
 }
 
-// A complete checkpoint ends here. In synchronous=OFF, SQLite would then drop a WAL with confirmed
-// commits without a sync.
+// A complete checkpoint ends here.
 int file_truncate(sqlite3_file* file, sqlite3_int64 bytes) noexcept {
-    const DatabaseFile& db = database(file);
+    DatabaseFile& db = database(file);
     if (db.journal == Journal::barred) return kUnreplicated;
     const int rc = real_of(file)->pMethods->xTruncate(real_of(file), bytes);
-    const bool waits = db.commits.has_waited() || db.settings.commit.rule.waits();
-    if (rc != SQLITE_OK || !db.in_group() || !waits) return rc;
-    return real_of(file)->pMethods->xSync(real_of(file), SQLITE_SYNC_NORMAL);
+    if (rc != SQLITE_OK) return rc;
+    return guarded(SQLITE_IOERR, [&] { return db.commits.after_write_back(db, real_of(file)); });
 }
 
 // Called before and after the checkpoint of a last close.
@@ -203,6 +204,9 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             if (!db.may_commit()) return kReadOnlyHere;
             // With a super-journal, SQLite would ignore that the commit is not confirmed.
             if (argument != nullptr && db.settings.commit.rule.waits()) return kRuleImpossible;
+            break;
+        case SQLITE_FCNTL_CKPT_START:
+            db.commits.checkpoint_begins();
             break;
         case SQLITE_FCNTL_BUSYHANDLER:
             db.busy_handler = static_cast<void**>(argument);
