@@ -500,10 +500,11 @@ auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> s
     return {};
 }
 
-int CommitWait::confirm(DatabaseFile& file) {
+int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     const GroupSync::Ticket ticket = std::exchange(sync_owed_, 0);
-    const GroupSync::Sync sync = [this, &file] { return sync_wal(file); };
-    if (ticket != 0) wal_syncs_->help(ticket, sync);  // in parallel with the replicas
+    const auto sync_files = [&] { return sync_wal(file, real); };
+    const GroupSync::Sync sync = std::ref(sync_files);  // allocates nothing
+    if (ticket != 0) wal_syncs_->help(ticket, sync);    // in parallel with the replicas
     const bool met = await_rule(file);
     if (ticket != 0 && wal_syncs_->await(ticket, sync) != 0) {
         last_ = LastCommit::unconfirmed;
@@ -517,10 +518,12 @@ int CommitWait::confirm(DatabaseFile& file) {
 }
 
 // SQLite makes the name of a new WAL durable at the first sync of the connection that created it.
-// In synchronous = OFF that sync never comes.
-int CommitWait::sync_wal(DatabaseFile& file) {
+// In synchronous = OFF that sync never comes. Nobody else syncs a file that was copied into a
+// group.
+int CommitWait::sync_wal(DatabaseFile& file, sqlite3_file* database) {
     const int rc = file.wal->pMethods->xSync(file.wal, sync_later_);
     if (rc != SQLITE_OK || wal_name_synced_) return rc;
+    if (file.in_group() && sync_real(database) != SQLITE_OK) return SQLITE_IOERR_FSYNC;
     wal_name_synced_ = sync_directory(directory_of(file.opened_as)).ok();
     return wal_name_synced_ ? SQLITE_OK : SQLITE_IOERR_DIR_FSYNC;
 }

@@ -83,7 +83,7 @@ class CommitWait {
 
     // -- called in COMMIT_PHASETWO; WRITE is free again. Returns SQLITE_OK or
     // kCommittedUnconfirmed.
-    int confirm(DatabaseFile& file);
+    int confirm(DatabaseFile& file, sqlite3_file* real);
 
     // Call when the connection has opened a WAL. `is_on_unix`: no other VFS lies beneath ours.
     void wal_opened(bool is_on_unix) {
@@ -124,7 +124,7 @@ class CommitWait {
     // Nothing: the commit must wait.
     std::optional<End> met(const DatabaseFile& file, AckRule rule, Lsn lsn) const;
     bool await_rule(DatabaseFile& file);
-    int sync_wal(DatabaseFile& file);
+    int sync_wal(DatabaseFile& file, sqlite3_file* database);
     Instant deadline_from(Instant now, const Control& control) const;
     bool may_degrade(const Control& control) const;
     bool passes_unconfirmed(const Control& control, bool timed_out) const;

@@ -223,7 +223,7 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             const int confirmed = guarded(SQLITE_IOERR, [&] {
                 return db.journal == Journal::first_transaction
                            ? end_first_transaction(db, real_of(file))
-                           : db.commits.confirm(db);
+                           : db.commits.confirm(db, real_of(file));
             });
             return confirmed == SQLITE_OK ? rc : confirmed;
         }

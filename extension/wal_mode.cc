@@ -122,7 +122,7 @@ int end_first_transaction(DatabaseFile& file, sqlite3_file* real) {
     const bool is_durable = !file.commits.has_waited() ||
                             (real->pMethods->xSync(real, SQLITE_SYNC_NORMAL) == SQLITE_OK &&
                              sync_directory(directory_of(file.opened_as)));
-    return is_durable ? file.commits.confirm(file) : kCommittedUnconfirmed;
+    return is_durable ? file.commits.confirm(file, real) : kCommittedUnconfirmed;
 }
 
 }  // namespace tanist

@@ -289,6 +289,9 @@ Status Capturer::State::append_gap(const WalIndexHeader& now, const std::string&
     const RecordHeader record = TANIST_TRY(describe_database(now));
     // After a power cut the log can lead the database on only from this place (local_log.h).
     if (now.max_frame > 0) TANIST_TRY(handle.sync_wal());
+    // `cp` and `mv` sync nothing. As in SQLite, a directory that cannot be synced is no error.
+    TANIST_TRY(handle.sync_db());
+    static_cast<void>(sync_directory(directory_of(handle.path())));
     TANIST_TRY(log.begin(0));
     const RecordHeader sealed = TANIST_TRY(log.finish(record));
     known = {record.wal, record.page_bytes, true};
