@@ -129,9 +129,12 @@ Status Log::State::adopt(FoundLog&& found) {
     if (!found.mark || found.mark->mark.boot != boot || found.mark->mark.durable != durable) {
         TANIST_TRY(sync_found(found));
         TANIST_TRY(sync_directory(directory));
-        TANIST_TRY(write_mark(boot, durable));
+        return write_mark(boot, durable);
     }
-    return ok_status();
+    // No mark covers a segment without records, so its header and name may be only in memory.
+    if (end.end_offset > kRecordsAt) return ok_status();
+    TANIST_TRY(tail.sync_data());
+    return sync_directory(directory);
 }
 
 RecordForm Log::State::new_form() const {
