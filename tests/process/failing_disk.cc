@@ -4,6 +4,7 @@
 //   the paths that end like its target. Each failure creates `<link>.seen`.
 //   $TANIST_RENAMES_STOP is such a link, too. The process stops after a rename to such a path.
 //   With $TANIST_SYNCS_STOP it stops before an fdatasync of such a path.
+//   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -50,9 +51,11 @@ Function* real(Function*, const char* name) {
 
 extern "C" int fdatasync(int fd) {
     if (is_ordered("TANIST_SYNCS_STOP", path_of(fd))) ::raise(SIGSTOP);
+    const bool is_log = path_of(fd).find("-tanist/log/") != std::string::npos;
+    const char* hangs = std::getenv("TANIST_LOG_SYNCS_HANG");
+    while (is_log && hangs != nullptr && ::access(hangs, F_OK) == 0) ::usleep(1000);
     const char* order = std::getenv("TANIST_SYNC_FAILS");
-    const bool fails = order != nullptr && path_of(fd).find("-tanist/log/") != std::string::npos &&
-                       ::unlink(order) == 0;
+    const bool fails = order != nullptr && is_log && ::unlink(order) == 0;
     return fails ? fail() : real(fdatasync, "fdatasync")(fd);
 }
 

@@ -1,0 +1,177 @@
+"""A primary loses power at a chosen moment. Most cases have a single database. They need root."""
+import shutil
+
+from groups import *
+
+DB = 'a/x.db'
+TWENTY = ''.join(f'INSERT INTO t VALUES({value});' for value in range(20))
+OTHER_TABLE = 'UPDATE u SET v = v + 1;'  # rewrites no page of t, and keeps the file's size
+
+
+def on_failing_disk(lab):
+    return lab.failing_disk(SYNCS_STOP='stop', LOG_SYNCS_HANG='hang')
+
+
+def start(lab, node):
+    with on_failing_disk(lab) if node == 'a' else contextlib.nullcontext():
+        lab.serve(node, '--db', node + '/x.db', *lab.options)
+
+
+def make_database(lab):
+    lab.own_machine('a'), create(DB), run(DB, 'CREATE TABLE u AS SELECT 0 AS v')
+
+
+def set_up(lab, replicas='b', ack='durable:1'):
+    make_database(lab), lab.must('init', DB)
+    pathlib.Path(DB + '-tanist/tanist.toml').write_text(f'ack = "{ack}"\nack_timeout = "{PATIENCE}s"\n')
+    for node in replicas:
+        os.mkdir(node), start(lab, node), lab.add(DB, node)
+    start(lab, 'a')
+    eventually(lambda: [one['state'] for one in lab.must('status', DB)['replicas']] == ['streaming'] * len(replicas))
+    sync('-f', 'a')
+
+
+def sync(*words):
+    subprocess.run(['sync', *words], check=True)
+
+
+def await_rest():
+    eventually(lambda: not os.path.exists(DB + '-wal'))
+
+
+def boot(lab):
+    lab.cut_power('a')
+    pathlib.Path('hang').unlink(missing_ok=True)
+
+
+def both_have_twenty_after_a_boot(lab):
+    boot(lab), start(lab, 'a')
+    shows(DB, *range(20)), become_equal('a', 'b')
+
+
+def kill_in_wal_sync(begin):
+    """`begin` returns a process. The disk completes that process's next sync of the WAL."""
+    os.symlink('x.db-wal', 'stop')
+    process = begin()
+    eventually(lambda: os.path.exists('stop.seen'))
+    os.remove('stop'), sync(DB + '-wal'), process.kill(), process.wait()
+
+
+class Program:
+    """One connection in a process of the primary's machine. A call runs a script."""
+
+    def __init__(self, lab, script, extension=True):
+        with on_failing_disk(lab):
+            self.process = lab.spawn([sys.executable, '-uc', f"""if 1:
+                import sqlite3, sys
+                (loader := sqlite3.connect(':memory:')).enable_load_extension(True)
+                {extension} and loader.load_extension('{lab.build}/tanist.so')
+                db = sqlite3.connect('{DB}', timeout={PATIENCE})
+                for script in sys.stdin:
+                    db.executescript(script), print()
+                db.close()"""], 'program.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=lambda: enter_machine('a'))
+        self.process.node = 'a'
+        self(script)
+
+    def begin(self, script):
+        print(script, file=self.process.stdin, flush=True)
+        return self.process
+
+    def __call__(self, script):
+        assert self.begin(script).stdout.readline(), open('program.log').read()
+
+    def end(self):
+        self.process.communicate(), await_rest()
+
+
+def commit_over_the_frames_of_a_killed_writer(lab, its_settings):
+    set_up(lab)
+    survivor = Program(lab, 'PRAGMA synchronous=NORMAL;' + OTHER_TABLE)
+    killed = Program(lab, 'PRAGMA synchronous=FULL;' + its_settings + OTHER_TABLE)
+    kill_in_wal_sync(lambda: killed.begin('INSERT INTO ballast VALUES(randomblob(20000))'))
+    survivor(f'BEGIN; {TWENTY} COMMIT')
+
+
+@case
+def power_cut_brings_no_aborted_commit_back_in_the_place_of_a_confirmed_one(lab):
+    commit_over_the_frames_of_a_killed_writer(lab, '')
+    both_have_twenty_after_a_boot(lab)
+
+
+@case
+def power_cut_that_leaves_an_unknown_commit_in_the_place_of_a_confirmed_one_stops_the_primary(lab):
+    commit_over_the_frames_of_a_killed_writer(lab, 'PRAGMA tanist_ack=async;'), boot(lab)
+    assert lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log').wait(PATIENCE) != 0
+    assert 'cannot be found in its own log' in open('a.log').read()
+
+
+@case
+def power_cut_does_not_hide_a_checkpoint_after_a_clean_stop(lab):
+    set_up(lab, ack='async'), Program(lab, OTHER_TABLE).end(), become_equal('a', 'b')
+    lab.nodes['a'].terminate(), lab.nodes['a'].wait(), sync('-f', 'a')
+    Program(lab, 'PRAGMA synchronous=FULL;' + TWENTY + 'PRAGMA wal_checkpoint;' + OTHER_TABLE, extension=False)
+    both_have_twenty_after_a_boot(lab)
+
+
+@case
+def power_cut_keeps_confirmed_commits_that_were_written_back_in_synchronous_off(lab):
+    set_up(lab)
+    Program(lab, 'PRAGMA synchronous=OFF; PRAGMA tanist_commit_mode=pipelined;' + TWENTY)('PRAGMA wal_checkpoint(TRUNCATE);' + OTHER_TABLE)
+    both_have_twenty_after_a_boot(lab)
+
+
+@case
+def power_cut_brings_no_part_of_a_wal_back_that_was_restarted_in_synchronous_off(lab):
+    make_database(lab), lab.cluster(ack='durable:1'), sync('-f', 'a')
+    program = Program(lab, 'PRAGMA synchronous=OFF;' + TWENTY)
+    program('PRAGMA wal_checkpoint(RESTART); PRAGMA cache_size=2; BEGIN; INSERT INTO ballast VALUES(randomblob(300000))')
+    write_back(DB + '-wal', 65536), boot(lab)
+    assert values(DB) == list(range(20))
+
+
+def restore_twenty_rows_in_place():
+    await_rest(), shutil.copy(DB, 'backup.db'), run('backup.db', TWENTY)
+    with open(DB, 'r+b') as file:
+        file.write(pathlib.Path('backup.db').read_bytes())
+    shows('b/x.db', *range(20))
+
+
+@case
+def power_cut_keeps_a_restored_file_that_the_replicas_have(lab):
+    set_up(lab), restore_twenty_rows_in_place(), Program(lab, OTHER_TABLE)
+    both_have_twenty_after_a_boot(lab)
+
+
+@case
+def power_cut_keeps_a_restored_file_of_a_group_under_a_confirmed_commit(lab):
+    make_database(lab), lab.cluster(ack='durable:1'), sync('-f', 'a')
+    restore_twenty_rows_in_place(), Program(lab, OTHER_TABLE), boot(lab)
+    assert values(DB) == list(range(20))
+
+
+@case
+def power_cut_just_after_a_replay_needs_no_operator(lab):
+    set_up(lab), Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE)('PRAGMA synchronous=NORMAL;' + TWENTY), boot(lab)
+    with on_failing_disk(lab):
+        kill_in_wal_sync(lambda: lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log'))
+    both_have_twenty_after_a_boot(lab)
+
+
+@case
+def power_cut_in_the_first_commits_after_a_rest_needs_no_operator(lab):
+    set_up(lab), Program(lab, OTHER_TABLE).end(), pathlib.Path('hang').touch()
+    Program(lab, 'PRAGMA synchronous=FULL;' + TWENTY, extension=False), shows('b/x.db', *range(20))
+    sync(DB + '-tanist'), lab.kill('b'), boot(lab), start(lab, 'a')
+    shows(DB, *range(20))
+
+
+@case
+def power_cut_at_a_wal_restart_does_not_let_the_voter_elect_a_lagging_replica(lab):
+    lab.options = AUTOMATIC
+    set_up(lab, 'bc')
+    eventually(lambda: all((lab.must('status', node + '/x.db')['failover'] or {}).get('eligible') for node in 'bc'))
+    program = Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE * 20)
+    pathlib.Path('hang').touch(), program(OTHER_TABLE * 20), lab.kill('c')
+    program(TWENTY + 'PRAGMA wal_checkpoint;' + OTHER_TABLE * 3), lab.kill('b'), boot(lab), start(lab, 'a'), start(lab, 'c')
+    eventually(lambda: 'may lack what it had acknowledged' in str(lab.must('status', DB)))
+    start(lab, 'b'), shows('c/x.db', *range(20))
