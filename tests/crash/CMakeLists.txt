@@ -31,7 +31,9 @@ add_test(NAME crash_power COMMAND crash_main --build ${CMAKE_BINARY_DIR} --strid
 # A replica whose log and whose sync are encrypted at rest, from empty.
 add_test(NAME crash_sealed COMMAND crash_main --build ${CMAKE_BINARY_DIR} --stride 13 --sealed 1
          --victims newborn --syncs NORMAL --pages 4096)
-set_tests_properties(crash_kill crash_power crash_sealed PROPERTIES LABELS crash TIMEOUT 600)
+add_test(NAME crash_twice COMMAND crash_main --build ${CMAKE_BINARY_DIR} --stride 7 --plays 12 --pages 512
+         --blows kill+power,power+power --victims engine,replica --modes before_visible --syncs NORMAL)
+set_tests_properties(crash_kill crash_power crash_twice crash_sealed PROPERTIES LABELS crash TIMEOUT 600)
 set_tests_properties(crash_kill PROPERTIES LABELS "crash;promise")
 set_property(GLOBAL APPEND PROPERTY TANIST_QUICK crash_main)
 

@@ -45,7 +45,9 @@ Case make_case(const std::string& mode, const std::string& blow, const std::stri
                const std::string& sync, const std::string& page) {
     Case made;
     made.mode = mode;
-    made.blow = blow == "kill" ? Blow::kill : Blow::cut_power;
+    made.blow = blow.ends_with("kill") ? Blow::kill : Blow::cut_power;
+    if (blow.starts_with("kill+")) made.earlier = Blow::kill;
+    if (blow.starts_with("power+")) made.earlier = Blow::cut_power;
     made.victim = victim == "writer"   ? Role::writer
                   : victim == "engine" ? Role::engine
                                        : Role::replica;
@@ -123,12 +125,13 @@ int main(int argc, char** argv) {
     options.programs.tools = std::filesystem::canonical("/proc/self/exe").parent_path();
     const std::vector<Case> cases = cases_of(arguments);
     options.base = arguments.text("dir", "/tmp") + "/crash-XXXXXX";
-    arguments.finish(
-        0,
-        "crash_main [--build DIR] [--dir DIR] [--seed N] [--first STEP] [--stride N] "
-        "[--plays N] [--blows kill,power] [--victims writer,engine,replica,newborn] "
-        "[--modes async,before_visible,pipelined] [--syncs FULL,NORMAL] [--pages 512,4096,65536] "
-        "[--sealed 1]");
+    arguments.finish(0,
+                     "crash_main [--build DIR] [--dir DIR] [--seed N] [--first STEP] [--stride N] "
+                     "[--plays N] [--blows kill,power,kill+power,power+power,power+kill] "
+                     "[--victims writer,engine,replica,newborn] "
+                     "[--modes async,before_visible,pipelined] [--syncs FULL,NORMAL,OFF] [--pages "
+                     "512,4096,65536] "
+                     "[--sealed 1]");
     if (!::mkdtemp(options.base.data())) {
         std::perror(options.base.c_str());
         return 2;

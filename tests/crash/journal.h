@@ -11,7 +11,9 @@
 #include <pthread.h>
 
 #include <atomic>
+#include <cerrno>
 #include <cstdint>
+#include <ctime>
 
 namespace tanist::crash {
 
@@ -71,5 +73,14 @@ struct JournalEntry {
     uint64_t offset;
     uint64_t data_bytes;
 };
+
+// A wake-up is lost if it goes to a thread that is being killed, so this looks again.
+inline void lock_machine(MachineMemory& memory) {
+    for (int result = ETIMEDOUT; result == ETIMEDOUT;) {
+        const timespec until{::time(nullptr) + 2, 0};
+        result = ::pthread_mutex_timedlock(&memory.lock, &until);
+        if (result == EOWNERDEAD) ::pthread_mutex_consistent(&memory.lock);
+    }
+}
 
 }  // namespace tanist::crash

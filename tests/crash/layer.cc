@@ -137,9 +137,7 @@ class Locked {
   public:
     Locked() {
         MachineMemory& memory = *layer().memory;
-        if (::pthread_mutex_lock(&memory.lock) == EOWNERDEAD) {
-            ::pthread_mutex_consistent(&memory.lock);
-        }
+        lock_machine(memory);
         if (memory.powered_off.load() != 0) die();  // the lock is robust
     }
     ~Locked() { ::pthread_mutex_unlock(&layer().memory->lock); }
@@ -185,7 +183,12 @@ Blow step(Step kind, const char* what, Where where) {
 }
 
 [[noreturn]] void fall(Blow blow) {
-    if (blow == Blow::cut_power) layer().memory->powered_off.store(1);
+    if (blow == Blow::cut_power) {
+        layer().memory->powered_off.store(1);
+        die();
+    }
+    // The files go on being used, so no other thread may be between a change and its entry.
+    const Locked locked;
     die();
 }
 

@@ -91,11 +91,7 @@ void Machine::arm(const Strike& strike) {
     memory_->strike_at.store(strike.at);
 }
 
-void Machine::lock() {
-    if (::pthread_mutex_lock(&memory_->lock) == EOWNERDEAD) {
-        ::pthread_mutex_consistent(&memory_->lock);
-    }
-}
+void Machine::lock() { lock_machine(*memory_); }
 
 void Machine::between_entries(const std::function<void()>& action) {
     lock();

@@ -57,6 +57,8 @@ std::string to_string(const Case& the_case) {
            the_case.mode + ", " +
            (the_case.blow == Blow::kill ? "kill " : "power cut at a step of ") +
            name_of(the_case.victim) + (the_case.newborn ? " in its first sync" : "") +
+           (the_case.earlier == Blow::kill ? ", after a kill" : "") +
+           (the_case.earlier == Blow::cut_power ? ", after a power cut" : "") +
            (the_case.sealed ? ", encrypted at rest" : "");
 }
 
@@ -97,7 +99,7 @@ std::string Rig::raise() {
                      quiet) != 0) {
         return "tanist init or members add failed, see " + quiet.log;
     }
-    const bool keeps_journal = case_.blow == Blow::cut_power;
+    const bool keeps_journal = case_.cuts_power();
     primary_machine_.boot(keeps_journal);
     replica_machine_.boot(keeps_journal);
     trouble = start_missing();
@@ -146,7 +148,7 @@ void Rig::empty_replica() {
     for (const auto& entry : std::filesystem::directory_iterator(directory_ + "/replica")) {
         std::filesystem::remove_all(entry.path());
     }
-    replica_machine_.boot(case_.blow == Blow::cut_power);
+    replica_machine_.boot(case_.cuts_power());
     start_reader();
 }
 
@@ -160,6 +162,7 @@ std::string Rig::start_missing() {
         if (!trouble.empty()) return trouble;
         if (!replica_daemon_.ready) return "the replica daemon does not start, see replica.log";
     }
+    if (!reader_.started() && board_->attempts.load() != 0) start_reader();
     if (down(engine_)) {
         const std::string trouble = start_engine();
         if (!trouble.empty()) return trouble;
@@ -191,22 +194,45 @@ std::vector<std::string> Rig::writer_command(bool only_finish) const {
     return command;
 }
 
+testing::Child& Rig::victim() {
+    if (case_.victim == Role::writer) return writer_;
+    return case_.victim == Role::engine ? engine_.child : replica_daemon_.child;
+}
+
+// The blow may fall while the daemon starts.
+std::string Rig::arm_and_start(Blow blow, uint64_t at) {
+    uint32_t classes = kStepFile | kStepSend;
+    // Between two steps that change no file a power cut leaves the same as a kill or nothing new.
+    if (blow == Blow::kill) classes |= kStepVfs | kStepWake;
+    victims_machine().arm({case_.victim, blow, classes, at});
+    if (case_.victim == Role::writer) return start_missing();
+    return case_.victim == Role::engine ? start_engine() : start_replica();
+}
+
+// Leaves the victim dead. If it does not come to the step, the blow falls after the writer's run.
+std::string Rig::strike_earlier() {
+    Machine& machine = victims_machine();
+    const std::string trouble = arm_and_start(case_.earlier, 1 + dice_.below(earlier_steps_));
+    if (!trouble.empty()) return trouble;
+    writer_ =
+        testing::Child(writer_command(false), options(primary_machine_, Role::writer, "writer"));
+    while (!machine.struck() && !writer_.poll_end()) ::usleep(500);
+    if (!machine.struck()) earlier_steps_ = machine.steps() + 1;
+    primary_machine_.between_entries([&] { writer_.kill(); });
+    machine.between_entries([&] { victim().kill(); });
+    machine.disarm();
+    if (case_.earlier == Blow::kill) return "";
+    machine.between_entries([&] { (on_primary() ? engine_.child : reader_).kill(); });
+    return cut_power();
+}
+
 std::string Rig::play(uint64_t at) {
     struck_ = primary_lost_power_ = false;
     Machine& machine = victims_machine();
-    uint32_t classes = kStepFile | kStepSend;
-    // Between two steps that change no file a power cut leaves the same as a kill or nothing new.
-    if (case_.blow == Blow::kill) classes |= kStepVfs | kStepWake;
-    if (case_.victim != Role::writer) {
-        // The blow may fall while the daemon starts.
-        Daemon& daemon = case_.victim == Role::engine ? engine_ : replica_daemon_;
-        machine.between_entries([&] { daemon.child.kill(); });
-    }
+    if (case_.victim != Role::writer) machine.between_entries([&] { victim().kill(); });
     if (case_.newborn) empty_replica();
-    machine.arm({case_.victim, case_.blow, classes, at});
-    std::string trouble;
-    if (case_.victim == Role::engine) trouble = start_engine();
-    if (case_.victim == Role::replica) trouble = start_replica();
+    std::string trouble = case_.earlier == Blow::none ? "" : strike_earlier();
+    if (trouble.empty()) trouble = arm_and_start(case_.blow, at);
     if (trouble.empty()) trouble = attend();
     if (trouble.empty()) trouble = run_writer();
     // The daemons come to their steps when there is something to ship.
@@ -283,10 +309,7 @@ std::string Rig::attend() {
 }
 
 std::string Rig::carry_out() {
-    testing::Child& victim = case_.victim == Role::writer   ? writer_
-                             : case_.victim == Role::engine ? engine_.child
-                                                            : replica_daemon_.child;
-    const auto status = victim.wait_end(kPatience);
+    const auto status = victim().wait_end(kPatience);
     if (!status || !killed(*status)) return "the victim of the blow does not die";
     victims_machine().disarm();
     if (case_.blow == Blow::cut_power) {
@@ -309,13 +332,12 @@ std::string Rig::cut_power() {
     }
     replica_daemon_.child.kill();
     reader_.kill();
+    reader_ = {};  // until the daemon has recovered
     // What the replica showed last may be in its log as a commit of which only the primary knows
     // whether it was settled (docs/guarantees.md): until it says so, the state before is shown.
     board_->may_go_back.store(GoBack::over_last);
     std::string trouble = replica_machine_.lose_power(dice_, stakes_);
     if (trouble.empty()) trouble = judge_replica_log();
-    if (trouble.empty()) trouble = start_replica();
-    if (trouble.empty()) start_reader();
     return trouble;
 }
 

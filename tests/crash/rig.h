@@ -27,6 +27,9 @@ struct Case {
     std::string mode = "async";  // or before_visible or pipelined, with durable:1
     Role victim = Role::writer;
     Blow blow = Blow::kill;
+    // Each play begins with this blow, at a random step. `blow` then falls during the recovery.
+    Blow earlier = Blow::none;
+    bool cuts_power() const { return blow == Blow::cut_power || earlier == Blow::cut_power; }
     bool newborn = false;  // the victim is a replica that begins each play empty
     bool sealed = false;   // encrypt_at_rest, of both
 };
@@ -68,6 +71,9 @@ class Rig {
     void start_reader();
     void empty_replica();
     std::vector<std::string> writer_command(bool only_finish) const;
+    testing::Child& victim();
+    std::string arm_and_start(Blow blow, uint64_t at);
+    std::string strike_earlier();
     std::string run_writer();
     std::string stop_victim();
     std::string attend();
@@ -97,6 +103,7 @@ class Rig {
     bool primary_lost_power_ = false;  // in this play
     uint64_t judged_ = 0;              // attempts up to this one
     uint64_t steps_ = 0;
+    uint64_t earlier_steps_ = 5000;  // of a whole run, as last seen
     std::string struck_at_;
 };
 
