@@ -62,7 +62,9 @@ const Asked* best_of(const std::vector<Asked>& answering) {
 // Pure. Requires: `answering` has this node. `missing`: the names of the other members.
 // `move`: the way on if this voter does not answer at its own address, else null.
 Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing,
-                bool has_authority, bool authority_elects, const Json& move) {
+                const Json& authority, const Json& move) {
+    const bool has_authority = flag(authority, "votes");
+    const bool authority_elects = has_authority && flag(authority, "would_elect");
     const size_t all = answering.size() + missing.size() + has_authority;
     size_t data = 0;
     size_t data_needed = 0;
@@ -76,6 +78,8 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     std::string why = "no node takes writes";
     for (const std::string& name : missing)
         why += (&name == &missing.front() ? "; start " : ", ") + name;
+    if (!missing.empty() && has_authority && flag(authority, "fails"))
+        why += " or repair the authority";
     if (!missing.empty()) why += ", or if that cannot be done";
     if (!without_ballot.empty()) {
         if (missing.empty() && has_authority == authority_elects && without_ballot.size() * 2 < all)
@@ -223,10 +227,7 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
                                          : "the primary is fenced",
                        node, "unfence", "");
     }
-    const Json authority = at(failover, "authority");
-    const bool votes = flag(authority, "votes");
-    Json chosen =
-        choose_way(answering, missing, votes, votes && flag(authority, "would_elect"), move);
+    Json chosen = choose_way(answering, missing, at(failover, "authority"), move);
     if (chosen.is_object() && moved != nullptr) {
         return {
             {"why", moved->name + " was heard just now, and does not answer at " + moved->endpoint},

@@ -1,8 +1,15 @@
 #include "replicator/authority/authority_link.h"
 
+#include "replicator/authority/self_test.h"
 #include "replicator/os/notes.h"
 
 namespace tanist {
+namespace {
+
+constexpr Nanos kTestWritesEvery = std::chrono::minutes(10);
+constexpr Nanos kTestWritesAgain = std::chrono::seconds(5);  // after a failure
+
+}  // namespace
 
 Result<failover::AuthorityRecord> record_in(const std::string& text, const GroupId& group) {
     const std::optional<failover::AuthorityRecord> record = failover::parse_authority_record(text);
@@ -21,24 +28,53 @@ Status check_speed(Nanos request, Nanos lease) {
 
 // An answer that takes longer than a lease is of no use.
 AuthorityLink::AuthorityLink(const std::string& setting, const failover::Config& config,
-                             Answered answered)
+                             const NodeKey& self, Answered answered)
     : config_(config), answered_(std::move(answered)), http_(stop_.fd(), config.timing.lease) {
     const Result<AuthorityAddress> address = parse_authority_address(setting);
     if (address && config.votes(failover::authority_key(address->place))) {
         register_ = open_register(*address, http_);
     }
     thread_ = std::thread([this] { run(); });
+    const failover::Member* me = config.find(self);
+    if (register_ && me != nullptr && !me->witness)
+        test_thread_ = std::thread([this, address, self] { run_tests(*address, self); });
 }
 
 AuthorityLink::~AuthorityLink() {
     requests_.close();
     stop_.signal();
     thread_.join();
+    if (test_thread_.joinable()) test_thread_.join();
 }
 
 AuthorityReport AuthorityLink::report() const {
     const std::lock_guard lock(mutex_);
-    return report_;
+    AuthorityReport report = report_;
+    if (report.problem.empty()) report.problem = unfit_ ? unfit_->message : test_problem_;
+    return report;
+}
+
+void AuthorityLink::run_tests(const AuthorityAddress& address, const NodeKey& self) {
+    std::vector<Readable> stop{{stop_.fd()}};
+    Instant due;
+    for (int failures = 0; !stop[0].is; wait_readable(stop, kTestWritesAgain)) {
+        std::unique_lock lock(mutex_);
+        if (!std::exchange(test_is_due_, false) && failures == 0 && boot_now() < due) continue;
+        lock.unlock();
+        const Status passed = test_writes(address, self, stop_.fd());
+        due = boot_now() + kTestWritesEvery;
+        failures = passed ? 0 : failures + 1;
+        lock.lock();
+        test_problem_ = failures > 1 ? passed.error().message : "";
+        if (passed) unfit_.reset();
+        if (!passed && passed.error().code == Errc::corrupt) unfit_ = passed.error();
+    }
+}
+
+Result<const char*> AuthorityLink::carry_out(const failover::action::AskAuthority& request,
+                                             failover::AuthorityAnswer& answer) {
+    if (const std::lock_guard lock(mutex_); unfit_) return *unfit_;
+    return request.write ? write(*request.write, answer) : read(answer);
 }
 
 void AuthorityLink::run() {
@@ -47,8 +83,7 @@ void AuthorityLink::run() {
              requests_.wait(std::chrono::hours(1))) {
             const Instant began = boot_now();
             failover::AuthorityAnswer answer;
-            const Result<const char*> said =
-                request.write ? write(*request.write, answer) : read(answer);
+            const Result<const char*> said = carry_out(request, answer);
             if (requests_.closed()) return;
             record_answer(said, boot_now() - began, request.write.has_value());
             answered_(answer);
@@ -84,7 +119,7 @@ Result<const char*> AuthorityLink::write(const failover::AuthorityRecord& record
 // nothing about writes.
 void AuthorityLink::record_answer(const Result<const char*>& answer, Nanos took, bool wrote) {
     const bool after_failed_write = std::exchange(write_failed_, wrote && !answer);
-    const std::string before = report().problem;
+    const std::string before = report_.problem;  // only this thread writes it
     std::string problem = before;
     const Status good = answer ? check_speed(took, config_.timing.lease) : answer.error();
     if (good) {
@@ -98,6 +133,7 @@ void AuthorityLink::record_answer(const Result<const char*>& answer, Nanos took,
              "the authority: " + (problem.empty() ? "it works again" : problem));
     }
     const std::lock_guard lock(mutex_);
+    test_is_due_ |= write_failed_;
     report_ = {answer ? *answer : answer.error().message, took, answer ? boot_now() : report_.heard,
                report_.requests + 1, problem};
 }

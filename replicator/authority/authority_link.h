@@ -1,5 +1,8 @@
 // Carries out the requests of failover::AuthorityVoter on a thread of its own, so that a slow
 // authority delays no renewal between the nodes.
+//
+// A healthy cluster only reads, and the server behind the address may change. So a second thread
+// repeats the self-test. While the server is known to take stale writes, every request fails.
 #pragma once
 
 #include <functional>
@@ -32,7 +35,8 @@ class AuthorityLink {
     // `setting` is this node's own: no other node may decide where this one sends its credentials.
     // If it does not name the authority of `config`, every request fails. `answered` runs on the
     // link's thread.
-    AuthorityLink(const std::string& setting, const failover::Config& config, Answered answered);
+    AuthorityLink(const std::string& setting, const failover::Config& config, const NodeKey& self,
+                  Answered answered);
     ~AuthorityLink();
 
     // Any thread.
@@ -41,6 +45,9 @@ class AuthorityLink {
 
   private:
     void run();
+    void run_tests(const AuthorityAddress& address, const NodeKey& self);
+    Result<const char*> carry_out(const failover::action::AskAuthority& request,
+                                  failover::AuthorityAnswer& answer);
     Result<const char*> read(failover::AuthorityAnswer& answer);
     Result<const char*> write(const failover::AuthorityRecord& record,
                               failover::AuthorityAnswer& answer);
@@ -55,8 +62,12 @@ class AuthorityLink {
     uint64_t troubles_ = 0;               // errors and slow answers in a row
     bool write_failed_ = false;           // the last request was a failed write
     Mailbox<failover::action::AskAuthority> requests_;
-    mutable std::mutex mutex_;  // guards report_
+    mutable std::mutex mutex_;  // guards the next four
     AuthorityReport report_;
+    std::string test_problem_;    // why the last tests have failed
+    std::optional<Error> unfit_;  // stays until a test passes
+    bool test_is_due_ = true;
+    std::thread test_thread_;
     std::thread thread_;
 };
 

@@ -15,7 +15,7 @@ Status write_twice(Register& scratch, std::string& version, const std::string& t
     if (!first) return Error{Errc::io, "it refused a write whose condition was true"};
     const auto second = TANIST_TRY(scratch.swap(version, text + ", stale"));
     if (second) {
-        return refused(
+        return corrupt(
             "it accepted a stale write, so it could elect two primaries; use a server "
             "that honours conditional writes");
     }
@@ -30,13 +30,10 @@ Result<std::optional<Register::Content>> read_any(Register& from, size_t servers
     return content;
 }
 
-Result<Nanos> run_test(AuthorityAddress address, const GroupId& group, HttpClient& http) {
-    const auto present =
-        TANIST_TRY(read_any(*open_register(address, http), address.servers.size()));
-    if (present) TANIST_TRY(record_in(present->text, group));
-    address.name += ".test-" + std::to_string(random_u64());
+Result<Nanos> test_scratch(AuthorityAddress address, uint64_t number, HttpClient& http) {
+    address.name += ".test-" + std::to_string(number);
     const std::unique_ptr<Register> scratch = open_register(address, http);
-    TANIST_TRY(read_any(*scratch, address.servers.size()));
+    if (TANIST_TRY(read_any(*scratch, address.servers.size()))) TANIST_TRY(scratch->remove());
     const Instant began = boot_now();
     std::string version;
     Status passed = write_twice(*scratch, version, "created");
@@ -47,13 +44,26 @@ Result<Nanos> run_test(AuthorityAddress address, const GroupId& group, HttpClien
     TANIST_TRY(passed);
     if (!kept) return kept.error();
     if (!*kept || (*kept)->text != "replaced" || (*kept)->version != version) {
-        return refused("it does not return what was just written; use a server without a cache");
+        return corrupt("it does not return what was just written; use a server without a cache");
     }
     TANIST_TRY(removed);
     return took / kTestWrites;
 }
 
+Result<Nanos> run_test(const AuthorityAddress& address, const GroupId& group, HttpClient& http) {
+    const auto present =
+        TANIST_TRY(read_any(*open_register(address, http), address.servers.size()));
+    if (present) TANIST_TRY(record_in(present->text, group));
+    return test_scratch(address, random_u64(), http);
+}
+
 }  // namespace
+
+Status test_writes(const AuthorityAddress& address, const NodeKey& self, int stop_fd) {
+    HttpClient http(stop_fd, kTestPatience);
+    TANIST_TRY(test_scratch(address, ByteReader(self.bytes).u64(), http));
+    return ok_status();
+}
 
 Result<Nanos> test_authority(const AuthorityAddress& address, const GroupId& group, Nanos lease,
                              int stop_fd) {

@@ -54,7 +54,7 @@ Status FailoverHost::start() {
             first_.push_back(failover::action::Send{voter, failover::PromiseAsk{}});
     }
     if (node_->config().authority() != nullptr) {
-        authority_.emplace(start_.settings.failover.authority, node_->config(),
+        authority_.emplace(start_.settings.failover.authority, node_->config(), self(),
                            [this](const failover::AuthorityAnswer& answer) { post(answer); });
     }
     keeper_ = std::make_unique<HardStateKeeper>(

@@ -125,6 +125,7 @@ Json authority_json(const FailoverFacts& facts) {
     return {{"address", facts.authority},
             {"votes", view.has_value()},
             {"would_elect", view && view->would_elect},
+            {"fails", !report.problem.empty()},
             {"answer", report.answer},
             {"answer_seconds", std::chrono::duration<double>(report.took).count()},
             {"lease_ms", facts.list.config.timing.lease / std::chrono::milliseconds(1)},
@@ -135,10 +136,11 @@ Json authority_json(const FailoverFacts& facts) {
 
 // Returns why the loss of the primary would stop writes now, or "".
 std::string problem_of(const FailoverFacts& facts) {
+    std::string why = authority_problem(facts);
     if (facts.leaderless)
         return "no primary is known to take writes; `tanist status` on this machine names the way "
-               "on";
-    std::string why = authority_problem(facts);
+               "on" +
+               (why.empty() ? "" : "; " + why);
     if (why.empty()) why = why_config_prevents_failover(facts.list.config);
     if (why.empty() && facts.view.policy.paused) why = "it is paused; `tanist resume` ends that";
     const bool follows = facts.view.role == failover::NodeRole::replica && facts.view.token;

@@ -31,6 +31,8 @@ class Proxy(http.server.BaseHTTPRequestHandler):
             self.forward(body)
         if fault == "throttled":
             answer = 503, "", b"<Error><Code>SlowDown</Code></Error>"
+        elif fault == "full" and self.command == "PUT":
+            answer = 507, "", b"<Error><Code>StorageFull</Code></Error>"
         elif fault == "repeated" and key in last:
             answer = last[key]
         else:
