@@ -106,10 +106,9 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
     const auto* position = std::get_if<Position>(&target);
     const auto first = std::ranges::find(spans, true, &HistorySpan::has_base);
     if (first == spans.end()) {
-        return Error{
-            Errc::not_found,
-            spans.back().history.where() +
-                " has no base, so nothing can be restored from it; to begin anew, remove it"};
+        return Error{Errc::not_found, spans.back().history.where() +
+                                          " has no base, so nothing can be restored from it; wait "
+                                          "if its primary still runs, or to begin anew, remove it"};
     }
     std::vector<const HistorySpan*> fitting;
     for (const HistorySpan& span : spans) {

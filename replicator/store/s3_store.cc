@@ -11,6 +11,7 @@ namespace tanist {
 namespace {
 
 constexpr int kTries = 6;
+constexpr int kTriesIfThrottled = 10;
 constexpr Nanos kFirstPause = std::chrono::milliseconds(50);  // doubles with each try
 constexpr size_t kXmlBytesMax = 4u << 20;
 constexpr size_t kListedMax = 20'000'000;
@@ -122,7 +123,8 @@ class S3Store final : public Store {
             Result<ClientReply> reply = send_to_s3(http_, location_, request);
             if (reply && reply->status / 100 == 2) return std::move(reply->body);
             Error error = reply ? s3_error(*reply) : reply.error();
-            const bool again = error.code == Errc::unreachable && tries < kTries;
+            const int tries_max = reply && reply->status == 429 ? kTriesIfThrottled : kTries;
+            const bool again = error.code == Errc::unreachable && tries < tries_max;
             if (again) wait_readable(stop, kFirstPause * (1 << (tries - 1)));
             if (!again || stop[0].is) return std::move(error).in(to_string(location_));
         }
@@ -144,9 +146,15 @@ Error s3_error(const ClientReply& reply) {
     const std::string text = "the server answers " + std::to_string(reply.status) +
                              (code.empty() ? "" : " " + printable(said.substr(0, kReasonBytesMax)));
     if (code == "NoSuchKey") return {Errc::not_found, text};
-    const bool passing = reply.status >= 500 || reply.status == 408 || reply.status == 429 ||
-                         code == "RequestTimeout" || code == "IncompleteBody" ||
-                         code == "XAmzContentSHA256Mismatch";
+    if (reply.status == 413)
+        return {Errc::io, text + "; let the server or its proxy take uploads of 16 MiB"};
+    if (reply.status == 429) return {Errc::unreachable, text + "; raise its rate limit"};
+    if (reply.status / 100 == 3)
+        return {
+            Errc::io,
+            text + "; no redirect is followed, so check the endpoint's https:// and the region"};
+    const bool passing = reply.status >= 500 || reply.status == 408 || code == "RequestTimeout" ||
+                         code == "IncompleteBody" || code == "XAmzContentSHA256Mismatch";
     if (passing) return {Errc::unreachable, text};
     if (reply.status == 401 || reply.status == 403) {
         return invalid(text + "; check the credentials and this machine's clock");
