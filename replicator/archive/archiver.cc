@@ -231,6 +231,11 @@ Status Archiver::resume(LogReader& reader) {
         for (auto file = files.rbegin(); file != files.rend(); ++file) {
             const Result<ArchivePoint> ours = point_in_log(log, reader, file->last.lsn());
             if (!ours || *ours != file->last) continue;
+            if (TANIST_TRY(history_.is_torn(*file))) {
+                static_cast<void>(
+                    history_.remove(*file));  // archiving must go on without that right
+                continue;
+            }
             after_ = file->last.position;
             // The archive ends with records that this node lacks. Only a new file makes a branch.
             branches_ = file != files.rbegin();

@@ -5,7 +5,7 @@
 // and shown in the status.
 //
 // The position of the archive is not stored here. After a start and after each failure, the archive
-// is listed, and archiving goes on after the newest file whose end this node's log has.
+// is listed, and archiving goes on after the newest whole file whose end this node's log has.
 #pragma once
 
 #include <atomic>
@@ -100,6 +100,7 @@ class Archiver {
     int surveys_ = 0;       // since the last retention
     size_t histories_ = 1;  // their number at the last check without a conflict
     DamagedBases damaged_;
+    uint64_t whole_base_ = 0;  // the id of the last base that was found not to be torn
     Lsn awaited_;  // replica: its primary should have archived this record at `awaited_by_`
     Instant awaited_by_;
 

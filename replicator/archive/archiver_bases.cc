@@ -115,6 +115,15 @@ Result<Survey> Archiver::survey_and_publish() {
     const uint64_t written = written_;
     lock.unlock();
     Result<Survey> found = survey(history_, damaged_, written);
+    while (options_.primary && found && found->latest && found->latest->base.id != whole_base_) {
+        const ArchivedFile& base = found->latest->base;
+        if (TANIST_TRY(history_.is_torn(base))) {
+            damaged_.insert(base.id);
+            found = survey(history_, damaged_, written);
+        } else {
+            whole_base_ = base.id;
+        }
+    }
     if (!found || !options_.primary) return found;
     const ArchivedFile* tip = found->catalog.tip();
     const Epoch epoch(control_->epoch.load());

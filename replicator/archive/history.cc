@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "replicator/os/clock.h"
+#include "replicator/os/notes.h"
 #include "replicator/os/random.h"
 
 namespace tanist {
@@ -132,6 +133,20 @@ Result<PartReader> HistoryFolder::read_part(const std::string& name) const {
 Status HistoryFolder::check(const ArchivedFile& file) const {
     for (uint64_t i = 0; i < file.parts; ++i) TANIST_TRY(read_part(file.part_name(i)));
     return ok_status();
+}
+
+// One bad read proves nothing.
+Result<bool> HistoryFolder::is_torn(const ArchivedFile& file) const {
+    for (int reads = 0; reads < 2; ++reads) {
+        const Result<PartReader> part = read_part(file.name());
+        if (part) return false;
+        const Errc code = part.error().code;
+        if (code == Errc::unreachable || code == Errc::busy) return part.error();
+        if (code != Errc::corrupt) return false;
+    }
+    note(NoteLevel::warning, "a file of the archive is damaged, and another will replace it",
+         {{"file", where(file.name())}});
+    return true;
 }
 
 Status HistoryFolder::write_part(const std::string& name, PartBuilder& part) const {

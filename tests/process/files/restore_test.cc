@@ -230,6 +230,19 @@ TEST_CASE_FIXTURE(Archived, "restore: an earlier base stands in for a damaged on
     CHECK(rows() == "1");
 }
 
+TEST_CASE_FIXTURE(Archived, "restore: a file of which the server kept only half is replaced") {
+    start();
+    archive_commit();
+    engine.stop();
+    std::string torn;
+    SUBCASE("a log file") { torn = files("/log/").back(); }
+    SUBCASE("a base") { torn = files("/base/").back(); }
+    fs::resize_file(torn, fs::file_size(torn) / 2);
+    start();
+    archive_commit();
+    CHECK(rows() == "2");
+}
+
 TEST_CASE_FIXTURE(Archived, "restore: an encrypted archive shows nothing and needs its key") {
     start({"--encrypt-at-rest", "true", "--encrypt-at-rest-key", dir.path("key")});
     archive_commit();
