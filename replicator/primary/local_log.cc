@@ -43,6 +43,14 @@ Result<bool> passes_through(const RecordHeader& record, const WalEnd& wal) {
     return sum == WalChecksum{} ? frame.db_pages != 0 : frame.checksum == sum;
 }
 
+// For a WAL with a random salt. Each attempt at its first commit may draw another one, so the note
+// may name the empty WAL that the restart has left.
+bool is_noted_to_follow(const RecordHeader& record, const WalEnd& wal) {
+    if (!wal.after) return false;
+    if (wal.after->frame == 0 && wal.after->salt1 == record.wal.salt1 + 1) return true;
+    return wal.after->salt1 == record.wal.salt1 && wal.after->salt2 == record.wal.salt2;
+}
+
 // Whether the database file alone has everything up to the log's newest record with a place.
 Result<bool> is_written_back(const RecordHeader& newest, const WalEnd& wal,
                              const ShowsCommit& shows) {
@@ -51,9 +59,7 @@ Result<bool> is_written_back(const RecordHeader& newest, const WalEnd& wal,
     // Or it was restarted since. Each restart adds one to the salt.
     const uint32_t restarts = wal.salt1 - newest.wal.salt1;
     if (restarts >= 1 && restarts <= kRestartsMax) return true;
-    // Or the WAL has a random salt, and the note says that it follows this one.
-    if (wal.after && wal.after->salt1 == newest.wal.salt1 && wal.after->salt2 == newest.wal.salt2)
-        return true;
+    if (is_noted_to_follow(newest, wal)) return true;
     // Or the note says that it follows none: a last close had removed the one before.
     const bool is_unlogged = newest.wal.salt1 - wal.salt1 > kRestartsMax;
     if (is_unlogged && !wal.header_is_torn && wal.after && wal.after->salt1 == 0 &&
@@ -240,6 +246,7 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
     bool met = false;  // met a record of this WAL beyond its present end
     std::optional<RecordHeader> newest;
     Lsn aborted;
+    bool has_begun = false;
     uint32_t salt = 0;
     int wals = 0;
     for (Lsn lsn = end.position.lsn; lsn > stat.base.position.lsn; lsn = Lsn(lsn.value - 1)) {
@@ -247,6 +254,11 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
                                         ? more[lsn.value - more.front().lsn.value]
                                         : TANIST_TRY(reader->header_of(lsn));
         if (record.kind == RecordKind::abort) aborted = record.subject;
+        // An aborted commit is no place of the database. It only shows that its WAL had begun.
+        if (lsn == aborted) {
+            has_begun = has_begun || same_wal(record, wal);
+            continue;
+        }
         const bool is_gap = record.kind == RecordKind::gap;
         // An EPOCH after a replay says where in the WAL the replayed commits ended.
         const bool is_epoch = record.kind == RecordKind::epoch && record.page_bytes != 0;
@@ -256,6 +268,7 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
             newest = record;
             // This GAP is the log's first and last record, so no replica ever confirmed a commit.
             if (is_gap && lsn == Lsn(1)) return OwnPlace{};
+            if (has_begun && !same_wal(record, wal)) return OwnPlace{};
             if (TANIST_TRY(is_written_back(record, wal, shows))) return OwnPlace{};
         }
         if (wals == 0 || salt != record.wal.salt2) wals += 1;
@@ -266,16 +279,15 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
             // Without a WAL the place is unknown: the program that removed the WAL may have written
             // more than the log knows.
             const bool nowhere = wal.salt1 == 0 && wal.salt2 == 0;
-            // Later commits do not build on an aborted one.
-            const bool is_dead_end = lsn == aborted && lsn != newest->lsn;
-            return OwnPlace{nowhere || is_dead_end ? Kind::unknown : Kind::behind, here};
+            return OwnPlace{nowhere ? Kind::unknown : Kind::behind, here};
         }
         const bool of_wal = same_wal(record, wal);
         if (of_wal && record.wal.frame < wal.frame) {
-            const bool covers = !met && (lsn == aborted || TANIST_TRY(passes_through(record, wal)));
+            const bool covers = !met && TANIST_TRY(passes_through(record, wal));
             return OwnPlace{covers ? Kind::covered : Kind::unknown, {}};
         }
-        if (wal.frame == 0 && met && !of_wal) return OwnPlace{Kind::behind, here};
+        const bool is_before = met || (record.wal.frame != 0 && is_noted_to_follow(record, wal));
+        if (wal.frame == 0 && !of_wal && is_before) return OwnPlace{Kind::behind, here};
         met = met || of_wal;
         if (is_gap) break;
     }

@@ -206,3 +206,16 @@ TEST_CASE("own_tail: nothing is replayed over an aborted commit") {
     tail.add(RecordKind::commit, 5, 4);
     CHECK(tail.kind(5, 2) == OwnPlace::Kind::unknown);
 }
+
+// Found by tests/crash: commits were refused, and after a power cut no engine started any more.
+TEST_CASE("own_tail: attempts at a WAL's first commit may each have another salt") {
+    Tail tail;
+    const LogPoint visible = tail.add(RecordKind::commit, 5, 9);
+    tail.after = WalMoment{1, 6, 6, 0};
+    for (const uint32_t salt : {10'000, 20'000, 30'000, 40'000}) {
+        tail.add(RecordKind::commit, salt, 2);
+        CHECK(tail.find(50'000, 0).from == visible);
+        tail.add(RecordKind::abort, 0, 0);
+        CHECK(tail.kind(50'000, 0) == OwnPlace::Kind::covered);
+    }
+}
