@@ -239,6 +239,7 @@ bool Capturer::State::is_file_unchanged() {
     return !present || *present == *unchanged_stop;
 }
 
+// Each connection counts its own restarts, so another one's TRUNCATE checkpoint does not show.
 bool Capturer::State::wal_is_first() {
     uint8_t bytes[kWalHeaderBytes];
     Result<size_t> found = handle.read_wal(0, bytes);
@@ -268,17 +269,15 @@ Status Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
     const bool leads_on = decision.ok() && decision->action != CaptureDecision::Action::gap;
     if (leads_on && !marked_since) return ok_status();
     CleanStop present = TANIST_TRY(describe_stop(stop->wal));
-    // fdatasync does not keep a file's times, so a power cut may hide a checkpoint.
+    // fdatasync does not keep a file's times, so a power cut may hide a checkpoint. If the WAL was
+    // truncated afterwards, the file system's journal has kept the times with that.
     const bool may_be_restarted = options.after_boot &&
                                   TANIST_TRY(stat_if_there(handle.path() + "-wal")).bytes != 0 &&
                                   !wal_is_first();
-    const bool same = present == *stop && !may_be_restarted;
-    if (!same && !(options.file_was_unchanged && now.max_frame > 0 && wal_is_first())) {
-        return ok_status();  // a gap; the next look logs it
-    }
+    if (present != *stop || may_be_restarted) return ok_status();  // a gap; the next look logs it
     if (now.max_frame == 0 && !options.file_was_unchanged) unchanged_stop = *stop;
     // All commits after the stop are in the present WAL, from its first frame on. No WAL was
-    // restarted since: this one is the first, or nothing was written back.
+    // restarted since, because nothing was written back.
     known.wal = {now.salt.salt1, now.salt.salt2, 0, 0, 0, 0};
     known.wal.change = now.change;
     known.live = true;

@@ -40,7 +40,7 @@ struct CaptureOptions {
     // may write. The WAL points in its log are another machine's.
     bool database_is_at_log_end = false;
     // When another program opened the database, its file was still the one that close_cleanly()
-    // noted. All changes since then were written back from the WAL.
+    // noted. From the start on, a change of the file may be that program's checkpoint.
     bool file_was_unchanged = false;
     // For an elected primary: append the EPOCH record even to an empty log, or after a
     // BarrierShipper's, which names no place in the WAL. Committing this record commits everything

@@ -118,5 +118,18 @@ TEST_CASE("capturer: one that dies before it empties the WAL captures nothing tw
     CHECK(p.log_equals_database());
 }
 
+TEST_CASE("capturer: a WAL that was truncated while the engine woke is a gap") {
+    Primary p;
+    p.start();
+    p.stop_cleanly();
+    Stock one(p.path), other(p.path);
+    other.number("SELECT count(*) FROM t");
+    p.options.file_was_unchanged = true;
+    one.run(insert(1) + "; PRAGMA wal_checkpoint(TRUNCATE)");
+    other.run(insert(2));
+    p.start();
+    CHECK(p.count(RecordKind::gap) == 2);
+}
+
 }  // namespace
 }  // namespace tanist
