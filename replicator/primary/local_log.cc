@@ -34,15 +34,6 @@ Result<bool> ends_at(const RecordHeader& record, const WalEnd& wal, const ShowsC
            record.wal.checksum_b == wal.checksum_b;
 }
 
-// Whether a WAL that goes on after the record has that commit. Its frames may be those of a writer
-// that was killed before, or of a program that wrote after the power cut.
-Result<bool> passes_through(const RecordHeader& record, const WalEnd& wal) {
-    if (record.wal.frame == 0) return true;
-    const WalFrameHeader frame = TANIST_TRY(wal.frame_of(record));
-    const WalChecksum sum{record.wal.checksum_a, record.wal.checksum_b};
-    return sum == WalChecksum{} ? frame.db_pages != 0 : frame.checksum == sum;
-}
-
 // For a WAL with a random salt. Each attempt at its first commit may draw another one, so the note
 // may name the empty WAL that the restart has left.
 bool is_noted_to_follow(const RecordHeader& record, const WalEnd& wal) {
@@ -77,12 +68,31 @@ Result<WalFrameHeader> read_frame_header(SqliteHandle& handle, uint32_t frame,
     return decode_wal_frame_header(bytes);
 }
 
+// The frames may be those of a writer that was killed before, or of a program that wrote after the
+// power cut. Without a checksum, the last frame's page is compared.
+Result<bool> passes_through(SqliteHandle& handle, Log& log, const RecordHeader& record) {
+    if (record.wal.frame == 0) return true;
+    Bytes frame(kWalFrameHeaderBytes + record.page_bytes), logged(record.page_bytes);
+    TANIST_TRY(handle.read_wal(wal_frame_offset(record.wal.frame, record.page_bytes), frame));
+    const WalFrameHeader header = decode_wal_frame_header(frame);
+    const WalChecksum sum{record.wal.checksum_a, record.wal.checksum_b};
+    if (sum != WalChecksum{}) return header.checksum == sum;
+    if (record.kind != RecordKind::commit) return header.db_pages != 0;
+    if (header.db_pages != record.db_pages || record.lsn > log.end().position.lsn) return false;
+    const std::unique_ptr<LogReader> reader = log.reader();
+    const std::vector<Pgno> pages = TANIST_TRY(reader->page_list(record));
+    const auto page = std::ranges::find(pages, header.pgno);
+    if (page == pages.end()) return false;
+    TANIST_TRY(reader->read_image(record, static_cast<uint32_t>(page - pages.begin()), logged));
+    return std::ranges::equal(logged, ByteView(frame).subspan(kWalFrameHeaderBytes));
+}
+
 // SQLite reads the header of a WAL only if a frame follows it.
-Result<WalEnd> read_wal_end(SqliteHandle& handle, const WalIndexHeader& now) {
+Result<WalEnd> read_wal_end(SqliteHandle& handle, Log& log, const WalIndexHeader& now) {
     WalEnd end{now.salt.salt1, now.salt.salt2, now.max_frame, now.frame_checksum.a,
                now.frame_checksum.b};
-    end.frame_of = [&handle](const RecordHeader& record) {
-        return read_frame_header(handle, record.wal.frame, record.page_bytes);
+    end.passes_through = [&](const RecordHeader& record) {
+        return passes_through(handle, log, record);
     };
     if (end.frame != 0) return end;
     uint8_t bytes[kWalHeaderBytes];
@@ -98,9 +108,9 @@ Result<WalEnd> read_wal_end(SqliteHandle& handle, const WalIndexHeader& now) {
     return end;
 }
 
-Result<WalEnd> end_of_wal(SqliteHandle& handle, const WalIndexHeader& now,
+Result<WalEnd> end_of_wal(SqliteHandle& handle, Log& log, const WalIndexHeader& now,
                           const std::optional<WalBegun>& begun) {
-    Result<WalEnd> end = read_wal_end(handle, now);
+    Result<WalEnd> end = read_wal_end(handle, log, now);
     if (!end || !begun) return end;
     const bool noted = begun->salt1 == end->salt1 && begun->salt2 == end->salt2;
     if (noted || end->header_is_torn) end->after = begun->after;
@@ -201,7 +211,7 @@ Result<Replayed> replay(const SqliteApi& api, const std::string& db_path, Log& l
     auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
     const auto header = TANIST_TRY(handle->header());
     if (!header) return Replayed();
-    const WalEnd wal = TANIST_TRY(end_of_wal(*handle, *header, begun));
+    const WalEnd wal = TANIST_TRY(end_of_wal(*handle, log, *header, begun));
     const std::unique_ptr<LogReader> reader = log.reader();
     const auto shows = [&](const RecordHeader& record) {
         return shows_commit(*handle, *reader, record);
@@ -283,7 +293,7 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
         }
         const bool of_wal = same_wal(record, wal);
         if (of_wal && record.wal.frame < wal.frame) {
-            const bool covers = !met && TANIST_TRY(passes_through(record, wal));
+            const bool covers = !met && TANIST_TRY(wal.passes_through(record));
             return OwnPlace{covers ? Kind::covered : Kind::unknown, {}};
         }
         const bool is_before = met || (record.wal.frame != 0 && is_noted_to_follow(record, wal));
@@ -304,12 +314,9 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
     if (last == nullptr) return true;
     auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
     const auto header = TANIST_TRY(handle->header());
-    const WalEnd wal = header ? TANIST_TRY(read_wal_end(*handle, *header)) : WalEnd{};
+    const WalEnd wal = header ? TANIST_TRY(read_wal_end(*handle, log, *header)) : WalEnd{};
     if (!same_wal(*last, wal)) return false;
-    if (last->wal.frame < wal.frame) {
-        const WalChecksum sum{last->wal.checksum_a, last->wal.checksum_b};
-        return sum != WalChecksum{} && TANIST_TRY(passes_through(*last, wal));
-    }
+    if (last->wal.frame < wal.frame) return wal.passes_through(*last);
     const auto shows = [&](const RecordHeader& record) {
         if (record.lsn < more.front().lsn) return shows_commit(*handle, *log.reader(), record);
         return shows_payload(*handle, record, payloads[record.lsn.value - more.front().lsn.value]);

@@ -36,8 +36,8 @@ struct WalEnd {
     bool header_is_torn = false;
     // Where the WAL before it ended; absent if the extension noted nothing about this WAL.
     std::optional<WalMoment> after = {};
-    // Reads the header of the frame that a record of this WAL names.
-    std::function<Result<WalFrameHeader>(const RecordHeader&)> frame_of = {};
+    // Whether the frame that a record of this WAL names is that record's last frame.
+    std::function<Result<bool>(const RecordHeader&)> passes_through = {};
 };
 
 // Where the database stands in the history of its log.

@@ -6,6 +6,8 @@ from groups import *
 DB = 'a/x.db'
 TWENTY = ''.join(f'INSERT INTO t VALUES({value});' for value in range(20))
 OTHER_TABLE = 'UPDATE u SET v = v + 1;'  # rewrites no page of t, and keeps the file's size
+# It rewrites its own frames, so it is logged before SQLite computes their checksums.
+WITHOUT_CHECKSUM = 'PRAGMA cache_size=2; BEGIN; INSERT INTO ballast VALUES(randomblob(100000)); UPDATE ballast SET b = randomblob(100000); COMMIT'
 
 
 def on_failing_disk(lab):
@@ -47,6 +49,11 @@ def boot(lab):
 def both_have_twenty_after_a_boot(lab):
     boot(lab), start(lab, 'a')
     shows(DB, *range(20)), become_equal('a', 'b')
+
+
+def refuses_to_start(lab):
+    assert lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log').wait(PATIENCE) != 0
+    assert 'cannot be found in its own log' in open('a.log').read()
 
 
 def kill_in_wal_sync(begin):
@@ -101,8 +108,13 @@ def power_cut_brings_no_aborted_commit_back_in_the_place_of_a_confirmed_one(lab)
 @case
 def power_cut_that_leaves_an_unknown_commit_in_the_place_of_a_confirmed_one_stops_the_primary(lab):
     commit_over_the_frames_of_a_killed_writer(lab, 'PRAGMA tanist_ack=async;'), boot(lab)
-    assert lab.spawn_on('a', [lab.build + '/tanistd', '--db', DB], 'a.log').wait(PATIENCE) != 0
-    assert 'cannot be found in its own log' in open('a.log').read()
+    refuses_to_start(lab)
+
+
+@case
+def power_cut_and_a_program_that_writes_before_the_engine_stop_the_primary(lab):
+    set_up(lab), Program(lab, OTHER_TABLE + 'PRAGMA synchronous=NORMAL;' + TWENTY + WITHOUT_CHECKSUM), boot(lab)
+    Program(lab, OTHER_TABLE * 200, extension=False), refuses_to_start(lab)
 
 
 @case

@@ -51,12 +51,7 @@ struct Tail {
             return shown.contains(record.lsn.value);
         };
         WalEnd wal{salt, salt, frame, frame * 100 + salt, 1, false, after};
-        wal.frame_of = [&](const RecordHeader& record) -> Result<WalFrameHeader> {
-            WalFrameHeader found;
-            found.db_pages = 1;
-            found.checksum = {record.wal.frame * 100 + salt, has_other_frames ? 2u : 1u};
-            return found;
-        };
+        wal.passes_through = [&](const RecordHeader&) { return Result<bool>(!has_other_frames); };
         return find_own_place(*log, wal, shows).value();
     }
     OwnPlace::Kind kind(uint32_t salt, uint32_t frame) { return find(salt, frame).kind; }
@@ -195,7 +190,10 @@ TEST_CASE("own_tail: a longer WAL with other commits does not cover the log") {
     tail.has_other_frames = true;
     tail.add(RecordKind::commit, 5, 2);
     CHECK(tail.kind(5, 3) == OwnPlace::Kind::unknown);
+    tail.add(RecordKind::commit, 5, 4);
     tail.add(RecordKind::abort, 0, 0);
+    CHECK(tail.kind(5, 9) == OwnPlace::Kind::unknown);
+    tail.has_other_frames = false;
     CHECK(tail.kind(5, 3) == OwnPlace::Kind::covered);
 }
 
