@@ -298,12 +298,12 @@ Status Engine::State::run(const SqliteApi& api) {
     if (!options.database_is_at_log_end) TANIST_TRY(refuse_foreign_writers(layout.db));
     std::optional<AfterBoot> after_boot;
     if (may_lack_own_commits()) after_boot = {TANIST_TRY(replay_local_log(api, layout, *log))};
-    if (after_boot && options.elected && log->end().position.lsn != Lsn(0))
+    // The role admits writers, and tells the next engine that the work after the boot is done.
+    const bool compares = after_boot && log->end().position.lsn != Lsn(0);
+    if (compares && options.elected)
         after_boot->before_gap = [this] { return options.host->suspect_gap(); };
-    // The role admits writers. After a replay they wait until the log names the WAL's new end.
-    const bool replayed = after_boot && after_boot->replayed_to;
     const auto show_role = [this] { control->role.store(static_cast<uint32_t>(node.role)); };
-    if (!options.database_is_at_log_end && !replayed) show_role();
+    if (!options.database_is_at_log_end && !compares) show_role();
     open_archive_command();
     capture = std::make_unique<CaptureLoop>(
         api,
@@ -336,7 +336,7 @@ Status Engine::State::run(const SqliteApi& api) {
         *log, control, *capture);
     TANIST_TRY(open_archiver(api));
     TANIST_TRY(capture->start());
-    if (replayed) show_role();
+    if (compares) show_role();
     if (layout.is_group()) TANIST_TRY(start_packer(api));
     TANIST_TRY(ship->start());
     if (archive) archive->start();
