@@ -33,6 +33,12 @@ def set_up(lab, replicas='b', ack='durable:1'):
     sync('-f', 'a')
 
 
+def set_up_voters(lab):
+    lab.options = AUTOMATIC
+    set_up(lab, 'bc')
+    eventually(lambda: all((lab.must('status', node + '/x.db')['failover'] or {}).get('eligible') for node in 'bc'))
+
+
 def sync(*words):
     subprocess.run(['sync', *words], check=True)
 
@@ -179,11 +185,18 @@ def power_cut_in_the_first_commits_after_a_rest_needs_no_operator(lab):
 
 @case
 def power_cut_at_a_wal_restart_does_not_let_the_voter_elect_a_lagging_replica(lab):
-    lab.options = AUTOMATIC
-    set_up(lab, 'bc')
-    eventually(lambda: all((lab.must('status', node + '/x.db')['failover'] or {}).get('eligible') for node in 'bc'))
+    set_up_voters(lab)
     program = Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE * 20)
     pathlib.Path('hang').touch(), program(OTHER_TABLE * 20), lab.kill('c')
     program(TWENTY + 'PRAGMA wal_checkpoint;' + OTHER_TABLE * 3), lab.kill('b'), boot(lab), start(lab, 'a'), start(lab, 'c')
     eventually(lambda: 'may lack what it had acknowledged' in str(lab.must('status', DB)))
     start(lab, 'b'), shows('c/x.db', *range(20))
+
+
+@case
+def power_cut_after_a_clean_stop_and_a_chown_make_no_voter_suspect(lab):
+    set_up_voters(lab), Program(lab, TWENTY).end()
+    for node in 'cba':
+        lab.nodes[node].terminate(), lab.nodes[node].wait()
+    sync('-f', 'a'), boot(lab), os.chown(DB, 0, 0), start(lab, 'a'), start(lab, 'b')
+    eventually(lambda: any((lab.must('status', node + '/x.db')['failover'] or {}).get('gate') == 'open' for node in 'ab'))

@@ -271,9 +271,10 @@ Status Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
     CleanStop present = TANIST_TRY(describe_stop(stop->wal));
     // fdatasync does not keep a file's times, so a power cut may hide a checkpoint. If the WAL was
     // truncated afterwards, the file system's journal has kept the times with that.
-    const bool may_be_restarted = options.after_boot &&
-                                  TANIST_TRY(stat_if_there(handle.path() + "-wal")).bytes != 0 &&
-                                  !wal_is_first();
+    const bool has_wal = TANIST_TRY(stat_if_there(handle.path() + "-wal")).bytes != 0;
+    const bool may_be_restarted = options.after_boot && has_wal && !wal_is_first();
+    // No WAL is emptied before the log is durable. So a gap here stands for no confirmed commit.
+    if (options.after_boot && !has_wal) options.after_boot->before_gap = {};
     if (present != *stop || may_be_restarted) return ok_status();  // a gap; the next look logs it
     if (now.max_frame == 0 && !options.file_was_unchanged) unchanged_stop = *stop;
     // All commits after the stop are in the present WAL, from its first frame on. No WAL was
