@@ -183,10 +183,11 @@ void CaptureLoop::capture_once() {
     bool captured;
     {
         const std::lock_guard lock(poll_mutex_);
+        const bool is_asked = view_.barriers_done.load() != barriers;
         leave_stale_wal();
         if (!capturer_) return;
         captured = poll_and_notify();
-        bool passed = problem_.empty() && view_.barriers_done.load() != barriers;
+        const bool passed = is_asked && problem_.empty() && capturer_->took_visible();
         if (passed) view_.barriers_done.store(barriers);
         if (passed) log_grew_();
         if (epoch_record_due_.load()) mark_epoch();

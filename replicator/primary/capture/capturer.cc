@@ -92,6 +92,8 @@ bool Capturer::commit_has_begun() {
     return next.ok() && next->salt == now->salt;
 }
 
+bool Capturer::took_visible() const { return state_->caught_up; }
+
 bool Capturer::took_all() const {
     const State& state = *state_;
     return state.caught_up &&

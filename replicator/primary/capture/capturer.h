@@ -121,6 +121,7 @@ class Capturer {
     bool commit_has_begun();
     // True if everything that the last look found is in the log, also a held-back commit.
     bool took_all() const;
+    bool took_visible() const;  // the same for visible commits only
 
   private:
     struct State;
