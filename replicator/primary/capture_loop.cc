@@ -184,8 +184,13 @@ void CaptureLoop::capture_once() {
     {
         const std::lock_guard lock(poll_mutex_);
         const bool is_asked = view_.barriers_done.load() != barriers;
+        if (is_asked) leave_moved_file();
         leave_stale_wal();
         if (!capturer_) return;
+        const bool is_restored =
+            is_asked && has_connections() && capturer_->check_file(true) == FileChange::restored;
+        // Beside an empty WAL, the GAP is logged at once.
+        if (is_asked) view_.is_restored.store(is_restored && control_.captured().frame != 0);
         captured = poll_and_notify();
         const bool passed = is_asked && problem_.empty() && capturer_->took_visible();
         if (passed) view_.barriers_done.store(barriers);

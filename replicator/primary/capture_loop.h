@@ -56,6 +56,8 @@ struct CaptureView {
     std::atomic<uint64_t> verifier_lsn{UINT64_MAX};  // the same for the verifier
     std::atomic<int64_t> last_commit_ns{0};
     std::atomic<uint64_t> barriers_done{0};
+    // At the last barrier, another file was copied over the open database. Its GAP may come later.
+    std::atomic<bool> is_restored{false};
     std::atomic<bool> failing{false};    // the disk answers with errors
     std::atomic<bool> lost_sync{false};  // a sync of the log failed: the log must be reopened
 };

@@ -32,6 +32,7 @@ class PrimaryDatabase final : public LiveDatabase {
 
     Result<LogPoint> at_most(const Pause& pause) override {
         TANIST_TRY(capture_.await_barrier(kBarrierPatience, pause));
+        if (capture_.view().is_restored.load()) return Error{Errc::busy, kRestoredInUse};
         return log_.end();
     }
 

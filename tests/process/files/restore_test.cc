@@ -243,6 +243,20 @@ TEST_CASE_FIXTURE(Archived, "restore: a file of which the server kept only half 
     CHECK(rows() == "2");
 }
 
+TEST_CASE_FIXTURE(Archived,
+                  "restore: a file that is copied over the open database spoils no base") {
+    fs::copy_file(db, dir.path("old.db"));
+    StockSqlite(db).must("INSERT INTO t VALUES(1)");
+    start({"--base-every", "4s"});
+    StockSqlite idle(db);
+    idle.must("CREATE TABLE u(x)");
+    REQUIRE(eventually([&] { return status()["archive"]["through"] == 2; }));
+    REQUIRE(shell(dir, "cp old.db app.db").code == 0);
+    REQUIRE(
+        eventually([&] { return engine.says("archiving fails") || files("/base/").size() > 1; }));
+    CHECK(rows("--to-position 1:2") == "1");
+}
+
 TEST_CASE_FIXTURE(Archived, "restore: an encrypted archive shows nothing and needs its key") {
     start({"--encrypt-at-rest", "true", "--encrypt-at-rest-key", dir.path("key")});
     archive_commit();
