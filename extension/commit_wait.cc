@@ -60,6 +60,15 @@ void want_applied(const Control& control) {
     control->applied_wanted_ns.store(boot_now().ns, std::memory_order_relaxed);
 }
 
+// If a replica may lack a confirmed commit, this node's vote must stop that replica's election. A
+// vote compares logs. A copy in the WAL does not do: after a power cut it is captured again, maybe
+// at a lower LSN, or as a GAP.
+bool is_kept_by_vote(const Control& control, const AckRule& rule) {
+    const uint32_t replicas = control->peers.load(std::memory_order_acquire);
+    return rule.level != AckLevel::received && control->lease_deadline_ns.load() != 0 &&
+           replicas_needed(rule, replicas) != replicas;
+}
+
 std::string sentence(const CommitPolicy& policy, const std::string& how_it_ended) {
     return how_it_ended + ": " + to_string(policy.rule) + " was not met within " +
            duration_text(policy.timeout);
@@ -145,6 +154,7 @@ void CommitWait::began(DatabaseFile& file) {
     degraded_ = is_waived(file.control, policy_.rule) ||
                 (policy_.on_timeout == OnTimeout::degrade && file.control->degraded.load() != 0);
     urgent_ = !degraded_;
+    needs_log_ = is_kept_by_vote(file.control, policy_.rule);
     withholds_ = urgent_ && policy_.mode == CommitMode::before_visible && file.wal != nullptr;
 }
 
@@ -205,6 +215,7 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
         const WalMoment moment{header->change, header->salt.salt1, header->salt.salt2,
                                header->max_frame};
         unconfirmed_ = Unconfirmed{moment, pipelined ? Lsn(0) : lsn_};
+        if (pipelined && needs_log_) file.control->local_sync_asked.fetch_add(1);
     }
 }
 
@@ -378,7 +389,7 @@ bool CommitWait::post(DatabaseFile& file, uint32_t page_bytes, Instant deadline)
     word_ = post_commit(file.control->prepare, frames);
     if (policy_.rule.level == AckLevel::received) {
         want_receipt(file.control);
-    } else if (!synchronous_full_) {
+    } else if (needs_log_ || !synchronous_full_) {
         file.control->local_sync_asked.fetch_add(1, std::memory_order_seq_cst);
     }
     file.call_engine();
@@ -404,7 +415,7 @@ CommitWait::End CommitWait::await_grant(DatabaseFile& file, Instant deadline) {
     Control& control = file.control;
     AckRule rule = policy_.rule;
     if (rule.level == AckLevel::applied) rule.level = AckLevel::durable;
-    const bool local = rule.level != AckLevel::received && !synchronous_full_;
+    const bool local = rule.level != AckLevel::received && (needs_log_ || !synchronous_full_);
     while (true) {
         const uint32_t tick = control->ack_tick.load(std::memory_order_seq_cst);
         const bool logged = control->prepare.logged_word.load(std::memory_order_acquire) == word_;
@@ -534,11 +545,20 @@ bool CommitWait::await_rule(DatabaseFile& file) {
     unconfirmed_.reset();
     Control& control = file.control;
     const Instant deadline = deadline_from(boot_now(), file.control);
+    Lsn asked;
     while (true) {
         const uint32_t tick = control->ack_tick.load(std::memory_order_seq_cst);
         // An old commit gets the log's present end as its LSN, which must not move with each look.
         commit.lsn = lsn_of(control, commit).value_or(Lsn(0));
-        const auto end = commit.lsn.value != 0 ? met(file, policy_.rule, commit.lsn) : std::nullopt;
+        const bool lacks_log = needs_log_ && Lsn(control->durable_lsn.load()) < commit.lsn;
+        // The sync that ending() has asked for covers only the commit's own record.
+        if (lacks_log && std::exchange(asked, commit.lsn) != commit.lsn &&
+            (commit.question || control.find_commit_lsn(commit.moment) != commit.lsn)) {
+            control->local_sync_asked.fetch_add(1);
+            control.wake_engine(true);
+        }
+        const auto end = commit.lsn.value != 0 && !lacks_log ? met(file, policy_.rule, commit.lsn)
+                                                             : std::nullopt;
         // An engine of a later epoch may answer for a file that has lost the commit.
         if (commit.question && control->epoch.load() != commit.epoch) return false;
         if (end == End::confirmed) {

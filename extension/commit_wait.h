@@ -138,6 +138,7 @@ class CommitWait {
     bool withholds_ = false;        // this transaction's commit will be held back
     bool degraded_ = false;         // by its policy, this transaction does not wait
     bool urgent_ = false;           // this transaction's commit waits for replicas
+    bool needs_log_ = false;        // it also waits for this node's log, even if the WAL is synced
     bool synced_ = false;           // SQLite's last operation on the WAL was a sync
     bool wal_sync_is_due_ = false;  // in NORMAL, SQLite would sync before its next write
     bool ended_ = false;            // this transaction's last frame is written

@@ -209,21 +209,6 @@ Status Elections::suspect_log() {
     return manual() || host_ ? ok_status() : store_suspicion();
 }
 
-// A confirmed commit may have been durable here only in the WAL. If that was restarted, one GAP
-// stands for many commits, so the log's end is too low for a vote. This does no harm if commits
-// waited for all replicas, or for none.
-Status Elections::suspect_gap() {
-    if (manual() || host_) return ok_status();
-    bool may_lack = false;
-    TANIST_TRY(amend_hard_state(site_.layout, self_, Epoch(0), [&](const auto& state) {
-        const auto data = std::ranges::count_if(state.config.members, &failover::Member::syncs);
-        const int k =
-            state.policy.id == failover::PolicyId{} ? state.config.sync_k : state.policy.k;
-        may_lack = k > 0 && k < data - 1;
-    }));
-    return may_lack ? suspect_log() : ok_status();
-}
-
 // A lost hard state stays as it is: its voter is suspect anyway.
 Status Elections::store_suspicion() {
     TANIST_TRY(

@@ -37,8 +37,6 @@ class Elections {
     // Marks the hard state as suspect, so that this node helps no candidate that lacks the lost
     // records, too. If a host runs or the node does not vote, the next start() does that.
     Status suspect_log();
-    // The same, but only if a candidate may lack a confirmed commit: see RoleHost.
-    Status suspect_gap();
     bool manual() const { return !site_.host.epoch_guard().votes(); }
     // Manual failover: starts a new host with the current members and role. Stops a running host
     // first.

@@ -81,7 +81,6 @@ class Node final : RoleHost {
     bool seeks_voters() const override { return elections_.seeks_voters(); }
     void heard(MemberSaid said) override { orders_.put(std::move(said)); }
     Status suspect_log() override { return elections_.suspect_log(); }
-    Status suspect_gap() override { return elections_.suspect_gap(); }
     void diverged(const Divergence& found) override { orders_.put(found); }
 
     const NodeOptions options_;

@@ -55,9 +55,6 @@ class RoleHost {
     // The log may lack records that this node acknowledged. A starting role calls this before it
     // changes the files that show the loss. After an error it must not start.
     virtual Status suspect_log() = 0;
-    // The same for a primary whose database has all commits, but whose log will have a GAP for
-    // some.
-    virtual Status suspect_gap() = 0;
     // Any thread. Both functions return at once. The role is stopped soon after.
     virtual void superseded(const Superseded& news) = 0;
     virtual void diverged(const Divergence& found) = 0;

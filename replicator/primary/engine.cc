@@ -300,8 +300,6 @@ Status Engine::State::run(const SqliteApi& api) {
     if (may_lack_own_commits()) after_boot = {TANIST_TRY(replay_local_log(api, layout, *log))};
     // The role admits writers, and tells the next engine that the work after the boot is done.
     const bool compares = after_boot && log->end().position.lsn != Lsn(0);
-    if (compares && options.elected)
-        after_boot->before_gap = [this] { return options.host->suspect_gap(); };
     const auto show_role = [this] { control->role.store(static_cast<uint32_t>(node.role)); };
     if (!options.database_is_at_log_end && !compares) show_role();
     open_archive_command();

@@ -184,19 +184,24 @@ def power_cut_in_the_first_commits_after_a_rest_needs_no_operator(lab):
 
 
 @case
-def power_cut_at_a_wal_restart_does_not_let_the_voter_elect_a_lagging_replica(lab):
+def power_cut_leaves_every_confirmed_commit_in_the_log_of_a_voter(lab):
     set_up_voters(lab)
-    program = Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE * 20)
-    pathlib.Path('hang').touch(), program(OTHER_TABLE * 20), lab.kill('c')
-    program(TWENTY + 'PRAGMA wal_checkpoint;' + OTHER_TABLE * 3), lab.kill('b'), boot(lab), start(lab, 'a'), start(lab, 'c')
-    eventually(lambda: 'may lack what it had acknowledged' in str(lab.must('status', DB)))
-    start(lab, 'b'), shows('c/x.db', *range(20))
+    for mode in 'before_visible', 'pipelined':
+        Program(lab, f'PRAGMA synchronous=FULL; PRAGMA tanist_commit_mode={mode};' + TWENTY)
+        assert (log := lab.must('status', DB)['log'])['durable'] == log['end'], mode
 
 
 @case
-def power_cut_after_a_clean_stop_and_a_chown_make_no_voter_suspect(lab):
-    set_up_voters(lab), Program(lab, TWENTY).end()
-    for node in 'cba':
-        lab.nodes[node].terminate(), lab.nodes[node].wait()
-    sync('-f', 'a'), boot(lab), os.chown(DB, 0, 0), start(lab, 'a'), start(lab, 'b')
-    eventually(lambda: any((lab.must('status', node + '/x.db')['failover'] or {}).get('gate') == 'open' for node in 'ab'))
+def power_cut_leaves_every_confirmed_commit_in_the_log_of_a_voter_of_a_group(lab):
+    create(DB), lab.cluster('abc', *AUTOMATIC, ack='durable:1'), lab.leader()
+    position = lab.connect(DB).executescript(TWENTY).execute('SELECT tanist_position()').fetchone()[0]
+    assert lab.must('status', 'a')['log']['durable'] >= int(position.split(':')[1])
+
+
+@case
+def power_cut_after_an_abort_does_not_let_the_voter_elect_a_lagging_replica(lab):
+    set_up_voters(lab)
+    survivor, killed = (Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE) for _ in range(2))
+    kill_in_wal_sync(lambda: killed.begin(OTHER_TABLE)), survivor(OTHER_TABLE), become_equal('a', 'c')
+    lab.kill('c'), survivor('INSERT INTO t VALUES(1)'), lab.kill('b'), boot(lab)
+    start(lab, 'a'), start(lab, 'c'), shows('c/x.db', 1)

@@ -273,11 +273,6 @@ Result<RecordHeader> Capturer::State::describe_database(const WalIndexHeader& no
 
 Status Capturer::State::append_gap(const WalIndexHeader& now, const std::string& reason) {
     gap_due = reason;
-    if (options.after_boot && options.after_boot->before_gap) {
-        // resume() would go on after some kinds of error.
-        if (const Status told = options.after_boot->before_gap(); !told)
-            return Error{Errc::io, told.error().message};
-    }
     // The replicas will compare all pages, which include every visible commit. But a held-back
     // commit must not be taken back if its writer has said that it is visible.
     Result<bool> ended = end_prepared();

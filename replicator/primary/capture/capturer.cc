@@ -47,7 +47,6 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
         if (!taken && taken.error().code != Errc::busy) return std::move(taken).error();
     }
     TANIST_TRY(state->resume());
-    state->options.after_boot.reset();
     return std::unique_ptr<Capturer>(new Capturer(std::move(state)));
 }
 
@@ -275,8 +274,6 @@ Status Capturer::State::resume_from_clean_stop(const WalIndexHeader& now) {
     // truncated afterwards, the file system's journal has kept the times with that.
     const bool has_wal = TANIST_TRY(stat_if_there(handle.path() + "-wal")).bytes != 0;
     const bool may_be_restarted = options.after_boot && has_wal && !wal_is_first();
-    // No WAL is emptied before the log is durable. So a gap here stands for no confirmed commit.
-    if (options.after_boot && !has_wal) options.after_boot->before_gap = {};
     if (present != *stop || may_be_restarted) return ok_status();  // a gap; the next look logs it
     if (now.max_frame == 0 && !options.file_was_unchanged) unchanged_stop = *stop;
     // All commits after the stop are in the present WAL, from its first frame on. No WAL was

@@ -12,7 +12,6 @@
 // class reads frames, appends records and holds the pin.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -28,8 +27,6 @@ namespace tanist {
 // For the first capture of a boot, which may follow a power cut.
 struct AfterBoot {
     std::optional<WalIndexHeader> replayed_to;  // see replay_local_log()
-    // Capturer::start() calls it before a GAP. An error prevents the GAP.
-    std::function<Status()> before_gap = {};
 };
 
 struct CaptureOptions {
