@@ -207,14 +207,15 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
     }
     if (policy_.rule.level == AckLevel::applied) want_applied(file.control);
     if (!durable) want_receipt(file.control);
+    const uint64_t epoch = file.control->epoch.load();
+    const uint32_t installs = file.control->installs.load();
     if (file.in_group()) {
         // Ask under WRITE, so that a drain finds the request.
-        unconfirmed_ = Unconfirmed{{}, Lsn(0), {}, file.control->epoch.load()};
-        unconfirmed_->question = file.ask_packer(false);
+        unconfirmed_ = Unconfirmed{{}, Lsn(0), file.ask_packer(false), epoch, installs};
     } else if (header) {
         const WalMoment moment{header->change, header->salt.salt1, header->salt.salt2,
                                header->max_frame};
-        unconfirmed_ = Unconfirmed{moment, pipelined ? Lsn(0) : lsn_};
+        unconfirmed_ = Unconfirmed{moment, pipelined ? Lsn(0) : lsn_, {}, epoch, installs};
         if (pipelined && needs_log_) file.control->local_sync_asked.fetch_add(1);
     }
 }
@@ -498,6 +499,20 @@ std::optional<Lsn> CommitWait::lsn_of(const Control& control, Unconfirmed& commi
     return now.position.lsn;
 }
 
+// In a later epoch, a commit is safe only together with a record of that epoch. False: the
+// acknowledgements that were just read prove nothing.
+bool CommitWait::follow_epoch(const DatabaseFile& file, Unconfirmed& commit) {
+    const Control& control = file.control;
+    const uint64_t epoch = control->epoch.load();
+    if (epoch == commit.epoch || file.role() == Role::replica) return true;
+    const Position captured = control.captured().position;
+    if (captured.epoch.value == epoch) {
+        commit.epoch = epoch;
+        commit.lsn = captured.lsn;
+    }
+    return false;
+}
+
 auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> std::optional<End> {
     const Control& control = file.control;
     const uint32_t replicas = control->peers.load(std::memory_order_acquire);
@@ -557,10 +572,12 @@ bool CommitWait::await_rule(DatabaseFile& file) {
             control->local_sync_asked.fetch_add(1);
             control.wake_engine(true);
         }
-        const auto end = commit.lsn.value != 0 && !lacks_log ? met(file, policy_.rule, commit.lsn)
-                                                             : std::nullopt;
+        auto end = commit.lsn.value != 0 && !lacks_log ? met(file, policy_.rule, commit.lsn)
+                                                       : std::nullopt;
         // An engine of a later epoch may answer for a file that has lost the commit.
         if (commit.question && control->epoch.load() != commit.epoch) return false;
+        if (control->installs.load() != commit.installs) return false;
+        if (!follow_epoch(file, commit)) end.reset();
         if (end == End::confirmed) {
             last_ = LastCommit::confirmed;
             return true;

@@ -103,7 +103,8 @@ class CommitWait {
         WalMoment moment;
         Lsn lsn;                                    // zero until it is known
         std::optional<PackQuestion> question = {};  // in a group
-        uint64_t epoch = 0;                         // in which it was asked
+        uint64_t epoch = 0;                         // of `lsn`
+        uint32_t installs = 0;                      // ControlBlock::installs at the commit
     };
 
     int may_wait(DatabaseFile& file);
@@ -121,6 +122,7 @@ class CommitWait {
     void withdraw(DatabaseFile& file);
     void resolve_leftover(DatabaseFile& file);
     std::optional<Lsn> lsn_of(const Control& control, Unconfirmed& commit) const;
+    static bool follow_epoch(const DatabaseFile& file, Unconfirmed& commit);
     // Nothing: the commit must wait.
     std::optional<End> met(const DatabaseFile& file, AckRule rule, Lsn lsn) const;
     bool await_rule(DatabaseFile& file);

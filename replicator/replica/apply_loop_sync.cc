@@ -104,6 +104,7 @@ void ApplyLoop::try_install() {
     unpacker_.reset();
     shared_.control.set_shown(Lsn(0));
     shared_.installing.store(true);
+    shared_.control->installs.fetch_add(1);
     shared_.leave_database_version();
     auto installed = sink_->install(*sync_reader_, end_->end.lsn, intent_, applier_.get());
     if (!installed) return install_failed(installed.error());

@@ -401,6 +401,7 @@ struct ControlBlock {
     std::atomic<uint32_t> needed_at_primary;  // replica: needed_by_connections(), as last heard
     std::atomic<int64_t> expects_until_ns;    // engine, boot clock; see prepare_slot.h
     std::atomic<uint32_t> file_changes;  // a replica adds 1 if its database may be another file
+    std::atomic<uint32_t> installs;      // a replica adds 1 before a sync may take commits back
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -205,3 +205,14 @@ def power_cut_after_an_abort_does_not_let_the_voter_elect_a_lagging_replica(lab)
     kill_in_wal_sync(lambda: killed.begin(OTHER_TABLE)), survivor(OTHER_TABLE), become_equal('a', 'c')
     lab.kill('c'), survivor('INSERT INTO t VALUES(1)'), lab.kill('b'), boot(lab)
     start(lab, 'a'), start(lab, 'c'), shows('c/x.db', 1)
+
+
+@case
+def a_commit_that_a_failover_discards_while_it_waits_is_not_confirmed(lab):
+    set_up_voters(lab)
+    program = Program(lab, 'PRAGMA tanist_commit_mode=pipelined; PRAGMA tanist_on_timeout=wait;' + OTHER_TABLE)
+    lab.kill('b', 'c'), program.begin('INSERT INTO t VALUES(1)'), shows(DB, 1), lab.kill('a')
+    start(lab, 'b'), start(lab, 'c')
+    eventually(lambda: any((lab.must('status', node + '/x.db')['failover'] or {}).get('gate') == 'open' for node in 'bc'))
+    start(lab, 'a'), shows(DB)
+    assert program.process.wait(PATIENCE) != 0 and 'disk I/O error' in open('program.log').read()
