@@ -203,7 +203,8 @@ void ReplicaProgress::State::start_streaming(Lsn first) {
 void ReplicaProgress::State::beat() {
     Heartbeat heartbeat;
     heartbeat.end = log.end.position;
-    heartbeat.committed = log.committed;
+    // Until its sync has begun, the replica may have other records at these LSNs.
+    if (phase != Phase::syncing || sync >= SyncStep::copying) heartbeat.committed = log.committed;
     heartbeat.log_bytes = log.bytes;
     last_beat = now;
     committed_sent = log.committed;

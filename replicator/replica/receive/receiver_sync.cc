@@ -78,6 +78,7 @@ void Receiver::State::on(const ev::SyncLogBegun& event) {
 void Receiver::State::drop_sync() {
     if (sync > SyncStep::opening) {
         received = accepted = held;
+        committed = Lsn(0);  // it was of the sync's log
         unanswered.clear();
     }
     sync = SyncStep::none;

@@ -331,3 +331,13 @@ TEST_CASE_FIXTURE(ReplicaProgressFixture,
     CHECK(progress.view().received == Lsn(15));
     CHECK(progress.view().needs == Lsn(13));
 }
+
+TEST_CASE_FIXTURE(ReplicaProgressFixture,
+                  "progress: a replica of another history hears of no commit") {
+    connect();
+    welcome(10, Chain{{99}});
+    REQUIRE(progress.view().state == PeerState::syncing);
+    wait(limits::kHeartbeatIdleEvery);
+    REQUIRE(action<act::Send>() != nullptr);
+    CHECK(std::get<Heartbeat>(action<act::Send>()->message.body).committed == Lsn(0));
+}
