@@ -160,17 +160,19 @@ Status WalWriter::start_wal(WalIndexHeader& header) {
     WalHeader wal;
     wal.big_endian_checksums = std::endian::native == std::endian::big;
     wal.page_bytes = header.page_bytes;
-    if (header.salt == WalSalt{}) {
-        const uint64_t fresh = random_u64();
-        header.salt = {static_cast<uint32_t>(fresh >> 32), static_cast<uint32_t>(fresh)};
-    }
-    wal.salt = header.salt;
     uint8_t bytes[kWalHeaderBytes];
     const size_t found = TANIST_TRY(handle_.read_wal(0, bytes));
     if (found == sizeof bytes) {
         Result<WalHeader> before = decode_wal_header(bytes);
         if (before.ok()) wal.checkpoint_sequence = before->checkpoint_sequence + 1;
+        // A primary's log knows its WAL by these salts, which a recovery without frames drops.
+        if (before.ok() && primary_at_ && header.salt == WalSalt{}) header.salt = before->salt;
     }
+    if (header.salt == WalSalt{}) {
+        const uint64_t fresh = random_u64();
+        header.salt = {static_cast<uint32_t>(fresh >> 32), static_cast<uint32_t>(fresh)};
+    }
+    wal.salt = header.salt;
     header.big_endian_checksums = wal.big_endian_checksums;
     header.frame_checksum = encode_wal_header(wal, bytes);
     return handle_.write_wal(0, bytes);

@@ -34,12 +34,9 @@ Result<bool> ends_at(const RecordHeader& record, const WalEnd& wal, const ShowsC
            record.wal.checksum_b == wal.checksum_b;
 }
 
-// For a WAL with a random salt. Each attempt at its first commit may draw another one, so the note
-// may name the empty WAL that the restart has left.
 bool is_noted_to_follow(const RecordHeader& record, const WalEnd& wal) {
-    if (!wal.after) return false;
-    if (wal.after->frame == 0 && wal.after->salt1 == record.wal.salt1 + 1) return true;
-    return wal.after->salt1 == record.wal.salt1 && wal.after->salt2 == record.wal.salt2;
+    return wal.after && wal.after->salt1 == record.wal.salt1 &&
+           wal.after->salt2 == record.wal.salt2;
 }
 
 // Whether the database file alone has everything up to the log's newest record with a place.
@@ -50,12 +47,12 @@ Result<bool> is_written_back(const RecordHeader& newest, const WalEnd& wal,
     // Or it was restarted since. Each restart adds one to the salt.
     const uint32_t restarts = wal.salt1 - newest.wal.salt1;
     if (restarts >= 1 && restarts <= kRestartsMax) return true;
+    // Or the WAL has a random salt, and the note says that it follows this one.
     if (is_noted_to_follow(newest, wal)) return true;
-    // Or the note says that it follows none: a last close had removed the one before.
+    // Or the note says that it follows an empty one, or none. Each attempt at a WAL's first commit
+    // may draw other salts.
     const bool is_unlogged = newest.wal.salt1 - wal.salt1 > kRestartsMax;
-    if (is_unlogged && !wal.header_is_torn && wal.after && wal.after->salt1 == 0 &&
-        wal.after->salt2 == 0)
-        return true;
+    if (is_unlogged && !wal.header_is_torn && wal.after && wal.after->frame == 0) return true;
     // It may also be so if the next WAL has no header yet, and after a TRUNCATE checkpoint.
     if (wal.salt1 == 0 && wal.salt2 == 0 && newest.kind == RecordKind::commit) return shows(newest);
     return false;

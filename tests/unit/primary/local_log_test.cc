@@ -209,11 +209,13 @@ TEST_CASE("own_tail: nothing is replayed over an aborted commit") {
 TEST_CASE("own_tail: attempts at a WAL's first commit may each have another salt") {
     Tail tail;
     const LogPoint visible = tail.add(RecordKind::commit, 5, 9);
-    tail.after = WalMoment{1, 6, 6, 0};
+    tail.after = WalMoment{1, 5, 5, 9};
     for (const uint32_t salt : {10'000, 20'000, 30'000, 40'000}) {
         tail.add(RecordKind::commit, salt, 2);
         CHECK(tail.find(50'000, 0).from == visible);
         tail.add(RecordKind::abort, 0, 0);
         CHECK(tail.kind(50'000, 0) == OwnPlace::Kind::covered);
     }
+    tail.after = WalMoment{1, 45'000, 45'000, 0};
+    CHECK(tail.kind(50'000, 0) == OwnPlace::Kind::covered);
 }
