@@ -176,10 +176,12 @@ Status Log::State::drop_spares() {
 }
 
 // After a failed fdatasync the kernel treats pages as written that are only in memory. Records that
-// no mark covers are therefore written again before the sync.
+// no mark covers are therefore written again before the sync. A boot needs no such write, which
+// another power cut could tear.
 Status Log::State::sync_found(const FoundLog& found) {
+    const bool sync_failed = found.mark ? found.mark->mark.boot == BootId{} : found.power_lost;
     const auto make_durable = [&](File& file, const LiveSegment& segment) -> Status {
-        if (found.power_lost) TANIST_TRY(file.write_again(segment.end_offset));
+        if (sync_failed) TANIST_TRY(file.write_again(segment.end_offset));
         return file.sync_data();
     };
     for (size_t i = 0; i + 1 < segments.size(); ++i) {
