@@ -21,7 +21,7 @@ constexpr ByteRange kCheckpointLock{121, 1};
 constexpr ByteRange kConnectedLock{128, 1};
 constexpr size_t kIndexHeadBytes = 136;
 constexpr int kIndexReadsMax = 100;
-// A recovery sets iChange to 0, so after a longer time an equal count may be chance.
+// The recovery of a torn header sets iChange to 0, and may leave no other trace.
 constexpr Nanos kCountProvesFor = std::chrono::seconds(1);
 constexpr uint8_t kVersionWal = 2;
 constexpr size_t kHeaderBytes = 100;
@@ -160,7 +160,11 @@ Status FileView::read_index(FilePlace& place) const {
 Status FileView::read_wal_state() {
     is_wal_mode_ = true;
     is_written_ = lock_on(index_, kWriteLock) != LockKind::none;
+    const int64_t clock_ns = file_clock_ns();
     TANIST_TRY(read_index(place_));
+    const FileStat index = TANIST_TRY(index_.stat());
+    if (!is_recent({.modified_ns = index.modified_ns, .changed_ns = index.changed_ns}, clock_ns))
+        place_.index_modified_ns = index.modified_ns;
     // The last close writes the WAL back, and the next open begins another wal-index.
     if (!is_connected()) return changed();
     if (place_.wal.max_frame == 0) return ok_status();
@@ -253,28 +257,52 @@ bool FileView::has_last_frame_of(const WalIndexHeader& wal) const {
     return last && last->checksum == wal.frame_checksum;
 }
 
+// Without powersafe overwrite, SQLite repeats a commit's last frame up to the sector's end.
+bool FileView::is_padding(uint32_t frame) const {
+    constexpr size_t kPageAndSizeBytes = 8;  // the first fields of a frame's header
+    const size_t frame_bytes = kWalFrameHeaderBytes + page_bytes_;
+    Bytes two(2 * frame_bytes);
+    if (!wal_.read_exactly_at(wal_frame_offset(frame - 1, page_bytes_), two)) return true;
+    const auto repeats = [&](size_t at, size_t bytes) {
+        return std::memcmp(&two[at], &two[frame_bytes + at], bytes) == 0;
+    };
+    return repeats(0, kPageAndSizeBytes) && repeats(kWalFrameHeaderBytes, page_bytes_);
+}
+
 // Whether the WAL directly follows the known one. The end of that one stays in the file until it
-// is overwritten or cut off, and names its `pages`. iChange proves that no commit is missing.
+// is overwritten or cut off, and names its `pages`. If that end may be gone, only iChange proves
+// that no commit is missing. A new wal-index counts from 0.
 bool FileView::restarts(const FilePlace& known, PageList& pages) const {
     if (!is_open_ || place_.wal.salt.salt1 != known.wal.salt.salt1 + 1 || known.seen.ns == 0)
         return false;
     uint32_t commits = 0;
+    std::vector<uint32_t> repeated;  // frames that may be padding
+    WalFrameHeader last;
+    const auto count = [&](uint32_t frame, const WalFrameHeader& header) {
+        commits += header.db_pages != 0;
+        if (frame > 1 && header.db_pages != 0 && last.db_pages != 0 && last.pgno == header.pgno)
+            repeated.push_back(frame);
+        last = header;
+    };
     bool may_be_cut = false;  // by journal_size_limit
     for (uint32_t frame = known.wal.max_frame + 1;; ++frame) {
         const std::optional<WalFrameHeader> header = frame_header(frame);
         may_be_cut = !header;
         if (!header || header->salt != known.wal.salt) break;
         pages.push_back(header->pgno.value);
-        commits += header->db_pages != 0;
+        count(frame, *header);
     }
     for (uint32_t frame = 1; frame <= place_.wal.max_frame; ++frame) {
         const std::optional<WalFrameHeader> header = frame_header(frame);
-        commits += header && header->db_pages != 0;
+        if (header) count(frame, *header);
     }
     // The new WAL overwrites the known frame before any later one, so that frame is read last.
     const bool is_whole = !may_be_cut && has_last_frame_of(known.wal);
-    return commits == place_.wal.change - known.wal.change &&
-           (is_whole || place_.seen - known.seen <= kCountProvesFor);
+    if (commits != place_.wal.change - known.wal.change) return false;
+    if (is_whole) return true;
+    return known.index_modified_ns != 0 && known.index_modified_ns == place_.index_modified_ns &&
+           place_.seen - known.seen <= kCountProvesFor &&
+           std::ranges::none_of(repeated, [&](uint32_t frame) { return is_padding(frame); });
 }
 
 Result<std::optional<PageList>> FileView::changed_since(const FilePlace& known) {

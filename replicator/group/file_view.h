@@ -34,6 +34,9 @@ struct FilePlace {
     uint32_t backfilled = 0;
     uint32_t backfill_attempted = 0;
     Instant seen;
+    // The time of the -shm. It changes, among others, when a first connection begins it anew. 0:
+    // unknown.
+    int64_t index_modified_ns = 0;
 };
 
 // A quick test that succeeds only for a file without a WAL.
@@ -114,6 +117,7 @@ class FileView {
     Status read_stored(uint32_t pgno, MutableBytes image);
     std::optional<WalFrameHeader> frame_header(uint32_t frame) const;
     bool continues(const FilePlace& known) const;
+    bool is_padding(uint32_t frame) const;
     bool has_last_frame_of(const WalIndexHeader& wal) const;
     bool restarts(const FilePlace& known, PageList& pages) const;
     bool is_connected() const;

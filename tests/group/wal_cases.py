@@ -1,0 +1,44 @@
+"""WALs that look like the successor of a known one, and are not."""
+import signal
+
+from groups import *
+
+DB = 'a/x.db'
+TRUNCATE = 'PRAGMA wal_checkpoint(TRUNCATE);'
+OTHER_TABLE = 'INSERT INTO ballast VALUES(1);'
+
+
+@contextlib.contextmanager
+def unseen(lab):
+    become_equal('a', 'b'), lab.streams('a'), lab.nodes['a'].send_signal(signal.SIGSTOP)
+    yield
+    lab.nodes['a'].send_signal(signal.SIGCONT)
+
+
+def connect(parameters=''):
+    return sqlite3.connect(f'file:{DB}?vfs={stock_vfs()}{parameters}', uri=True, isolation_level=None, timeout=PATIENCE)
+
+
+@case
+def a_commit_is_found_before_an_empty_wal_that_was_truncated(lab):
+    create(DB), lab.cluster()
+    with unseen(lab):
+        run(DB, 'INSERT INTO t VALUES(1)'), (db := connect()).executescript('SELECT * FROM t;' + TRUNCATE)
+    shows('b/x.db', 1), db.close()
+
+
+@case
+def a_commit_is_found_if_a_recovery_makes_the_count_of_commits_fit(lab):
+    create(DB), lab.cluster(), lab.program(DB, OTHER_TABLE)
+    with unseen(lab):
+        lab.processes[-1].kill(), lab.processes[-1].wait()
+        (db := connect()).executescript('INSERT INTO t VALUES(1);' + TRUNCATE)
+    shows('b/x.db', 1), db.close()
+
+
+@case
+def a_commit_is_found_if_padding_frames_make_the_count_of_commits_fit(lab):
+    create(DB), lab.cluster(), (db := connect('&psow=0')).executescript('PRAGMA synchronous=FULL;' + OTHER_TABLE * 50)
+    with unseen(lab):
+        db.executescript('INSERT INTO t VALUES(1);' + TRUNCATE + OTHER_TABLE)
+    shows('b/x.db', 1)
