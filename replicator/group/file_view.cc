@@ -157,6 +157,13 @@ Status FileView::read_index(FilePlace& place) const {
     return changed();
 }
 
+Result<WalHeader> FileView::read_wal_header() const {
+    uint8_t bytes[kWalHeaderBytes];
+    if (!wal_.read_exactly_at(0, bytes)) return changed();
+    const Result<WalHeader> header = decode_wal_header(bytes);
+    return header && header->salt == place_.wal.salt ? header : changed();
+}
+
 Status FileView::read_wal_state() {
     is_wal_mode_ = true;
     is_written_ = lock_on(index_, kWriteLock) != LockKind::none;
@@ -168,11 +175,7 @@ Status FileView::read_wal_state() {
     // The last close writes the WAL back, and the next open begins another wal-index.
     if (!is_connected()) return changed();
     if (place_.wal.max_frame == 0) return ok_status();
-    uint8_t bytes[kWalHeaderBytes];
-    if (!wal_.read_exactly_at(0, bytes)) return changed();
-    const Result<WalHeader> header = decode_wal_header(bytes);
-    if (!header || header->salt != place_.wal.salt) return changed();
-    page_bytes_ = header->page_bytes;
+    page_bytes_ = TANIST_TRY(read_wal_header()).page_bytes;
     pages_ = place_.wal.db_pages;
     return ok_status();
 }
@@ -355,13 +358,15 @@ bool FileView::is_moved() {
 }
 
 // SQLite changes the salts before it overwrites a frame. It raises nBackfillAttempted before it
-// writes a frame back.
+// writes a frame back. But every new wal-index has zero salts, and a program in
+// locking_mode=EXCLUSIVE leaves the -shm as it is.
 Status FileView::check() {
     FilePlace now;
     if (is_open_) TANIST_TRY(read_index(now));
-    const bool same_wal =
-        is_open_ && now.wal.salt == place_.wal.salt && now.wal.max_frame >= place_.wal.max_frame;
-    if (place_.wal.max_frame > 0 && !same_wal) return changed();
+    const bool same_wal = is_open_ && now.wal.salt != WalSalt{} &&
+                          now.wal.salt == place_.wal.salt &&
+                          now.wal.max_frame >= place_.wal.max_frame;
+    if (place_.wal.max_frame > 0 && !(same_wal && read_wal_header())) return changed();
     if (!file_was_read_) return ok_status();
     if (same_wal && now.backfill_attempted <= place_.wal.max_frame && is_connected())
         return ok_status();

@@ -110,6 +110,7 @@ class FileView {
 
   private:
     Status open_files(uint64_t inode);
+    Result<WalHeader> read_wal_header() const;  // busy: it is not that of `place_`
     Status read_wal_state();
     Status read_file_state(LockKind users);
     Status read_index(FilePlace& place) const;
