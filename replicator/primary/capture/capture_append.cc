@@ -75,7 +75,8 @@ Result<bool> Capturer::State::take_range(const WalIndexHeader& now,
         return true;
     }
     std::string wrong = why_count_is_wrong(known, now, decision, commits.size());
-    if (!wrong.empty()) {
+    // If the WAL was restarted without an engine, padding may make up for missing commits.
+    if (!wrong.empty() || (decision.restarted && !known.live)) {
         TANIST_TRY(merge_padding(now.page_bytes));
         wrong = why_count_is_wrong(known, now, decision, commits.size());
     }

@@ -18,7 +18,9 @@ namespace tanist {
 class Stock {  // an application's connection
   public:
     explicit Stock(const std::string& path) {
-        REQUIRE(sqlite3_open(path.c_str(), &db_) == SQLITE_OK);
+        REQUIRE(sqlite3_open_v2(path.c_str(), &db_,
+                                SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI,
+                                nullptr) == SQLITE_OK);
         sqlite3_busy_timeout(db_, 100);
         sqlite3_exec(db_, "PRAGMA synchronous=OFF", nullptr, nullptr, nullptr);
     }

@@ -118,6 +118,18 @@ TEST_CASE("capturer: one that dies before it empties the WAL captures nothing tw
     CHECK(p.log_equals_database());
 }
 
+TEST_CASE("capturer: padding frames do not make up for a commit that no engine saw") {
+    Primary p;
+    p.start();
+    Stock app("file:" + p.path + "?psow=0");
+    app.run("PRAGMA synchronous=FULL;" + insert(1));
+    (void)p.poll();
+    p.crash();
+    app.run(insert(2) + "; PRAGMA wal_checkpoint(TRUNCATE);" + insert(3));
+    p.start();
+    CHECK(p.count(RecordKind::gap) == 2);
+}
+
 TEST_CASE("capturer: a WAL that was truncated while the engine woke is a gap") {
     Primary p;
     p.start();
