@@ -28,9 +28,10 @@ std::string wal_reset_bug(int version) {
            "WAL-reset bug)";
 }
 
-// Seen in 3.43.2, 3.47.0 and 3.49.2, gone in 3.51.1.
+// Seen from 3.40.1 to 3.49.2, gone in 3.51.1:
+// findings/savepoint-leaves-commits-without-a-checksum.sh.
 std::string checksum_bug(int version) {
-    if (version < version_of(3, 43, 0) || version >= version_of(3, 51, 1)) return "";
+    if (version >= version_of(3, 51, 1)) return "";
     return "can write a commit without a valid checksum after a savepoint was rolled back in a "
            "transaction larger than the cache; such a commit is gone after a crash";
 }
