@@ -1,0 +1,120 @@
+// The half of CommitWait that waits for a commit that is visible already.
+#include <utility>
+
+#include "extension/commit_wait.h"
+#include "extension/database_file.h"
+#include "extension/host/host.h"
+#include "replicator/os/file.h"
+#include "replicator/shm/rules_in_force.h"
+
+namespace tanist {
+
+std::optional<Lsn> CommitWait::lsn_of(const Control& control, Unconfirmed& commit) const {
+    if (commit.lsn.value != 0) return commit.lsn;
+    if (commit.question) return commit.question->answer(control);
+    if (auto lsn = control.find_commit_lsn(commit.moment)) return lsn;
+    // Later commits have overwritten its entry, or a GAP covers it. Everything captured by now
+    // includes it.
+    const CapturedPoint now = control.captured();
+    const bool same_wal = now.salt1 == commit.moment.salt1 && now.salt2 == commit.moment.salt2;
+    const bool later = static_cast<int32_t>(now.change - commit.moment.change) >= 0;
+    if (!later || (same_wal && now.frame < commit.moment.frame)) return std::nullopt;
+    // The entry may have been written between the two looks.
+    if (auto lsn = control.find_commit_lsn(commit.moment)) return lsn;
+    return now.position.lsn;
+}
+
+// In a later epoch, a commit is safe only together with a record of that epoch. False: the
+// acknowledgements that were just read prove nothing.
+bool CommitWait::follow_epoch(const DatabaseFile& file, Unconfirmed& commit) {
+    const Control& control = file.control;
+    const uint64_t epoch = control->epoch.load();
+    if (epoch == commit.epoch || file.role() == Role::replica) return true;
+    const Position captured = control.captured().position;
+    if (captured.epoch.value == epoch) {
+        commit.epoch = epoch;
+        commit.lsn = captured.lsn;
+    }
+    return false;
+}
+
+auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> std::optional<End> {
+    const Control& control = file.control;
+    const uint32_t replicas = control->peers.load(std::memory_order_acquire);
+    const AckPoints points = control.acks(file.name_in_group);
+    if (satisfied(rule, points.all(), replicas, lsn)) return End::confirmed;
+    // The number of confirmations that a majority of the voters has stored lets a commit pass.
+    const uint32_t stored = control->confirmations.load(std::memory_order_acquire);
+    if (stored == 0 || !follows_voters(control, policy_)) return {};
+    const AckRule lowered{rule.level, static_cast<uint16_t>(stored - 1), false};
+    if (stored == 1 || satisfied(lowered, points.all(), replicas, lsn)) return End::unconfirmed;
+    return {};
+}
+
+int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
+    const GroupSync::Ticket ticket = std::exchange(sync_owed_, 0);
+    const auto sync_files = [&] { return sync_wal(file, real); };
+    const GroupSync::Sync sync = std::ref(sync_files);  // allocates nothing
+    if (ticket != 0) wal_syncs_->help(ticket, sync);    // in parallel with the replicas
+    const bool met = await_rule(file);
+    if (ticket != 0 && wal_syncs_->await(ticket, sync) != 0) {
+        last_ = LastCommit::unconfirmed;
+        file.last_error = "committed here, not confirmed: the WAL of " + file.opened_as +
+                          " cannot be synced; look at its disk";
+        return kCommittedUnconfirmed;
+    }
+    if (met) return SQLITE_OK;
+    file.last_error = sentence(policy_, "committed here, not confirmed by the replicas");
+    return kCommittedUnconfirmed;
+}
+
+// SQLite makes the name of a new WAL durable at the first sync of the connection that created it.
+// In synchronous = OFF that sync never comes. Nobody else syncs a file that was copied into a
+// group.
+int CommitWait::sync_wal(DatabaseFile& file, sqlite3_file* database) {
+    const int rc = file.wal->pMethods->xSync(file.wal, sync_later_);
+    if (rc != SQLITE_OK || wal_name_synced_) return rc;
+    if (file.in_group() && sync_real(database) != SQLITE_OK) return SQLITE_IOERR_FSYNC;
+    wal_name_synced_ = sync_directory(directory_of(file.opened_as)).ok();
+    return wal_name_synced_ ? SQLITE_OK : SQLITE_IOERR_DIR_FSYNC;
+}
+
+bool CommitWait::await_rule(DatabaseFile& file) {
+    if (!unconfirmed_) return true;
+    Unconfirmed commit = *unconfirmed_;
+    unconfirmed_.reset();
+    Control& control = file.control;
+    const Instant deadline = deadline_from(boot_now(), file.control);
+    Lsn asked;
+    while (true) {
+        const uint32_t tick = control->ack_tick.load(std::memory_order_seq_cst);
+        // An old commit gets the log's present end as its LSN, which must not move with each look.
+        commit.lsn = lsn_of(control, commit).value_or(Lsn(0));
+        const bool lacks_log = needs_log_ && Lsn(control->durable_lsn.load()) < commit.lsn;
+        // The sync that ending() has asked for covers only the commit's own record.
+        if (lacks_log && std::exchange(asked, commit.lsn) != commit.lsn &&
+            (commit.question || control.find_commit_lsn(commit.moment) != commit.lsn)) {
+            control->local_sync_asked.fetch_add(1);
+            control.wake_engine(true);
+        }
+        auto end = commit.lsn.value != 0 && !lacks_log ? met(file, policy_.rule, commit.lsn)
+                                                       : std::nullopt;
+        // An engine of a later epoch may answer for a file that has lost the commit.
+        if (commit.question && control->epoch.load() != commit.epoch) return false;
+        if (control->installs.load() != commit.installs) return false;
+        if (!follow_epoch(file, commit)) end.reset();
+        if (end == End::confirmed) {
+            last_ = LastCommit::confirmed;
+            return true;
+        }
+        const Nanos left = deadline - boot_now();
+        if (end || passes_unconfirmed(control, left.count() <= 0)) break;
+        if (left.count() <= 0) return false;
+        await_acks(file, tick, left, policy_.rule.level == AckLevel::durable);
+    }
+    degrade(file);
+    control->degraded_commits.fetch_add(1, std::memory_order_relaxed);
+    return true;
+}
+
+}  // namespace tanist
