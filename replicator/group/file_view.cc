@@ -6,6 +6,7 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/base/limits.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/shared_lock.h"
 
@@ -19,6 +20,9 @@ constexpr ByteRange kRestartLock{127, 1};   // READ(4)
 constexpr ByteRange kWriteLock{120, 1};
 constexpr ByteRange kCheckpointLock{121, 1};
 constexpr ByteRange kConnectedLock{128, 1};
+// SQLite locks these eight bytes, and never reads or writes them (sqlite.org/walformat.html). The
+// first connection truncates the file, which clears them.
+constexpr size_t kIndexIdAt = 120;
 constexpr size_t kIndexHeadBytes = 136;
 constexpr int kIndexReadsMax = 100;
 // The recovery of a torn header sets iChange to 0, and may leave no other trace.
@@ -150,6 +154,7 @@ Status FileView::read_index(FilePlace& place) const {
         if (!header || header->version != kWalIndexVersion) continue;
         const WalCheckpointInfo info = read_checkpoint_info(head);
         place.wal = *header;
+        place.index_id = ByteReader(ByteView(head).subspan(kIndexIdAt)).u64();
         place.backfilled = info.backfilled;
         place.backfill_attempted = info.backfill_attempted;
         return ok_status();
@@ -167,11 +172,12 @@ Result<WalHeader> FileView::read_wal_header() const {
 Status FileView::read_wal_state() {
     is_wal_mode_ = true;
     is_written_ = lock_on(index_, kWriteLock) != LockKind::none;
-    const int64_t clock_ns = file_clock_ns();
     TANIST_TRY(read_index(place_));
-    const FileStat index = TANIST_TRY(index_.stat());
-    if (!is_recent({.modified_ns = index.modified_ns, .changed_ns = index.changed_ns}, clock_ns))
-        place_.index_modified_ns = index.modified_ns;
+    if (place_.index_id == 0) {
+        Bytes id;
+        ByteWriter(id).u64(random_u64());
+        if (index_.write_at(kIndexIdAt, id)) TANIST_TRY(read_index(place_));
+    }
     // The last close writes the WAL back, and the next open begins another wal-index.
     if (!is_connected()) return changed();
     if (place_.wal.max_frame == 0) return ok_status();
@@ -303,7 +309,7 @@ bool FileView::restarts(const FilePlace& known, PageList& pages) const {
     const bool is_whole = !may_be_cut && has_last_frame_of(known.wal);
     if (commits != place_.wal.change - known.wal.change) return false;
     if (is_whole) return true;
-    return known.index_modified_ns != 0 && known.index_modified_ns == place_.index_modified_ns &&
+    return known.index_id != 0 && known.index_id == place_.index_id &&
            place_.seen - known.seen <= kCountProvesFor &&
            std::ranges::none_of(repeated, [&](uint32_t frame) { return is_padding(frame); });
 }

@@ -34,9 +34,7 @@ struct FilePlace {
     uint32_t backfilled = 0;
     uint32_t backfill_attempted = 0;
     Instant seen;
-    // The time of the -shm. It changes, among others, when a first connection begins it anew. 0:
-    // unknown.
-    int64_t index_modified_ns = 0;
+    uint64_t index_id = 0;  // random, for each life of the wal-index; 0: unknown
 };
 
 // A quick test that succeeds only for a file without a WAL.
