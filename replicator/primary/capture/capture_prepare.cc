@@ -259,6 +259,9 @@ Status Capturer::State::abort_prepared() {
     const RecordHeader sealed = TANIST_TRY(log.finish(record));
     unpublished = true;
     prepared.reset();
+    // A killed writer asks for no sync. Without this record, a power cut leaves the commit in
+    // doubt.
+    control->local_sync_asked.fetch_add(1);
     unreported.bytes += sealed.record_bytes();
     note(NoteLevel::warning, "a commit that was held back has been taken back",
          {{"database", handle.path()},
