@@ -165,7 +165,8 @@ void AuthorityVoter::on_tick() {
     }
     if (request_ || (is_witness() && !promise_ask_)) return;
     const bool confirms = leads() && series_ && !series_->unconfirmed.empty();
-    const bool corrects = has_lease(now_) && is_outdated();
+    // After failed writes, only another write shows that the authority would vote again.
+    const bool corrects = has_lease(now_) && (is_outdated() || failed_writes_ > 1);
     const bool writes = (needed || store_ || confirms || corrects) && may_write();
     const bool leaderless = now_ >= voter_.heard_leader() + timing_.lease / 2;
     Nanos interval = read_interval(needed || leaderless || ask_ || promise_ask_);
