@@ -83,6 +83,13 @@ Status write_back_safely(const SqliteApi& api, SqliteHandle& owner) {
     Result<SqliteHandle::Checkpointed> done = SqliteHandle::Checkpointed{};
     if (header && *header && info && info->backfilled < (*header)->max_frame)
         done = second->checkpoint_passive();
+    // SQLite syncs only a complete checkpoint. That one holds commits up, and would sync these
+    // pages, too.
+    if (const Status synced = done && done->wal_frames != 0 ? second->sync_db() : ok_status();
+        !synced) {
+        static_cast<void>(second->forget_backfill());
+        done = synced.error();
+    }
     owner.unlock(kLockCheckpoint, 1, true);
     return done ? ok_status() : done.error();
 }

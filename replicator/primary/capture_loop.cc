@@ -43,6 +43,8 @@ constexpr Nanos kMaintainEvery = 100ms;
 // to reach the disk, which the application needs for its own syncs.
 constexpr Nanos kSyncEvery = 1s;
 constexpr Nanos kSyncEveryUnderLoad = 5s;
+// Each new WAL of a pack begins with a sync of the log. A long one would delay the WAL's header.
+constexpr Nanos kSyncEveryInGroup = 250ms;
 constexpr Nanos kQuietFor = 200ms;
 // While commits wait for replicas. A primary that was set back is known by the synced records that
 // it lacks (config/primary_synced.h).
@@ -541,7 +543,8 @@ void CaptureLoop::sync_waited_commits(Instant now) {
 void CaptureLoop::sync_now_and_then(Instant now) {
     if (!sync_is_over()) return;
     const bool quiet = now - Instant{view_.last_commit_ns.load()} > kQuietFor;
-    const bool due = now - synced_ >= (quiet ? kSyncEvery : kSyncEveryUnderLoad) &&
+    const Nanos under_load = options_.layout.is_group() ? kSyncEveryInGroup : kSyncEveryUnderLoad;
+    const bool due = now - synced_ >= (quiet ? kSyncEvery : under_load) &&
                      control_->durable_lsn.load() < log_.end().position.lsn.value;
     if (due) {
         begin_sync();
