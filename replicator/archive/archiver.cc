@@ -232,8 +232,8 @@ Status Archiver::resume(LogReader& reader) {
             const Result<ArchivePoint> ours = point_in_log(log, reader, file->last.lsn());
             if (!ours || *ours != file->last) continue;
             if (TANIST_TRY(history_.is_torn(*file))) {
-                static_cast<void>(
-                    history_.remove(*file));  // archiving must go on without that right
+                // If the removal fails, the next file still branches off before this one.
+                static_cast<void>(history_.remove(*file));
                 continue;
             }
             after_ = file->last.position;

@@ -142,7 +142,10 @@ Result<bool> HistoryFolder::is_torn(const ArchivedFile& file) const {
         if (part) return false;
         const Errc code = part.error().code;
         if (code == Errc::unreachable || code == Errc::busy) return part.error();
-        if (code != Errc::corrupt) return false;
+        if (code == Errc::corrupt) continue;
+        note(NoteLevel::warning, "a file of the archive is not checked",
+             {{"reason", part.error().message}});
+        return false;
     }
     note(NoteLevel::warning, "a file of the archive is damaged, and another will replace it",
          {{"file", where(file.name())}});

@@ -65,8 +65,9 @@ class HistoryFolder {
     // corrupt: the object is damaged or missing. The message names it.
     Result<PartReader> read_part(const std::string& name) const;
     Status check(const ArchivedFile& file) const;  // reads all its parts
-    // Some servers keep the beginning of an upload that they were killed in. Only the part with the
-    // file's name can be left so. Errors: unreachable, busy.
+    // A killed server may keep half an upload. Only a file's last part can be torn, because the
+    // others were confirmed before. Errors: unreachable, busy. Other read errors are only logged,
+    // so that cold storage or another key stops no archiving.
     Result<bool> is_torn(const ArchivedFile& file) const;
     Status write_part(const std::string& name, PartBuilder& part) const;
     Result<Origin> read_origin() const;
