@@ -53,8 +53,8 @@ void want_applied(const Control& control) {
 }
 
 // If a replica may lack a confirmed commit, this node's vote must stop that replica's election. A
-// vote compares logs. A copy in the WAL does not do: after a power cut it is captured again, maybe
-// at a lower LSN, or as a GAP.
+// vote compares logs. A copy in the WAL is not enough: after a power cut it is captured again,
+// maybe at a lower LSN, or as a GAP.
 bool is_kept_by_vote(const Control& control, const AckRule& rule) {
     const uint32_t replicas = control->peers.load(std::memory_order_acquire);
     return rule.level != AckLevel::received && control->lease_deadline_ns.load() != 0 &&

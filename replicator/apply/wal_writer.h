@@ -51,11 +51,11 @@ class FirstPage final : public PageSource {
     uint32_t db_pages_;
 };
 
-// What a power cut may do to a commit, as with SQLite's PRAGMA synchronous.
+// The syncs of a commit, as with SQLite's PRAGMA synchronous.
 enum class Synchronous {
-    off,     // it may damage the database
-    normal,  // it may take the commit back
-    full,    // nothing
+    off,     // a power cut may damage the database
+    normal,  // a power cut may take the commit back
+    full,    // the commit is durable
 };
 
 class WalWriter {

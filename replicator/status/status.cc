@@ -461,7 +461,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
         add_problem(json, "stopped",
                     no_engine(layout, role) + (last.empty() ? "" : "; the last one said: " + last));
     }
-    // The first one counts. If this node is the damaged side, a resync would spread the damage.
+    // This node's own difference goes first, because a resync would spread its damage.
     add_problem(json, "differs", why_node_differs(layout, role));
     if (role == Role::primary) add_problem(json, "differs", why_unequal(json));
     json["notice"] = live ? control.notice() : "";
