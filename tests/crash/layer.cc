@@ -133,12 +133,14 @@ bool is_root(const char* path) {
     for (;;) ::pause();
 }
 
+std::atomic<bool> is_dying{false};
+
 class Locked {
   public:
     Locked() {
         MachineMemory& memory = *layer().memory;
         lock_machine(memory);
-        if (memory.powered_off.load() != 0) die();  // the lock is robust
+        if (memory.powered_off.load() != 0 || is_dying.load()) die();  // the lock is robust
     }
     ~Locked() { ::pthread_mutex_unlock(&layer().memory->lock); }
     Locked(const Locked&) = delete;
@@ -188,7 +190,11 @@ Blow step(Step kind, const char* what, Where where) {
         die();
     }
     // The files go on being used, so no other thread may be between a change and its entry.
-    const Locked locked;
+    // This thread may be a DeathNotice, whose own robust list would leave the lock taken.
+    {
+        const Locked locked;
+        is_dying.store(true);
+    }
     die();
 }
 
