@@ -5,7 +5,7 @@
 // are floors for the WAL writer and the applier. A floor makes only the system calls.
 //
 // Checkpoints are part of all three, every 1000 frames, without fsync: a disk that others use as
-// well would drown the difference.
+// well would drown the difference. Only the applier syncs, once for each new WAL's header.
 //
 // The stock pager is called directly: Debian's libsqlite3 exports its internal functions. That is
 // good enough for a yardstick and for nothing else; where they are missing, so is the comparison.
