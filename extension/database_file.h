@@ -15,6 +15,7 @@
 
 #include "extension/commit_wait.h"
 #include "extension/host/engine_starter.h"
+#include "extension/wal_file.h"
 #include "extension/wal_gate.h"
 #include "extension/write_version.h"
 #include "replicator/config/settings.h"
@@ -65,6 +66,7 @@ struct DatabaseFile {
     uint64_t obeyed_lag = 0;
     std::optional<uint32_t> outdated_rule;  // rules_published, if `settings` has a newer rule
     CommitWait commits;
+    UnsummedFrames unsummed;
     WriteVersion write_version;
     sqlite3_file* wal = nullptr;  // the real -wal file while SQLite has it open through our VFS
     StartingDaemon daemon_of_open;

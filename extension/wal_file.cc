@@ -1,11 +1,13 @@
 #include "extension/wal_file.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
 #include "extension/database_file.h"
 #include "extension/wrapped_file.h"
 #include "replicator/sqlite/wal_format.h"
+#include "replicator/sqlite/wal_index.h"
 
 namespace tanist {
 namespace {
@@ -16,6 +18,50 @@ const sqlite3_io_methods& real_methods(sqlite3_file* file) { return *real_of(fil
 // one COMMIT, and SQLite ignores all errors of that COMMIT's second phase.
 thread_local const sqlite3_io_methods* super_journal_methods = nullptr;
 
+constexpr int kChecksumBytes = 8;  // the end of the WAL's header, and of each frame header
+
+void note_frame_header(UnsummedFrames& frames, ByteView header, int64_t offset) {
+    const WalFrameHeader frame = decode_wal_frame_header(header);
+    if (frame.salt != WalSalt{}) return;
+    frames.first = std::min(frames.first, offset);
+    frames.commit = frame.db_pages != 0 ? offset : 0;
+}
+
+// After a transaction has overwritten one of its frames, SQLite writes frames without checksums. At
+// COMMIT it reads the checksum before the overwritten frame, and computes all later ones. If
+// ROLLBACK TO has dropped that frame, older versions start too late, and no recovery finds this
+// commit or a later one (findings/savepoint-leaves-commits-without-a-checksum.sh).
+//
+// So this completes the frames before `offset`, and puts their last checksum in `checksum`.
+int complete_checksums(DatabaseFile& db, uint8_t* checksum, int64_t offset) noexcept try {
+    const UnsummedFrames frames = std::exchange(db.unsummed, {});
+    if (frames.commit == 0 || frames.first > offset || db.gate.region() == nullptr)
+        return SQLITE_OK;
+    const sqlite3_io_methods& io = *db.wal->pMethods;
+    Bytes frame(kWalHeaderBytes);
+    if (const int rc = io.xRead(db.wal, frame.data(), kWalHeaderBytes, 0)) return rc;
+    const Result<WalHeader> wal = decode_wal_header(frame);
+    const std::optional<WalIndexHeader> committed = read_wal_index_header(db.gate.region());
+    if (!wal || !committed) return SQLITE_IOERR_READ;
+    frame.resize(kWalFrameHeaderBytes + wal->page_bytes);
+    const int frame_bytes = static_cast<int>(frame.size());
+    WalChecksum sum = committed->max_frame == 0 ? wal->checksum : committed->frame_checksum;
+    auto at = static_cast<int64_t>(wal_frame_offset(committed->max_frame + 1, wal->page_bytes));
+    for (; at <= std::min(offset, frames.commit); at += frame_bytes) {
+        if (const int rc = io.xRead(db.wal, frame.data(), frame_bytes, at)) return rc;
+        const WalFrameHeader header = decode_wal_frame_header(frame);
+        encode_wal_frame_header(header.pgno, header.db_pages, wal->salt, wal->big_endian_checksums,
+                                ByteView(frame).subspan(kWalFrameHeaderBytes), sum, frame);
+        if (header.checksum == sum) continue;
+        if (const int rc = io.xWrite(db.wal, frame.data(), kWalFrameHeaderBytes, at)) return rc;
+    }
+    store_be32(checksum, sum.a);
+    store_be32(checksum + 4, sum.b);
+    return SQLITE_OK;
+} catch (...) {
+    return SQLITE_NOMEM;
+}
+
 int wal_close(sqlite3_file* file) noexcept {
     wrapped(file)->database->wal = nullptr;
     file->pMethods = nullptr;
@@ -25,6 +71,8 @@ int wal_read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) noe
     DatabaseFile& db = *wrapped(file)->database;
     int rc = db.commits.write_held_header(real_of(file));
     if (rc == SQLITE_OK) rc = real_methods(file).xRead(real_of(file), out, count, offset);
+    if (rc == SQLITE_OK && count == kChecksumBytes)
+        return complete_checksums(db, static_cast<uint8_t*>(out), offset);
     if (rc == SQLITE_OK) db.write_version.show_from_wal(out, count);
     return rc;
 }
@@ -36,6 +84,7 @@ int wal_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offse
         }
         if (offset == 0 && count >= static_cast<int>(kWalHeaderBytes)) db.gate.wal_begins(db, in);
         const ByteView bytes(static_cast<const uint8_t*>(in), static_cast<size_t>(count));
+        if (bytes.size() == kWalFrameHeaderBytes) note_frame_header(db.unsummed, bytes, offset);
         return db.commits.write(db, real_of(file), bytes, offset);
     } catch (...) {
         return SQLITE_NOMEM;

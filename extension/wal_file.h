@@ -2,12 +2,20 @@
 // syncs, and may hold a commit back.
 #pragma once
 
+#include <cstdint>
+
 struct sqlite3_file;
 struct sqlite3_vfs;
 
 namespace tanist {
 
 struct DatabaseFile;
+
+// Offsets of the frames that this connection wrote without checksums, until SQLite computes those.
+struct UnsummedFrames {
+    int64_t first = INT64_MAX;
+    int64_t commit = 0;  // 0: the transaction has not ended
+};
 
 // Opens `name` with `root` and wraps it for `database`, whose main file outlives it. Returns an
 // SQLite result code.

@@ -1,4 +1,4 @@
-"""WALs that look like the successor of a known one, and are not."""
+"""WALs that look like the successor of a known one, and are not. WALs without checksums."""
 import signal
 
 from groups import *
@@ -42,3 +42,15 @@ def a_commit_is_found_if_padding_frames_make_the_count_of_commits_fit(lab):
     with unseen(lab):
         db.executescript('INSERT INTO t VALUES(1);' + TRUNCATE + OTHER_TABLE)
     shows('b/x.db', 1)
+
+
+@case
+def a_recovery_finds_each_commit_after_a_spilled_savepoint_was_rolled_back(lab):
+    create(DB), lab.cluster(), (db := lab.connect(DB)).execute('PRAGMA cache_size=5')
+    blobs = lambda count: 'INSERT INTO ballast VALUES(randomblob(90000));' * count
+    for value, (first, before, after) in enumerate(itertools.product(['', TRUNCATE], range(3), range(4))):
+        db.executescript(f"""DELETE FROM ballast; {first} BEGIN; {blobs(before)} SAVEPOINT s; {blobs(2)}
+            UPDATE ballast SET b = randomblob(90000) WHERE rowid > {before}; ROLLBACK TO s; {blobs(after)}
+            INSERT INTO t VALUES({value}); COMMIT""")
+        subprocess.run(['cp', DB + '-wal', DB, '.'], check=True)
+        assert values('x.db') == list(range(value + 1))

@@ -83,15 +83,11 @@ void find_sqlite_version(Findings& findings) {
     const std::string name = "this machine's libsqlite3 " + say_version(version);
     const std::string reset = wal_reset_bug(version);
     const std::string checksum = checksum_bug(version);
-    if (!reset.empty()) {
-        findings.warns("SQLite version", name + " " + reset,
+    for (const std::string& bug : {reset, checksum}) {
+        if (bug.empty()) continue;
+        findings.warns("SQLite version", name + " " + bug,
                        "open the database only with the extension loaded, which prevents it, "
                        "or use SQLite 3.51.3 or later");
-    }
-    if (!checksum.empty()) {
-        findings.warns("SQLite version", name + " " + checksum,
-                       "use SQLite 3.51.3 or later, or a cache_size larger than your "
-                       "transactions");
     }
     if (reset.empty() && checksum.empty()) {
         findings.passes("SQLite version", name + " has no known WAL bug");
