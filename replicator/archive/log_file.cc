@@ -12,7 +12,7 @@ constexpr size_t kPieceBytes = 256u << 10;
 
 struct ArchivedRecord {
     RecordHeader header;
-    bool aborted = false;  // the next record takes this commit back; it may be in the next file
+    bool aborted = false;  // the next record takes this commit back
 };
 
 // Calls `each` with every stored field of two records, in the order of the format.
@@ -110,7 +110,10 @@ Result<ArchivedFile> write_log_file(const HistoryFolder& history, LogReader& log
     ArchivedRecord before;
     Bytes piece;
     const Lsn first = after.lsn.next();
-    for (Lsn lsn = first; lsn <= last && out.bytes() < kFileFullAtBytes; lsn = lsn.next()) {
+    // No file ends between a commit and its ABORT. A new primary that lacks the ABORT would
+    // continue that file, and the commit counts there.
+    for (Lsn lsn = first; before.aborted || (lsn <= last && out.bytes() < kFileFullAtBytes);
+         lsn = lsn.next()) {
         const RecordHeader header = TANIST_TRY(log.header_of(lsn));
         const bool is_gap = header.kind == RecordKind::gap;
         if (lsn != first && is_gap) break;

@@ -293,6 +293,9 @@ class Groups(Lab):
         for node in nodes:
             self.nodes.pop(node).wait()
 
+    def stop(self, node):
+        self.nodes[node].terminate(), self.nodes.pop(node).wait()
+
     def set(self, node, **settings):
         with open(node + '/.group-tanist/tanist.toml', 'a') as file:
             file.writelines(f'{name} = "{value}"\n' for name, value in settings.items())

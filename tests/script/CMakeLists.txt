@@ -36,7 +36,7 @@ if(TARGET manual)
   endforeach()
   foreach(name cases chaos differential)
     add_test(NAME group_${name} COMMAND ${CMAKE_SOURCE_DIR}/tests/group/${name} ${CMAKE_BINARY_DIR})
-    set_tests_properties(group_${name} PROPERTIES LABELS script TIMEOUT 900)
+    set_tests_properties(group_${name} PROPERTIES LABELS script TIMEOUT 1800)
   endforeach()
   add_test(NAME group_basics COMMAND ${CMAKE_SOURCE_DIR}/tests/group/cases ${CMAKE_BINARY_DIR}
            every_page_size a_commit_that_waits a_fence_stops_all a_rotation a_discarded_migration

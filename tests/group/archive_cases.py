@@ -1,0 +1,49 @@
+"""Several nodes, copies or lives of one single database write to one archive."""
+from groups import *
+
+
+def start(lab, node, *options, every='20ms'):
+    os.makedirs(node, exist_ok=True)
+    lab.serve(node, '--db', node + '/x.db', '--archive', lab.folder + '/archive', '--archive-every', every, *options)
+
+
+def set_up(lab, replicas='', **more):
+    create('a/x.db'), lab.must('init', 'a/x.db')
+    for node in replicas:
+        start(lab, node), lab.add('a/x.db', node)
+    start(lab, 'a', **more), lab.wait_archived('a/x.db'), become_equal('a', *replicas)
+
+
+def commit(lab, node, *new):
+    """Each value gets a log file. Returns the last position."""
+    for value in new:
+        with contextlib.closing(lab.connect(node + '/x.db')) as db:
+            insert(db, value)
+            position, = db.execute('SELECT tanist_position()').fetchone()
+        lab.wait_archived(node + '/x.db')
+    return position
+
+
+def restored(lab, *words):
+    lab.must('restore', 'archive', out := f'{uuid.uuid4()}.db', *words)
+    return values(out)
+
+
+def has_problem(lab, node, words):
+    eventually(lambda: words in str(lab.must('status', node + '/x.db')['problem']), words)
+
+
+def fail_over(lab):
+    lab.kill('a'), start(lab, 'b'), lab.fail_over(new='b/x.db')
+
+
+@case
+def archive_has_a_large_commit_whose_abort_the_new_primary_missed(lab):
+    set_up(lab, 'bc'), lab.kill('c')
+    end = lambda: lab.must('status', 'b/x.db')['log']['durable']
+    before = lab.must('status', 'a/x.db')['log']['end']
+    beside(lab.program, 'a/x.db', """PRAGMA tanist_ack='durable:2'; PRAGMA tanist_ack_timeout='1h';
+        BEGIN; INSERT INTO ballast VALUES(zeroblob(70000000)); INSERT INTO t VALUES(1); COMMIT""")
+    eventually(lambda: end() > before), lab.kill('b'), lab.processes[-1].kill()
+    commit(lab, 'a', 2), fail_over(lab), lab.wait_archived('b/x.db')
+    assert restored(lab) == values('b/x.db') == [1]
