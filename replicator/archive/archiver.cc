@@ -123,6 +123,10 @@ void Archiver::report(std::string& failure, const Status& outcome) {
 
 void Archiver::publish() {
     const std::string& failure = log_failure_.empty() ? base_failure_ : log_failure_;
+    const std::string conflict =
+        has_met_copy_ ? "a copy of this node writes to the same archive, so a restore may give its "
+                        "data; stop the copy, then restart this daemon"
+                      : conflict_;
     const bool has_base = base_ && surveyed_ == breaks_;
     control_.set_archive(ArchiveKind::store,
                          ArchiveReport{.through = Lsn(through_),
@@ -130,7 +134,7 @@ void Archiver::publish() {
                                        .files = files_,
                                        .failures = failures_,
                                        .lost = lost_,
-                                       .failing = failure.empty() ? conflict_ : failure,
+                                       .failing = failure.empty() ? conflict : failure,
                                        .due = due_since_,
                                        .settings = options_.settings_hash});
     changed_.notify_all();
@@ -228,6 +232,7 @@ Status Archiver::resume(LogReader& reader) {
         std::ranges::sort(files, precedes);
         for (const ArchivedFile& file : catalog.logs)
             sequence_ = std::max(sequence_, file.sequence);
+        if (through_ == 0) inherited_ = sequence_;
         for (auto file = files.rbegin(); file != files.rend(); ++file) {
             const Result<ArchivePoint> ours = point_in_log(log, reader, file->last.lsn());
             if (!ours || *ours != file->last) continue;
@@ -247,6 +252,18 @@ Status Archiver::resume(LogReader& reader) {
         if (!files.empty()) archived = files.back().last.lsn();
     }
     return skip_to_end(reader, archived);
+}
+
+// A clone of this machine has the same group and epoch. Only the chain tells its files from ours.
+bool Archiver::is_of_copy(const ArchivedFile& file) const {
+    if (file.sequence <= inherited_ || file.last.position.epoch.value != control_->epoch.load())
+        return false;
+    Log& log = options_.primary->log;
+    if (file.last.lsn() > log.end().position.lsn) return true;
+    const Result<ArchivePoint> ours = point_in_log(log, *log.reader(), file.last.lsn());
+    if (ours) return *ours != file.last;
+    const Lock lock(mutex_);
+    return file.sequence > written_ && file.last.lsn().value < through_;
 }
 
 // Goes on with the last committed record. Earlier ones are useless without a base before them.

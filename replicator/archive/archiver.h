@@ -67,6 +67,7 @@ class Archiver {
     bool is_lost(const Error& error, Lsn end);
     Status resume(LogReader& reader);
     Status skip_to_end(LogReader& reader, Lsn archived);
+    bool is_of_copy(const ArchivedFile& file) const;  // any thread
 
     // -- archiver_bases.cc: the base thread
     void run_bases();
@@ -87,6 +88,8 @@ class Archiver {
     const std::unique_ptr<Store> store_;
     const HistoryFolder history_;
     std::atomic<uint64_t> through_{0};  // the last archived LSN; changed under mutex_
+    std::atomic<uint64_t> inherited_{
+        UINT64_MAX};  // the highest sequence before this archiver wrote
     std::atomic<bool> base_is_due_{true};
 
     // Log thread only.
@@ -115,7 +118,8 @@ class Archiver {
     uint64_t surveyed_ = 0;             // breaks_ before the last survey
     std::optional<ArchivedFile> base_;  // leads to the end of the history
     std::string conflict_;              // with another primary or cluster
-    std::string log_failure_;           // "": the last try succeeded
+    bool has_met_copy_ = false;
+    std::string log_failure_;  // "": the last try succeeded
     std::string base_failure_;
     Instant due_since_;  // see ArchiveReport::due
     uint64_t files_ = 0;

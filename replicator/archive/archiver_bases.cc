@@ -127,7 +127,12 @@ Result<Survey> Archiver::survey_and_publish() {
     if (!found || !options_.primary) return found;
     const ArchivedFile* tip = found->catalog.tip();
     const Epoch epoch(control_->epoch.load());
+    const bool copy_has_tip = tip != nullptr && is_of_copy(*tip);
+    const bool copy_writes =
+        std::ranges::any_of(timelines_of(found->catalog),
+                            [&](const auto& one) { return is_of_copy(*one.logs.back()); });
     lock.lock();
+    has_met_copy_ = has_met_copy_ || copy_writes;
     base_.reset();
     if (tip != nullptr && tip->last.position.epoch > epoch) {
         return Error{Errc::stale_epoch,
@@ -139,6 +144,11 @@ Result<Survey> Archiver::survey_and_publish() {
     if (tip == nullptr || tip->sequence < written) {
         resume_due_ = true;
         return corrupt(history_.where() + " has lost files that were written to it");
+    }
+    // The copy may have stopped. The next file then gives the history's end back to this node.
+    if (copy_has_tip) {
+        resume_due_ = true;
+        return corrupt(history_.where() + " ends with the commits of a copy of this node; stop it");
     }
     if (found->latest) base_ = found->latest->base;
     surveyed_ = breaks;

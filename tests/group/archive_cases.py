@@ -47,3 +47,13 @@ def archive_has_a_large_commit_whose_abort_the_new_primary_missed(lab):
     eventually(lambda: end() > before), lab.kill('b'), lab.processes[-1].kill()
     commit(lab, 'a', 2), fail_over(lab), lab.wait_archived('b/x.db')
     assert restored(lab) == values('b/x.db') == [1]
+
+
+@case
+def archive_comes_back_from_a_clone_of_the_primary_and_the_status_tells(lab):
+    set_up(lab), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'c']), lab.must('init', '--keep', 'c/x.db')
+    start(lab, 'a'), commit(lab, 'a', 1), os.remove('a.sock')  # the clone cannot reach the original
+    start(lab, 'c'), commit(lab, 'c', 7, 8, 9), lab.stop('c')
+    has_problem(lab, 'a', 'a copy of this node writes'), eventually(lambda: restored(lab) == [1])
+    lab.stop('a'), start(lab, 'a'), commit(lab, 'a', 2)
+    assert 'copy' not in str(lab.must('status', 'a/x.db')['problem'])
