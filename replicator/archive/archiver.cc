@@ -31,8 +31,10 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
     if (!origin && origin.error().code != Errc::corrupt) return origin.error();
     const UtcTime began =
         catalog.bases.empty() ? utc_time_of(unix_now_ns()) : catalog.bases.front().time;
-    if (!origin) origin = Origin{began, "", read_restored_mark(db).history};
-    if (!origin->parent.is_zero() && catalog.logs.empty() && catalog.bases.empty()) {
+    const RestoredMark mark = read_restored_mark(db);
+    if (!origin) origin = Origin{began, "", mark.history, mark.end};
+    if (!origin->parent.is_zero() && mark.end == Position{} && catalog.logs.empty() &&
+        catalog.bases.empty()) {
         const Catalog parent =
             TANIST_TRY(history.sibling(origin->parent).list(HistoryFolder::Extent::recent));
         if (const ArchivedFile* tip = parent.tip()) origin->parent_end = tip->last.position;

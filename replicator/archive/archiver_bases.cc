@@ -26,6 +26,24 @@ constexpr int kSurveysOfOverlap = 2;
 
 UtcTime utc_now() { return utc_time_of(unix_now_ns()); }
 
+// "": no ancestor of `own` has grown after its child was restored.
+std::string describe_missed(const std::vector<HistorySpan>& spans, const HistorySpan& own) {
+    const HistorySpan* child = &own;
+    for (size_t step = 0; step < spans.size(); ++step) {
+        const auto parent = std::ranges::find(spans, child->origin.parent,
+                                              [](auto& one) { return one.history.group(); });
+        if (parent == spans.end()) break;
+        if (parent->outgrew(*child)) {
+            return "this database lacks the records after " + to_string(child->origin.parent_end) +
+                   ", which were archived after its restore; restore what you need from this "
+                   "folder, then move it and all older ones away: " +
+                   parent->history.where();
+        }
+        child = &*parent;
+    }
+    return "";
+}
+
 }  // namespace
 
 void Archiver::run_bases() {
@@ -219,14 +237,19 @@ Status Archiver::maintain_histories(const Survey& found, bool expires) {
         now - (*chosen)->origin.began > kSurveysOfOverlap * survey_interval(options_.settings)) {
         options_.primary->append_record();
     }
-    histories_ = chosen && &*own == &spans.back() ? all.size() : 0;
+    const std::string conflict = chosen ? describe_missed(spans, *own)
+                                        : "a restore cannot choose: " + chosen.error().message;
+    // A predecessor archives its last commits when it is stopped.
+    const bool is_settled =
+        now - own->origin.began > kSurveysOfOverlap * survey_interval(options_.settings);
+    histories_ = conflict.empty() && is_settled && &*own == &spans.back() ? all.size() : 0;
     const std::vector<const HistorySpan*> expired = expired_histories(spans, *own, horizon);
-    if (chosen && !expired.empty()) {
+    if (conflict.empty() && !expired.empty()) {
         TANIST_TRY(check_base(history_, found.latest->base, damaged_));
         for (const HistorySpan* span : expired) TANIST_TRY(remove_history(span->history));
     }
     const Lock lock(mutex_);
-    conflict_ = chosen ? "" : "a restore cannot choose: " + chosen.error().message;
+    conflict_ = conflict;
     return ok_status();
 }
 

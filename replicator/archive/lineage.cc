@@ -13,6 +13,7 @@ namespace tanist {
 namespace {
 
 constexpr const char* kRestoredAttribute = "user.tanist.restored";
+constexpr size_t kMarkBytesMax = 128;
 
 std::string mark_text(const std::string& path, GroupId history) {
     const Result<FileStat> file = stat_path(path);
@@ -165,16 +166,19 @@ Status mark_restored_group(const std::string& directory) {
 
 RestoredMark read_restored_mark(const std::string& path) {
     std::string text = read_attribute(path, kRestoredAttribute);
-    if (const Result<Bytes> kept = read_file(Layout(path).restored(), 2 * sizeof(GroupId));
-        kept && text.empty()) {
-        text.assign(kept->begin(), kept->end());
-    }
+    const Result<Bytes> file = read_file(Layout(path).restored(), kMarkBytesMax);
+    const std::string kept = file ? std::string(file->begin(), file->end()) : "";
+    if (text.empty()) text = kept;
     if (text.empty() && path.ends_with(Layout::kPack))
         text = read_attribute(directory_of(path) + Patterns::kOfCopy, kRestoredAttribute);
     const std::optional<GroupId> history = from_hex<GroupId>(text.substr(0, text.find(' ')));
     if (!history) return {};
     const Result<FileStat> wal = stat_path(path + "-wal");
-    return {*history, text == mark_text(path, *history) && (!wal || wal->bytes == 0)};
+    const std::string before_end = to_string(*history) + " ";
+    const auto end =
+        parse_position(kept.starts_with(before_end) ? kept.substr(before_end.size()) : "");
+    return {*history, text == mark_text(path, *history) && (!wal || wal->bytes == 0),
+            end.value_or(Position{})};
 }
 
 }  // namespace tanist

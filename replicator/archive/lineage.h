@@ -16,6 +16,11 @@ struct HistorySpan {
     bool has_base = false;
     Position end = {};
 
+    // Whether this history is the parent of `child`, and grew after the child began.
+    bool outgrew(const HistorySpan& child) const {
+        return child.origin.parent == history.group() && child.origin.parent_end != Position{} &&
+               child.origin.parent_end < end;
+    }
     bool overlaps(const HistorySpan& other) const {
         return origin.began < other.ended && other.origin.began < ended;
     }
@@ -46,6 +51,7 @@ std::vector<const HistorySpan*> expired_histories(const std::vector<HistorySpan>
 struct RestoredMark {
     GroupId history;         // zero: the file has no mark
     bool unchanged = false;  // nothing was committed to it since
+    Position end = {};       // of that history, if restore_if_missing made the file; else zero
 };
 void mark_restored(const File& file, GroupId history);
 // A restored group keeps no pack. So this copies the mark of its pack to Patterns::kOfCopy.

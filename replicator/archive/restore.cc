@@ -262,7 +262,10 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
         if (accept) TANIST_TRY(accept(copy));
         return replace_file(layout.restored(), view_of(to_string(history.group())));
     };
-    TANIST_TRY(restore(history, {Latest{}, layout.db, set_up}));
+    const RestorePlan plan = TANIST_TRY(restore(history, {Latest{}, layout.db, set_up}));
+    if (whom == RestoreFor::replica) return Missing::restored;
+    const std::string mark = to_string(history.group()) + " " + to_string(plan.target);
+    TANIST_TRY(replace_file(layout.restored(), view_of(mark)));
     return Missing::restored;
 }
 

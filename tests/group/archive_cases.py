@@ -57,3 +57,10 @@ def archive_comes_back_from_a_clone_of_the_primary_and_the_status_tells(lab):
     has_problem(lab, 'a', 'a copy of this node writes'), eventually(lambda: restored(lab) == [1])
     lab.stop('a'), start(lab, 'a'), commit(lab, 'a', 2)
     assert 'copy' not in str(lab.must('status', 'a/x.db')['problem'])
+
+
+@case
+def archive_tells_of_commits_that_arrived_after_the_restore_of_a_successor(lab):
+    set_up(lab, every='1h'), insert(lab.connect('a/x.db'), 1), os.mkdir('b')
+    lab.daemon('b/x.db', '--archive', lab.folder + '/archive', '--archive-every', '20ms', '--restore-if-missing', 'true')
+    lab.stop('a'), has_problem(lab, 'b', 'archived after its restore')
