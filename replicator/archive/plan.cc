@@ -42,7 +42,18 @@ class Planner {
 
     Result<RestorePlan> operator()(Position wanted) const {
         for (const Timeline& timeline : timelines_) {
-            if (const auto mark = TANIST_TRY(find(timeline, wanted))) return plan(timeline, *mark);
+            const auto mark = TANIST_TRY(find(timeline, wanted));
+            if (!mark) continue;
+            RestorePlan chosen = TANIST_TRY(plan(timeline, *mark));
+            // A primary that was put back to a snapshot has used its positions twice.
+            for (const Timeline& other : timelines_) {
+                if (file_at(other, wanted) == file_at(timeline, wanted)) continue;
+                const auto same = find(other, wanted);
+                if (same && *same && (*same)->point != mark->point)
+                    chosen.remarks.push_back("An earlier state had the same position: " +
+                                             say(**same));
+            }
+            return chosen;
         }
         for (const ArchivedFile& base : catalog_.bases) {
             const bool exact = base.from == base.last && base.last.position == wanted;
@@ -58,7 +69,7 @@ class Planner {
         std::vector<std::pair<const Timeline*, RecordMark>> found;  // the latest first
         const Timeline* later = nullptr;
         for (const Timeline& timeline : timelines_) {
-            if (timeline.shared != 0) continue;
+            if (timeline.is_branch) continue;
             if (found.empty() && later != nullptr && timeline.logs.back()->time < wanted) break;
             for (const RecordMark& mark : TANIST_TRY(passings(timeline, wanted, found.empty())))
                 found.emplace_back(&timeline, mark);
@@ -71,6 +82,13 @@ class Planner {
         RestorePlan chosen = TANIST_TRY(plan(*timeline, nearest));
         for (const auto& [unused, mark] : found) {
             if (mark.point != nearest.point) chosen.rivals.push_back(mark.point.position);
+        }
+        for (const Timeline& branch : timelines_) {
+            if (!branch.is_branch || branch.logs.back()->time <= chosen.time) continue;
+            const auto marks = passings(branch, wanted, true);
+            if (!marks || marks->empty() || marks->front().time <= chosen.time) continue;
+            chosen.remarks.push_back("A discarded branch had later commits then: --to-position " +
+                                     to_string(marks->front().point.position));
         }
         return chosen;
     }
@@ -152,7 +170,7 @@ class Planner {
     Error gap_before(const Timeline& timeline) const {
         const ArchivedFile* base = timeline.first_base(catalog_);
         const auto earlier = std::find_if(&timeline + 1, timelines_.data() + timelines_.size(),
-                                          [](const Timeline& one) { return one.shared == 0; });
+                                          [](const Timeline& one) { return !one.is_branch; });
         if (earlier == timelines_.data() + timelines_.size()) {
             return missing(base == nullptr ? "has no base from which its log files lead on"
                                            : "begins at " + say(end_of(*base)));
@@ -212,6 +230,10 @@ std::vector<Timeline> timelines_of(const Catalog& catalog) {
             if (!reached.insert(at->first).second) ++timeline.shared;
         }
         std::ranges::reverse(timeline.logs);
+        timeline.is_branch =
+            timeline.shared != 0 || std::ranges::any_of(timelines, [&](const Timeline& later) {
+                return precedes(*later.logs.front(), *timeline.logs.front());
+            });
     }
     return timelines;
 }

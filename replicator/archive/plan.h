@@ -14,9 +14,9 @@ namespace tanist {
 // A path through that tree, from a root to a leaf.
 struct Timeline {
     std::vector<const ArchivedFile*> logs;  // never empty; they point into the Catalog
-    // The first `shared` files belong to a later timeline, too. The other files are a discarded
-    // branch.
-    size_t shared = 0;
+    size_t shared = 0;                      // this many first files belong to a later timeline, too
+    // A later timeline has discarded the other files. A branch that begins with a GAP shares none.
+    bool is_branch = false;
 
     // Whether `base` may belong to this timeline, judged by names. Only the records can prove it.
     bool spans(const ArchivedFile& base) const;
@@ -38,7 +38,8 @@ struct RestorePlan {
     UtcTime time;  // of the record at `target`
     // The first of `logs`, or else the file with `target`. No later target needs an earlier file.
     ArchivedFile oldest_log = {};
-    std::vector<Position> rivals = {};  // other records that the wanted time may mean
+    std::vector<Position> rivals = {};      // other records that the wanted time may mean
+    std::vector<std::string> remarks = {};  // sentences on other timelines that the target may mean
 };
 
 // Reads the log files in which the target and the base lie. not_found: the archive cannot lead

@@ -64,3 +64,13 @@ def archive_tells_of_commits_that_arrived_after_the_restore_of_a_successor(lab):
     set_up(lab, every='1h'), insert(lab.connect('a/x.db'), 1), os.mkdir('b')
     lab.daemon('b/x.db', '--archive', lab.folder + '/archive', '--archive-every', '20ms', '--restore-if-missing', 'true')
     lab.stop('a'), has_problem(lab, 'b', 'archived after its restore')
+
+
+@case
+def archive_takes_a_discarded_tail_that_begins_with_a_gap_for_a_branch(lab):
+    set_up(lab, 'b'), commit(lab, 'a', 1), become_equal('a', 'b'), lab.stop('b'), lab.stop('a')
+    run('a/x.db', 'INSERT INTO t VALUES(2)'), start(lab, 'a'), (position := commit(lab, 'a', 3))
+    then = lab.must('restore', 'archive', '--dry-run')['time']
+    commit(lab, 'a', 4), fail_over(lab), commit(lab, 'b', 5)
+    assert restored(lab, '--to-time', then) == [1]  # retention keeps what this plan needs
+    assert lab.must('restore', 'archive', '--dry-run', '--to-time', then)['remarks'][0].endswith(position)

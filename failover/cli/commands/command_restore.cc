@@ -72,7 +72,7 @@ Json ranges_json(const Catalog& catalog) {
     for (const Timeline& timeline : timelines) {
         const ArchivedFile& end = *timeline.logs.back();
         const ArchivedFile* begin = timeline.first_base(catalog);
-        const char* state = begin == nullptr ? "no base" : timeline.shared > 0 ? "branch" : "ok";
+        const char* state = begin == nullptr ? "no base" : timeline.is_branch ? "branch" : "ok";
         if (begin == nullptr) begin = timeline.logs.front();
         if (timeline.shared > 0 && begin->last < timeline.logs[timeline.shared - 1]->last) {
             begin = timeline.logs[timeline.shared - 1];
@@ -160,6 +160,7 @@ void print_restored(const Options& options, const HistorySpan& span, const Resto
                            {"position", to_string(plan.target)},
                            {"time", to_string(plan.time)},
                            {"same_time", rivals},
+                           {"remarks", plan.remarks},
                            {"base", moment_json(plan.base)},
                            {"log_files", plan.logs.size()},
                            {"checked", options.check}});
@@ -174,6 +175,7 @@ void print_restored(const Options& options, const HistorySpan& span, const Resto
     print_line("  log files  " + std::to_string(plan.logs.size()));
     for (const std::string& position : rivals)
         print_line("A clock has gone back, so that time may also mean: --to-position " + position);
+    for (const std::string& remark : plan.remarks) print_line(remark);
     if (options.dry_run && !options.only.empty())
         print_line("Only a restore finds out whether a group had " + options.only + " then.");
 }
