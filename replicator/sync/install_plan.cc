@@ -16,7 +16,7 @@ Bytes encode(const InstallPlan& plan) {
     Bytes bytes;
     ByteWriter out(bytes);
     out.fields(kPlanMagic, kPlanVersion, plan.replaces ? kPlanReplaces : uint32_t{0});
-    out.fields(plan.page_bytes, plan.db_pages, uint32_t{0}, plan.base, plan.end);
+    out.fields(plan.page_bytes, plan.db_pages, plan.digest, plan.base, plan.end);
     out.checksum();
     return bytes;
 }
@@ -31,7 +31,7 @@ Result<InstallPlan> read_install_plan(const std::string& directory) {
     InstallPlan plan;
     uint32_t constant = 0;  // the comparison below checks these
     uint32_t flags = 0;
-    in.fields(constant, constant, flags, plan.page_bytes, plan.db_pages, constant, plan.base,
+    in.fields(constant, constant, flags, plan.page_bytes, plan.db_pages, plan.digest, plan.base,
               plan.end);
     plan.replaces = flags == kPlanReplaces;
     if (in.ok() && bytes == encode(plan)) return plan;

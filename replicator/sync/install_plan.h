@@ -15,6 +15,9 @@ struct InstallPlan {
     uint32_t page_bytes = 0;
     uint32_t db_pages = 0;  // size of the database after the install
     bool replaces = false;  // the staged pages become the database; else it is updated
+    // Tells whether the file is still the one that the install builds on. It covers the pages that
+    // stay in place; with `replaces`, the new page 1. 0: not known.
+    uint32_t digest = 0;
     bool operator==(const InstallPlan&) const = default;
 };
 

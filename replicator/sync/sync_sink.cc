@@ -71,6 +71,23 @@ class InstalledPages : public PageSource {
     uint32_t buffered_count_ = 0;
 };
 
+// The digest of several pages is the XOR of theirs.
+uint32_t digest_of(uint32_t pgno, const Hash128& hash) {
+    return load_be32(hash.bytes.data()) * (2 * pgno + 1);
+}
+
+Result<uint32_t> digest_of(PageReader& pages, uint32_t last,
+                           const std::function<bool(uint32_t pgno)>& counts) {
+    uint32_t digest = 0;
+    Bytes image(pages.page_bytes());
+    for (uint32_t pgno = 1; pgno <= last; ++pgno) {
+        if (!counts(pgno)) continue;
+        TANIST_TRY(pages.read(pgno, image));
+        digest ^= digest_of(pgno, hash128(image));
+    }
+    return digest;
+}
+
 }  // namespace
 
 Status SyncSink::has_room() const {
@@ -91,10 +108,21 @@ void SyncSink::open_old_copy() {
     if (handle.ok()) old_copy_ = std::move(handle).value();
 }
 
-// An install that failed late has closed the copy.
-Status SyncSink::reopen_old_copy() {
-    if (!old_copy_) open_old_copy();
-    return old_copy_ ? ok_status() : Status(Error{Errc::io, "cannot open " + db_path_});
+// If an applier has the file, its loop tells a reader's checkpoint from other writes.
+Result<SyncSink::Version> SyncSink::read_version() {
+    const FileStat file = TANIST_TRY(stat_if_there(db_path_));
+    TANIST_TRY(current_->refresh());
+    return Version{file.inode, old_copy_ ? file.modified_ns : 0, current_->shows().change};
+}
+
+// A restored backup has no read-only mark before the install.
+Status SyncSink::check_unchanged() {
+    if (TANIST_TRY(read_version()) == version_) return ok_status();
+    return refused(db_path_ + " has changed during its sync; stop any program that writes it");
+}
+
+Error SyncSink::another_file() const {
+    return corrupt(db_path_ + " is not the file on which the sync was begun");
 }
 
 Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool fsync_failed) {
@@ -119,6 +147,8 @@ Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool fsync
     }
     replaces_ = !current_;
     if (replaces_) old_copy_.reset();
+    if (current_) version_ = TANIST_TRY(read_version());
+    in_place_ = 0;
     TANIST_TRY(staging_.begin(begin.page_bytes, begin.db_pages));
     const bool is_first = !current_ && staging_.empty();
     return is_first ? has_room() : ok_status();
@@ -126,10 +156,11 @@ Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool fsync
 
 // Fills in the hash of each page that the replica has, staged or in the present database. A missing
 // page has hash zero, which matches no content.
-Status SyncSink::hash_range(SyncAsk& ask) {
+Status SyncSink::hash_range(SyncAsk& ask, Range& range) {
     if (!current_ && staging_.empty()) return ok_status();
     const size_t page_bytes = began_.page_bytes;
     ask.hashes.resize(ask.count);
+    range.digests.resize(ask.count);
     Bytes present(std::min<size_t>(kInstallReadBytes, size_t{ask.count} * page_bytes));
     Bytes staged(present.size());
     for (uint32_t done = 0; done < ask.count;) {
@@ -149,10 +180,11 @@ Status SyncSink::hash_range(SyncAsk& ask) {
         }
         for (uint32_t i = 0; i < part; ++i) {
             const bool is_staged = staging_.has(first + i);
-            const bool is_present = current_ && first + i <= current_->db_pages();
-            if (!is_staged && !is_present) continue;
+            if (!is_staged && !current_) continue;
             const Bytes& from = is_staged ? staged : present;
-            ask.hashes[done + i] = hash128(ByteView(from).subspan(i * page_bytes, page_bytes));
+            const Hash128 hash = hash128(ByteView(from).subspan(i * page_bytes, page_bytes));
+            if (is_staged || first + i <= current_->db_pages()) ask.hashes[done + i] = hash;
+            range.digests[done + i] = digest_of(first + i, hash);
         }
         done += part;
     }
@@ -169,17 +201,18 @@ Result<std::optional<SyncAsk>> SyncSink::next_ask() {
     ask.first = next_page_;
     ask.count = std::min<uint32_t>({began_.db_pages - next_page_ + 1, kAskPages,
                                     static_cast<uint32_t>(kAskBytes / began_.page_bytes)});
-    TANIST_TRY(hash_range(ask));
+    Range range{ask.first, ask.count};
+    TANIST_TRY(hash_range(ask, range));
     ask.ask = next_ask_++;
     next_page_ += ask.count;
-    open_asks_[ask.ask] = {ask.first, ask.count};
+    open_asks_[ask.ask] = std::move(range);
     return std::optional<SyncAsk>(std::move(ask));
 }
 
 Status SyncSink::got(const SyncPages& pages) {
     const auto found = open_asks_.find(pages.ask);
     if (found == open_asks_.end()) return invalid("sync pages for a range that was not asked for");
-    const Range range = found->second;
+    const Range& range = found->second;
     if (pages.images.size() != pages.pages.size() * size_t{began_.page_bytes}) {
         return corrupt("sync pages of another page size");
     }
@@ -192,6 +225,9 @@ Status SyncSink::got(const SyncPages& pages) {
     progress_.bytes_received += pages.images.size();
     if (pages.last) {
         progress_.bytes_done += uint64_t{range.count} * began_.page_bytes;
+        for (uint32_t i = 0; i < range.digests.size(); ++i) {
+            if (!staging_.has(range.first + i)) in_place_ ^= range.digests[i];
+        }
         open_asks_.erase(found);
     }
     return ok_status();
@@ -227,23 +263,44 @@ Result<LogPoint> SyncSink::install(LogReader& log, Lsn up_to, IntentFile& intent
     const LogPoint end = TANIST_TRY(gather(log, up_to, records));
     const uint32_t db_pages = records.db_pages() != 0 ? records.db_pages() : began_.db_pages;
     if (replaces_) TANIST_TRY(stage_rest(records));
-    if (!replaces_ && applier == nullptr) TANIST_TRY(reopen_old_copy());
+    if (!replaces_ && !current_) return refused("the install has failed at its last step");
+    const uint32_t digest = TANIST_TRY(digest_for_plan(records, db_pages));
     SqliteHandle* database = applier != nullptr ? &applier->handle() : old_copy_.get();
-    TANIST_TRY(write_plan(end, db_pages, replaces_ ? nullptr : database, intent));
+    TANIST_TRY(write_plan(end, db_pages, digest, replaces_ ? nullptr : database, intent));
     if (replaces_) {
         TANIST_TRY(replace_database(db_pages, end, intent));
     } else {
+        TANIST_TRY(check_unchanged());
         TANIST_TRY(update_database(records, db_pages, end, intent, applier));
     }
     TANIST_TRY(end_install());
     return end;
 }
 
+bool SyncSink::stays(uint32_t pgno, const LogPages& records) const {
+    return !staging_.has(pgno) && !records.contains(Pgno(pgno));
+}
+
+// Reads only the pages that the records replace, add or cut off.
+Result<uint32_t> SyncSink::digest_for_plan(const LogPages& records, uint32_t db_pages) {
+    if (replaces_) {
+        Bytes image(began_.page_bytes);
+        TANIST_TRY(staging_.read(1, image));
+        return digest_of(1, hash128(image));
+    }
+    const auto changes_side = [&](uint32_t pgno) {
+        const bool was_equal = pgno <= began_.db_pages && !staging_.has(pgno);
+        return was_equal != (pgno <= db_pages && stays(pgno, records));
+    };
+    return in_place_ ^
+           TANIST_TRY(digest_of(*current_, std::max(began_.db_pages, db_pages), changes_side));
+}
+
 // From here on a crash does not undo the install: the next start finishes it. Everything that the
 // install builds on must therefore be durable, also database pages that the sync found in place.
 // None of it may be written again, because a power failure could tear it.
-Status SyncSink::write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database,
-                            IntentFile& intent) {
+Status SyncSink::write_plan(const LogPoint& end, uint32_t db_pages, uint32_t digest,
+                            SqliteHandle* database, IntentFile& intent) {
     TANIST_TRY(staging_.sync());
     if (database != nullptr) {
         TANIST_TRY(watch_fsync(*database, intent, database->sync_wal()));
@@ -253,7 +310,8 @@ Status SyncSink::write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle
                                            .end = end,
                                            .page_bytes = began_.page_bytes,
                                            .db_pages = db_pages,
-                                           .replaces = database == nullptr});
+                                           .replaces = database == nullptr,
+                                           .digest = digest});
 }
 
 Status SyncSink::end_install() {
@@ -266,8 +324,16 @@ Status SyncSink::end_install() {
 Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
     const InstallPlan plan = TANIST_TRY(read_install_plan(directory_));
     const bool staged = staging_.is_whole(plan.page_bytes);
+    const auto fits = [&](uint32_t digest) { return plan.digest == 0 || plan.digest == digest; };
+    const bool is_missing = TANIST_TRY(stat_if_there(db_path_)).bytes == 0;
+    if (is_missing && !(plan.replaces && staged)) return another_file();
     if (plan.replaces && !staged) {
-        // The staged pages have become the database; otherwise they would still be here.
+        // The staged pages have become the database, unless they were removed or have another key.
+        old_copy_ = TANIST_TRY(SqliteHandle::open(api_, db_path_, {.switch_to_wal = true}));
+        Bytes image(plan.page_bytes);
+        TANIST_TRY(old_copy_->read_db(0, image));
+        old_copy_.reset();
+        if (!fits(digest_of(1, hash128(image)))) return another_file();
         intent.set_database(db_path_);
         return intent.write_at_rest(Intent::at(plan.end, plan.end), true);
     }
@@ -281,10 +347,15 @@ Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
         TANIST_TRY(replace_database(plan.db_pages, plan.end, intent));
         return end_install();
     }
-    TANIST_TRY(reopen_old_copy());
+    old_copy_ = TANIST_TRY(SqliteHandle::open(api_, db_path_, {.switch_to_wal = true}));
+    current_ = TANIST_TRY(PageReader::open(*old_copy_));
     LogPages records(log, {});
     const LogPoint end = TANIST_TRY(gather(log, plan.end.position.lsn, records));
     if (end != plan.end) return corrupt("the log of a sync is another one");
+    const auto counts = [&](uint32_t pgno) { return stays(pgno, records); };
+    if (current_->page_bytes() != plan.page_bytes ||
+        !fits(TANIST_TRY(digest_of(*current_, plan.db_pages, counts))))
+        return another_file();
     TANIST_TRY(update_database(records, plan.db_pages, end, intent, nullptr));
     return end_install();
 }

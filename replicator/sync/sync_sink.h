@@ -64,8 +64,8 @@ class SyncSink {
     // Makes the database consistent at the log's record `up_to` (>= the SyncEnd's position) and
     // writes the intent. `applier` owns begin()'s `current`. If that was null, `applier` is null
     // too, and the caller opens one afterwards. Errors: busy and no_space (try again); refused (a
-    // GAP during the sync, so a new sync is needed). While the intent does not say syncing, the
-    // database is unchanged.
+    // GAP, or another program has changed the database, so a new sync is needed). While the intent
+    // does not say syncing, the database is unchanged.
     Result<LogPoint> install(LogReader& log, Lsn up_to, IntentFile& intent, Applier* applier);
     // Finishes an install that a crash interrupted after its plan was written
     // (sync/install_plan.h), at whatever step. `log` holds the sync's records, as for install().
@@ -79,15 +79,27 @@ class SyncSink {
     struct Range {
         uint32_t first = 0;
         uint32_t count = 0;
+        std::vector<uint32_t> digests = {};  // of each page in the present database
     };
+    // Changes if another program commits, replaces the file, or writes over it.
+    struct Version {
+        uint64_t inode = 0;
+        int64_t modified_ns = 0;
+        uint32_t commits = 0;
+        bool operator==(const Version&) const = default;
+    };
+    Result<Version> read_version();
+    Status check_unchanged();
+    Result<uint32_t> digest_for_plan(const LogPages& records, uint32_t db_pages);
+    bool stays(uint32_t pgno, const LogPages& records) const;
+    Error another_file() const;
     void open_old_copy();
-    Status reopen_old_copy();
     Status has_room() const;
-    Status hash_range(SyncAsk& ask);
+    Status hash_range(SyncAsk& ask, Range& range);
     Result<LogPoint> gather(LogReader& log, Lsn up_to, LogPages& records) const;
     Status stage_rest(LogPages& records);
-    Status write_plan(const LogPoint& end, uint32_t db_pages, SqliteHandle* database,
-                      IntentFile& intent);
+    Status write_plan(const LogPoint& end, uint32_t db_pages, uint32_t digest,
+                      SqliteHandle* database, IntentFile& intent);
     Status end_install();
     Result<bool> outdates_schemas(SqliteHandle& database, LogPages& records, uint32_t db_pages);
     Status update_database(LogPages& records, uint32_t db_pages, const LogPoint& end,
@@ -103,6 +115,8 @@ class SyncSink {
     SyncBegin began_;
     std::unique_ptr<SqliteHandle> old_copy_;  // a database that no applier has open
     std::optional<PageReader> current_;       // of the database that is updated
+    Version version_;                         // of that database at begin()
+    uint32_t in_place_ = 0;                   // the digest of its pages that were found equal
     bool replaces_ = false;  // the staged pages become the database; else they are written into it
     uint32_t next_page_ = 1;
     uint32_t next_ask_ = 1;

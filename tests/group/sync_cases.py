@@ -1,0 +1,55 @@
+"""The file of a single database's replica changes in the middle of a sync, or of a comparison."""
+import shutil
+import signal
+
+from groups import *
+
+A, B = 'a/x.db', 'b/x.db'
+
+
+def start(lab, node, *options):
+    os.makedirs(node, exist_ok=True), lab.serve(node, '--db', node + '/x.db', *options)
+
+
+def set_up(lab):
+    lab.must('init', A), start(lab, 'b'), lab.add(A, 'b'), start(lab, 'a'), become_equal('a', 'b')
+
+
+def create_with_backup(megabytes):
+    create(A, 1, megabytes=megabytes), shutil.copy(A, 'backup'), run(A, 'INSERT INTO t VALUES(2)')
+
+
+def disturb_first_sync(lab, disturb):
+    create_with_backup(1), os.mkdir('b'), shutil.copy(A, B), lab.must('init', A), os.symlink('pages', 'stop')
+    with lab.failing_disk(SYNCS_STOP='stop'):
+        start(lab, 'b', '--replace')
+    lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: os.path.exists('stop.seen'))
+    disturb(), os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT)
+    shows(B, 1, 2)
+
+
+@case
+def a_sync_begins_again_if_a_program_commits_to_its_seed(lab):
+    disturb_first_sync(lab, lambda: run(B, 'DELETE FROM t'))
+
+
+@case
+def a_sync_begins_again_if_a_backup_is_copied_over_its_seed(lab):
+    disturb_first_sync(lab, lambda: shutil.copy('backup', B))
+
+
+def remove_file_of_half_install(lab):
+    lab.small_disk('b'), create_with_backup(34), set_up(lab), lab.stop('a')
+    run(A, 'UPDATE ballast SET b = randomblob(1000000)'), start(lab, 'a')
+    eventually(lambda: os.path.exists(B + '-tanist/base/install') and lab.must('status', B)['problem'])
+    lab.stop('b'), subprocess.run(f'mount -o remount,size=300m b && rm -f {B} {B}-wal {B}-shm', shell=True, check=True)
+
+
+@case
+def a_sync_is_not_finished_on_a_backup(lab):
+    remove_file_of_half_install(lab), shutil.copy('backup', B), start(lab, 'b'), become_equal('a', 'b')
+
+
+@case
+def a_sync_is_not_finished_on_a_removed_file(lab):
+    remove_file_of_half_install(lab), start(lab, 'b'), become_equal('a', 'b')
