@@ -269,6 +269,8 @@ Status Applier::install(PageSource& pages, const LogPoint& point) {
     recent_.save(point);
     syncing_ = false;
     file_differs_ = false;
+    settled_ = {};
+    waits_for_.reset();
     applied_ = point;
     durable_ = point;
     cover_ = point.position.lsn;
@@ -323,9 +325,9 @@ Status Applier::maintain(bool briefly) {
 }
 
 // Syncs before the WAL is emptied: after a power failure the database must have what the intent
-// says.
+// says. While a replay waits, the database may be beyond `applied_`, so the old intent must stay.
 Status Applier::settle() {
-    if (syncing_ || settled_ == applied_) return make_durable();
+    if (syncing_ || waits_for_ || settled_ == applied_) return make_durable();
     if (intent_.fsync_failed()) TANIST_TRY(make_durable());
     TANIST_TRY(checkpoint_if_longer_than(1));
     TANIST_TRY(make_durable());

@@ -188,7 +188,7 @@ void ApplyLoop::end_turn() {
     shared_.fsync_failed.store(intent_.fsync_failed());
     if (applier_ && applier_->file_differs() && !stuck_ && !syncing_) give_up_database(kNotOurs);
     if (!applier_) return;
-    const bool follows = !syncing_ && !stuck_ && !shared_.promoted.load();
+    const bool follows = !syncing_ && !stuck_ && !shared_.promoted.load() && !applier_->waits_for();
     outside_.end_turn(applier_->handle(), retry_ || maintain_failed_,
                       follows ? std::optional(applier_->applied().position.lsn) : std::nullopt);
 }

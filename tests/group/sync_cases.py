@@ -53,3 +53,12 @@ def a_sync_is_not_finished_on_a_backup(lab):
 @case
 def a_sync_is_not_finished_on_a_removed_file(lab):
     remove_file_of_half_install(lab), start(lab, 'b'), become_equal('a', 'b')
+
+
+@case
+def a_replica_can_be_promoted_after_a_power_cut_and_a_second_start(lab):
+    lab.own_machine('b'), create(A, 1), set_up(lab), insert(db := lab.waiting(A), 2), shows(B, 1, 2)
+    eventually(lambda: os.path.getsize(B + '-wal') == 0), subprocess.run(['sync', '-f', 'b'])
+    insert(db, 3), insert(db, 4), shows(B, 1, 2, 3, 4), subprocess.run(['sync', B + '-wal']), lab.kill('a')
+    lab.cut_power('b'), start(lab, 'b'), lab.stop('b'), start(lab, 'b')
+    lab.fail_over(new=B), shows(B, 1, 2, 3, 4)
