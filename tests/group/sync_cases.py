@@ -62,3 +62,10 @@ def a_replica_can_be_promoted_after_a_power_cut_and_a_second_start(lab):
     insert(db, 3), insert(db, 4), shows(B, 1, 2, 3, 4), subprocess.run(['sync', B + '-wal']), lab.kill('a')
     lab.cut_power('b'), start(lab, 'b'), lab.stop('b'), start(lab, 'b')
     lab.fail_over(new=B), shows(B, 1, 2, 3, 4)
+
+
+@case
+def a_held_replica_is_equal_although_the_primary_has_shrunk(lab):
+    create(A, megabytes=1), run(A, 'PRAGMA auto_vacuum=full; VACUUM'), set_up(lab)
+    insert(lab.waiting(A, 'applied:1'), 1), lab.must('hold', B), lab.waiting(A).execute('DROP TABLE ballast')
+    assert lab.must('verify', A)['differing_pages'] == 0

@@ -10,7 +10,7 @@ Status PageChanges::follow(LogReader& log, Lsn end) {
         if (record.kind == RecordKind::gap) {
             return refused("the database was changed in a way that the log did not see");
         }
-        if (record.kind == RecordKind::commit) TANIST_TRY(take(log, record));
+        if (TANIST_TRY(log.takes_effect(record))) TANIST_TRY(take(log, record));
         through_ = record.lsn;
     }
     return ok_status();

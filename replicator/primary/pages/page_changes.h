@@ -10,9 +10,8 @@ namespace tanist {
 
 class PageChanges {
   public:
-    // Knows the records after `since`, at which the database had `db_pages` pages.
-    PageChanges(Lsn since, uint32_t db_pages)
-        : through_(since), db_pages_(db_pages), fewest_pages_(db_pages) {}
+    // Knows the records after `since`. `db_pages`: the database's size then or later.
+    PageChanges(Lsn since, uint32_t db_pages) : through_(since), fewest_pages_(db_pages) {}
     // Takes the records up to `end`. not_found: the log has dropped one of them. refused: a GAP is
     // among them, so the log does not say what has changed.
     Status follow(LogReader& log, Lsn end);
@@ -23,7 +22,7 @@ class PageChanges {
     Status take(LogReader& log, const RecordHeader& commit);
 
     Lsn through_;
-    uint32_t db_pages_;
+    uint32_t db_pages_ = 0;  // not known before the first commit, which may have changed it
     // A page beyond this size may have come or gone without an image of its own.
     uint32_t fewest_pages_;
     Lsn resized_;
