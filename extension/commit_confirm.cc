@@ -42,7 +42,8 @@ auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> s
     const Control& control = file.control;
     const uint32_t replicas = control->peers.load(std::memory_order_acquire);
     const AckPoints points = control.acks(file.name_in_group);
-    if (satisfied(rule, points.all(), replicas, lsn)) return End::confirmed;
+    if (satisfied(raised_for_voters(control, rule), points.all(), replicas, lsn))
+        return End::confirmed;
     // The number of confirmations that a majority of the voters has stored lets a commit pass.
     const uint32_t stored = control->confirmations.load(std::memory_order_acquire);
     if (stored == 0 || !follows_voters(control, policy_)) return {};

@@ -251,9 +251,12 @@ void FailoverHost::show_gate(Instant now) {
 }
 
 // On a primary whose commits wait, the policy decides how many confirmations a commit needs.
+// A commit may still wait on a deposed primary, and must not degrade by itself.
 void FailoverHost::publish_policy(const failover::NodeView& view) {
-    const bool decides = view.role == failover::NodeRole::primary && start_.list.config.sync_k > 0;
-    control_->confirmations.store(decides ? view.policy.k + 1u : 0u);
+    const uint32_t configured = start_.list.config.sync_k;
+    const bool leads = view.role == failover::NodeRole::primary;
+    const bool decides = configured > 0 && (leads || !manual());
+    control_->confirmations.store(decides ? (leads ? view.policy.k : configured) + 1u : 0u);
 }
 
 // A leader counts the voters that renew its lease and take its records. Any other node counts
@@ -305,7 +308,8 @@ void FailoverHost::publish(Instant now) {
         {start_.list, link_, seen, self(), log_.value_or(failover::LogState{}), start_.endpoint,
          now - led_ > start_.list.config.timing.lease, following(now),
          start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
-         in_use, std::move(held)}));
+         in_use, std::move(held),
+         leads && start_.settings.commit.rule.level >= AckLevel::durable}));
 }
 
 }  // namespace tanist

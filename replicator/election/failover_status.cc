@@ -147,6 +147,10 @@ std::string problem_of(const FailoverFacts& facts) {
     const bool judges = follows ? why_not_eligible(facts).empty()
                                 : facts.view.leader == failover::LeaderPhase::open;
     if (why.empty() && judges) why = why_irreplaceable(facts);
+    if (why.empty() && facts.commits_are_durable && facts.list.config.lag_max_on_failover > 0) {
+        return "an election may lose confirmed commits, because the voters were founded without "
+               "`ack`; stop all daemons, and run `tanist members forget-voters` on each node";
+    }
     return why.empty() ? "" : "no automatic failover: " + why;
 }
 

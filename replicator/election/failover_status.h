@@ -21,8 +21,9 @@ struct FailoverFacts {
     std::vector<NodeKey> following;  // the voters that are known to be there; see FailoverHost
     std::string authority;           // this node's setting
     AuthorityReport authority_report;
-    size_t replicas_in_use = 0;      // leader: the most that a rule in force needs
-    std::vector<NodeKey> held = {};  // leader: the voters that an operator holds
+    size_t replicas_in_use = 0;        // leader: the most that a rule in force needs
+    std::vector<NodeKey> held = {};    // leader: the voters that an operator holds
+    bool commits_are_durable = false;  // leader: by its settings
 };
 
 std::string failover_status(const FailoverFacts& facts);

@@ -120,17 +120,20 @@ std::optional<failover::Config> with_k_again(const failover::Config& now, const 
     const uint32_t most = failover::k_max(now);
     const bool was_forced = failover::parts_of(now.id.epoch).generation > 0;
     const bool asynchronous = now.lag_max_on_failover > 0;
-    if (!was_forced || asynchronous || ack.level < AckLevel::durable) return std::nullopt;
-    failover::Config raised = now;
-    raised.sync_k = static_cast<uint8_t>(std::min(replicas_needed(ack, most), most));
-    if (raised.sync_k <= now.sync_k) return std::nullopt;
-    return raised;
+    if (asynchronous || ack.level < AckLevel::durable) return std::nullopt;
+    failover::Config next = now;
+    next.sync_k = static_cast<uint8_t>(std::min(replicas_needed(ack, most), most));
+    const bool rises = was_forced && next.sync_k > now.sync_k;
+    const bool falls = ack.majority && next.sync_k < now.sync_k;
+    return rises || falls ? std::optional(next) : std::nullopt;
 }
 
 CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own) {
-    if (own.rule.waits() || config.sync_k == 0) return own;
-    own.rule = AckRule{AckLevel::durable, config.sync_k, false};
-    if (config.on_unavailable == failover::OnUnavailable::degrade) {
+    if (own.rule.majority || config.sync_k == 0) return own;
+    const bool waited = own.rule.waits();
+    own.rule.level = std::max(own.rule.level, AckLevel::durable);
+    own.rule.replicas = std::max<uint16_t>(own.rule.replicas, config.sync_k);
+    if (!waited && config.on_unavailable == failover::OnUnavailable::degrade) {
         own.on_timeout = OnTimeout::degrade;
         own.timeout =
             std::chrono::duration_cast<std::chrono::milliseconds>(config.timing.degrade_after);

@@ -46,11 +46,11 @@ failover::Config step_towards(const failover::Config& wanted, const failover::Co
 
 // A forced promotion lowers k, the number of confirmations per commit, to what its voters can give.
 // Returns `now` with k raised again to the leader's setting `ack`, as far as its data members can
-// confirm. Nothing: k is high enough, or the list does not stem from a forced promotion.
+// confirm. If `ack` is a majority, k also falls with the number of members. Nothing: k stays.
 std::optional<failover::Config> with_k_again(const failover::Config& now, const AckRule& ack);
 
 // Returns the commit policy for connections on the primary. Elections rely on the group's k. So if
-// the primary's own settings `own` do not make commits wait, the group's policy applies.
+// the primary's own settings `own` ask for less, the group's rule applies.
 CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own);
 
 // Returns the first list of a group. refused: the message has the reason.

@@ -19,7 +19,7 @@ CommitPolicy policy_of_node(const Control& control) {
 
 // The rule at which a commit with this policy fails; async if it always goes through.
 AckRule failing_rule(const Control& control, const CommitPolicy& policy) {
-    if (policy.on_timeout != OnTimeout::degrade) return policy.rule;
+    if (policy.on_timeout != OnTimeout::degrade) return raised_for_voters(control, policy.rule);
     if (!voters_decide(control)) return {};
     if (!follows_voters(control, policy)) return policy.rule;
     // The voters see only what is durable.
@@ -42,6 +42,16 @@ std::optional<AckRule> first_beyond(const Control& control, ReplicaCounts counts
 }  // namespace
 
 bool voters_decide(const Control& control) { return control->confirmations.load() != 0; }
+
+AckRule raised_for_voters(const Control& control, const AckRule& rule) {
+    const uint32_t stored = control->confirmations;
+    const uint32_t peers = control->peers;
+    const uint32_t needed = replicas_needed(rule, peers);
+    if (needed + 1 >= stored || rule.level < AckLevel::durable ||
+        needed < replicas_needed(policy_of_node(control).rule, peers))
+        return rule;
+    return {rule.level, static_cast<uint16_t>(stored - 1), false};
+}
 
 bool follows_voters(const Control& control, const CommitPolicy& policy) {
     if (policy.on_timeout != OnTimeout::degrade || !voters_decide(control)) return false;

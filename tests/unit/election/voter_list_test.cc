@@ -89,6 +89,7 @@ TEST_CASE("voter list: a primary that was told of no rule takes the one of its g
     const Config list = found(waits_for("durable:1"), {voter(1), voter(2), voter(3)}).value();
     CHECK(to_string(commit_policy_of(list, {}).rule) == "durable:1");
     CHECK(to_string(commit_policy_of(list, waits_for("durable:2").commit).rule) == "durable:2");
+    CHECK(to_string(commit_policy_of(list, waits_for("received:1").commit).rule) == "durable:1");
 }
 
 // With less than it was founded with, the group elects nobody by itself.

@@ -1,0 +1,49 @@
+"""The rule or the members change between a commit and an election."""
+from groups import *
+
+
+def voters(lab, node):
+    return len((lab.must('status', node)['failover'] or {}).get('voters', ()))
+
+
+def elect(lab, nodes, ack):
+    create('a/x.db'), lab.cluster(nodes, *AUTOMATIC, ack=ack)
+    eventually(lambda: all(voters(lab, node) == len(nodes) for node in nodes)), lab.leader()
+
+
+def restart_with(lab, node, **settings):
+    lab.stop(node), lab.set(node, **settings), lab.start(node)
+    eventually(lambda: lab.must('status', node).get('link') == 'connected')
+
+
+def commit_in(lab, node, timeout):
+    """By the node's rule. Returns the error."""
+    (db := lab.connect(node + '/x.db')).execute(f"PRAGMA tanist_ack_timeout='{timeout}'")
+    return failure(db, 'INSERT INTO t VALUES(1)')
+
+
+def remove(lab, primary, nodes):
+    for node in nodes:
+        lab.must('members', 'remove', primary, node)
+
+
+@case
+def voters_get_their_k_from_a_primary_with_weaker_settings(lab):
+    elect(lab, 'abc', 'durable:2'), restart_with(lab, 'b', ack='durable:1'), lab.streams('a', 2)
+    lab.must('switchover', 'a', '--to', 'b'), lab.leader(), lab.streams('b', 2), lab.kill('c')
+    assert commit_in(lab, 'b', '1s') == UNCONFIRMED
+
+
+@case
+def voters_get_their_k_until_they_know_that_the_majority_has_shrunk(lab):
+    elect(lab, 'abcd', 'durable:majority'), lab.must('pause', 'a'), remove(lab, 'a', 'd'), lab.streams('a', 2), lab.kill('c')
+    assert commit_in(lab, 'a', '1s') == UNCONFIRMED
+    lab.start('c'), lab.must('resume', 'a')
+    eventually(lambda: (lab.must('status', 'a')['failover'] or {}).get('policy', {}).get('k') == 1)
+
+
+@case
+def voters_that_were_founded_without_ack_say_so_to_a_durable_primary(lab):
+    elect(lab, 'abc', 'async'), restart_with(lab, 'b', ack='durable:1'), lab.streams('a', 2)
+    lab.must('switchover', 'a', '--to', 'b')
+    eventually(lambda: 'founded without' in str(lab.must('status', 'b')['problem']))
