@@ -89,6 +89,15 @@ failover::NodeView FailoverHost::view() const {
     return node_->view();
 }
 
+std::vector<NodeKey> FailoverHost::present_voters() const {
+    std::lock_guard lock(epoch_guard_.mutex_);
+    std::vector<NodeKey> voters =
+        node_->leader().renewing(boot_now() + start_.list.config.timing.lease / 2);
+    voters.push_back(self());
+    if (authority_) voters.push_back(node_->config().authority()->node);
+    return voters;
+}
+
 failover::OperatorCert FailoverHost::sign(failover::OperatorCert order) const {
     order.by = self();
     order.signature = signer_->sign(failover::signed_bytes(order));

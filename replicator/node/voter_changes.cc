@@ -1,8 +1,8 @@
 // Only one voter changes at a time: majorities of two lists that differ by one voter share a voter,
 // which votes once per epoch. If another leader made the current list, it is first made anew
-// without a change; see step_towards() in voter_list.h. A removal, and a higher k, wait until all
-// remaining data members hold the whole log. So no commit depends on the removed voter, or on too
-// few copies.
+// without a change; see step_towards() in voter_list.h. A removal, and a higher k, wait until k
+// replicas and all other present members hold the whole log. So no commit depends on the removed
+// voter, or on too few copies.
 #include "replicator/config/host_name.h"
 #include "replicator/node/elections.h"
 #include "replicator/node/role/own_voters.h"
@@ -16,6 +16,13 @@ namespace {
 constexpr Nanos kFreshAnswer = 1500ms;
 constexpr Nanos kHoldPatience = 1s;  // writers wait at most this long for a change
 constexpr Nanos kVoterChangePoll = 1ms;
+
+// Each list begins with an election. If that fails, nobody takes writes.
+bool can_elect(const failover::Config& next, const std::vector<NodeKey>& present) {
+    return failover::is_majority(next, present) &&
+           (next.lag_max_on_failover > 0 ||
+            failover::meets_every_ack_set(next, present, next.sync_k));
+}
 
 }  // namespace
 
@@ -190,13 +197,24 @@ void Elections::change_voters_when_due() {
 Status Elections::change_voters(const failover::Config& now, const failover::Config& wanted) {
     const failover::Config next = step_towards(wanted, now, role_.file().epoch, own_);
     TANIST_TRY(failover::check(next));
+    std::vector<NodeKey> present = host_->present_voters();
+    failover::Config staying = next;
+    for (const NodeKey& voter : next.voters()) {
+        if (!now.votes(voter)) present.push_back(voter);  // it has just answered
+        if (std::ranges::count(present, voter) == 0 || list_.node_of(voter) == nullptr)
+            staying = with_voter(staying, voter, {});
+    }
+    if (!can_elect(next, present))
+        return Error{Errc::busy, "too few voters answer for an election; start the others"};
     auto hold = TANIST_TRY(site_.hold_writers(kHoldPatience));
     const bool removes = next.members.size() < now.members.size();
     const bool relies_on_more = next.sync_k > now.sync_k;
-    if ((removes || relies_on_more) && !all_hold_the_log(next)) {
-        return Error{Errc::busy, removes ? "a removal waits until all others hold the whole log"
-                                         : "commits wait for more replicas again as soon as all "
-                                           "of them hold the whole log"};
+    if ((removes || relies_on_more) &&
+        (failover::k_max(staying) < next.sync_k || !all_hold_the_log(staying))) {
+        return Error{Errc::busy, removes
+                                     ? "a removal waits until enough replicas hold the whole log"
+                                     : "commits wait for more replicas again as soon as all "
+                                       "of them hold the whole log"};
     }
     TANIST_TRY(adopt(next, self_));
     own_ = next.id;

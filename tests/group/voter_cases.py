@@ -47,3 +47,32 @@ def voters_that_were_founded_without_ack_say_so_to_a_durable_primary(lab):
     elect(lab, 'abc', 'async'), restart_with(lab, 'b', ack='durable:1'), lab.streams('a', 2)
     lab.must('switchover', 'a', '--to', 'b')
     eventually(lambda: 'founded without' in str(lab.must('status', 'b')['problem']))
+
+
+def two_of_five_leave(lab, ack, are_dead):
+    elect(lab, 'abcde', ack), lab.kill(*'de' * are_dead), remove(lab, 'a', 'de')
+    eventually(lambda: voters(lab, 'a') == 3 and not commit_in(lab, 'a', '5s'))
+
+
+@case
+def voters_drop_two_dead_members(lab):
+    two_of_five_leave(lab, 'durable:1', True)
+
+
+@case
+def voters_drop_two_dead_members_without_ack(lab):
+    two_of_five_leave(lab, 'async', True)
+
+
+@case
+def voters_drop_two_members_that_run(lab):
+    two_of_five_leave(lab, 'durable:majority', False)
+
+
+@case
+def voters_stay_as_they_are_if_no_election_could_follow(lab):
+    elect(lab, 'abcde', 'durable:1'), lab.kill('d', 'e')
+    eventually(lambda: sum((one['heard_seconds_ago'] or 0) > 4 for one in lab.must('status', 'a')['failover']['voters'] if not one['self']) == 2)
+    lab.start('f'), lab.add('a', 'f')
+    eventually(lambda: 'too few voters' in str(lab.must('status', 'a')))
+    assert not commit_in(lab, 'a', '5s')
