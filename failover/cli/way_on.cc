@@ -94,8 +94,12 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
         return way(why + ", begin a new cluster with a copy", best, "backup", " new.db");
     }
     if (best.said.held) return way(why + ", first", best, "hold --release", "");
-    const bool is_longest = std::ranges::none_of(
-        answering, [&](const Asked& node) { return node.said.log_end > best.said.log_end; });
+    const bool is_longest = std::ranges::none_of(answering, [&](const Asked& node) {
+        const bool heard_more =
+            !node.said.whole && node.said.epoch >= best.said.epoch &&
+            std::max(node.said.primary_end, node.said.applied) > best.said.log_end.lsn;
+        return heard_more || node.said.log_end > best.said.log_end;
+    });
     const bool safe = is_longest && (answering.size() + authority_elects) * 2 > all &&
                       data >= data_needed && knows_members(best, answering) &&
                       best.said.primary_end <= best.said.log_end.lsn;

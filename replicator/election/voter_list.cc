@@ -64,6 +64,11 @@ VoterList voters_of(const failover::Config& config, const MemberList& list,
     return voters;
 }
 
+bool is_primary_outside(const MemberList& list, const NodeKey& self) {
+    const Member* primary = list.node_of(list.author);
+    return primary != nullptr && primary->endpoint.empty() && !primary->holds(self);
+}
+
 VoterList manual_voters(const MemberList& list, const GroupId& group, const NodeKey& self,
                         const Settings& settings) {
     failover::Config config;
@@ -83,16 +88,9 @@ VoterList manual_voters(const MemberList& list, const GroupId& group, const Node
         config = with_voter(config, {},
                             {.node = key, .nofailover = list.binds(self) && !list.may_lead(key)});
     }
-    // A connection may wait for one replica, whatever the settings say. If the primary is no voter,
-    // one voter fewer has each commit. Beyond a minority, a larger k would ease no election.
-    const auto voters = static_cast<uint32_t>(config.members.size());
-    const Member* primary = list.node_of(list.author);
-    const uint32_t outside =
-        primary != nullptr && primary->endpoint.empty() && !primary->holds(self);
-    const AckRule& ack = settings.commit.rule;
-    const uint32_t k = ack.waits() ? replicas_needed(ack, voters + outside - 1) : 1;
-    config.sync_k = static_cast<uint8_t>(
-        std::min({k - outside, (voters - 1) / 2, uint32_t{failover::kMembersMax - 1}}));
+    // This node cannot know the primary's last rule, so a commit may be on one replica only. If the
+    // primary is no voter, only that voter has it. Two voters have no majority without each other.
+    config.sync_k = !is_primary_outside(list, self) && config.members.size() > 2 ? 1 : 0;
     return voters_of(config, list);
 }
 

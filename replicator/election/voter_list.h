@@ -53,6 +53,9 @@ std::optional<failover::Config> with_k_again(const failover::Config& now, const 
 // the primary's own settings `own` ask for less, the group's rule applies.
 CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own);
 
+// True if the last primary does not listen, so it is no voter of a manual group.
+bool is_primary_outside(const MemberList& list, const NodeKey& self);
+
 // Returns the first list of a group. refused: the message has the reason.
 Result<failover::Config> found_voters(const MemberList& list, const GroupId& group,
                                       const Settings& settings);

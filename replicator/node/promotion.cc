@@ -52,6 +52,18 @@ void count_replicas(PromotionPlan& plan, const failover::Config& config) {
     plan.unsafe.push_back("too few replicas answer to confirm its commits");
 }
 
+// `counts_alone`: no other member that is asked need have what this one has confirmed.
+void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bool counts_alone) {
+    if (answer.log_end > end) {
+        plan.behind = true;
+        plan.unsafe.push_back(answer.endpoint + " has more of the history, up to " +
+                              to_string(answer.log_end) +
+                              (answer.whole ? "; promote that one" : ", and needs a sync itself"));
+    } else if (answer.suspect && counts_alone) {
+        plan.unsafe.push_back(answer.endpoint + " has lost records that it may have confirmed");
+    }
+}
+
 // A primary that lost its majority keeps its epoch and may write no more. It can be promoted.
 bool may_write(const failover::NodeView& view) {
     return view.leader == failover::LeaderPhase::open && boot_now() < view.gate.until;
@@ -74,21 +86,25 @@ std::string why_refused(const PromotionPlan& plan, const OperatorCommand& asked,
 
 std::vector<PolledStatus> Handover::survey(const std::vector<Member>& members, Position end,
                                            Json& plan) {
-    const uint64_t heard = site_.control->primary_lsn.load();
+    uint64_t heard = site_.control->primary_lsn.load();
     plan = {{"node", site_.layout.named()},
             {"end", to_string(end)},
             {"applied", site_.control->applied_lsn.load()},
-            {"primary_end_last_heard", heard},
-            {"lost_commits_at_least", heard - std::min(heard, end.lsn.value)},
             {"members", Json::array()}};
     auto answers = poll_status(site_.layout, site_.settings, members, kPollPatience);
     for (size_t i = 0; i < answers.size(); ++i) {
         plan["members"].push_back(member_json(members[i], answers[i]));
         answers[i].reached &= answers[i].cluster == to_string(role_.file().cluster) &&
                               answers[i].group == to_string(role_.file().group);
-        auto& needed = site_.control->needed_at_primary;  // a boot may have cleared it here
-        if (answers[i].reached) needed = std::max(needed.load(), answers[i].needed);
+        if (!answers[i].reached) continue;
+        // A boot may have cleared both here.
+        auto& needed = site_.control->needed_at_primary;
+        needed = std::max(needed.load(), answers[i].needed);
+        if (!answers[i].whole && answers[i].epoch >= role_.file().epoch)
+            heard = std::max(heard, answers[i].primary_end.value);
     }
+    plan["primary_end_last_heard"] = heard;
+    plan["lost_commits_at_least"] = heard - std::min(heard, end.lsn.value);
     return answers;
 }
 
@@ -137,11 +153,8 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
                               " is a living primary; fence it there first (tanist fence), or stop "
                               "its daemon and its applications";
         }
-        if (answer.log_end > end) {
-            plan.behind = true;
-            plan.unsafe.push_back(answer.endpoint + " has more of the history, up to " +
-                                  to_string(answer.log_end) + "; promote that one");
-        }
+        weigh_log(plan, answer, end,
+                  config.manual() && is_primary_outside(elections_.list(), elections_.self()));
     }
     const std::optional<failover::AuthorityView> authority = host->view().authority;
     if (authority && authority->serves_another) {

@@ -76,3 +76,11 @@ def voters_stay_as_they_are_if_no_election_could_follow(lab):
     lab.start('f'), lab.add('a', 'f')
     eventually(lambda: 'too few voters' in str(lab.must('status', 'a')))
     assert not commit_in(lab, 'a', '5s')
+
+
+@case
+def removed_members_promote_nobody_without_force(lab):
+    create('a/x.db'), lab.cluster('abcde', ack='durable:majority'), lab.kill(*'cde'), remove(lab, 'a', 'de')
+    assert not commit_in(lab, 'a', '1min')
+    lab.kill('a', 'b'), lab.set('c', ack='durable:majority'), [lab.start(node) for node in 'cde']
+    assert 'too few' in lab.tanist('promote', 'c', '--yes')['error']

@@ -122,8 +122,7 @@ TEST_CASE("voter list: a manual election meets every confirmed commit, and is a 
     CHECK(needed(2, "durable:1") == 2);
     CHECK(needed(3, "durable:2") == 2);
     CHECK(needed(5, "async") == 4);
-    CHECK(needed(5, "durable:majority") == 3);
-    CHECK(needed(5, "durable:4") == 3);
+    CHECK(needed(5, "durable:majority") == 4);  // the primary may have lowered its rule
     CHECK(needed(2, "durable:1", false) == 1);
     CHECK(needed(4, "durable:1", false) == 3);
 }
