@@ -62,6 +62,7 @@ const MemberList& Elections::list() {
     }
     if (bytes && *bytes == file_) return list_;
     const Result<MemberList> read = read_member_list(site_.layout);
+    if (!read && read.error().code == Errc::io) return list_;
     const Result<failover::Config> config = read ? config_of(*read) : read.error();
     if (list_id_ == failover::ConfigId{} || (config && config->id == list_id_)) {
         list_ = read ? *read : MemberList{};

@@ -72,6 +72,7 @@ void PeerAuth::reload() {
     const Bytes found = bytes ? *bytes : Bytes();
     if (std::exchange(file_, found) == found) return;
     Result<MemberList> list = read_member_list(layout_);
+    if (bytes && !list && list.error().code == Errc::io) file_.clear();  // so it is read again
     if (list && (list->version == 0 || *list == list_)) return;
     const Status taken = list ? take_list(std::move(list).value()) : list.error();
     if (!taken) note(NoteLevel::error, "member list not read", {{"reason", taken.error().message}});

@@ -79,6 +79,7 @@ struct Engine::State {
     Instant in_line_since{0};          // since when another engine waits in line; 0: none
     int64_t settings_changed_ns = -1;  // of tanist.toml, when it was last read
     bool has_rule_file = false;        // this service has written Layout::rule()
+    bool owes_rules = false;           // keep_rules() has failed
 
     Status open(const SqliteApi& api);
     Status enter(const SqliteApi& api);
@@ -86,6 +87,7 @@ struct Engine::State {
     Status start_packer(const SqliteApi& api);
     void begin_acks();
     void publish_rule();
+    void keep_rules();
     void follow_settings_file();
     void open_archive_command();
     Status open_archiver(const SqliteApi& api);
@@ -245,12 +247,21 @@ void Engine::State::publish_rule() {
     control->rule_follows_files.store(options.leave_when_idle);
     control.set_commit_rule(options.settings.commit, options.settings.max_lag);
     inherit_connection_rules(control, boot_now());
-    Status kept = keep_archive_rule(layout, options.settings);
-    if (kept && !options.leave_when_idle) kept = keep_rule(layout, options.settings);
+    keep_rules();
+}
+
+void Engine::State::keep_rules() {
+    const Status archive_kept = keep_archive_rule(layout, options.settings);
+    Status kept = options.leave_when_idle ? ok_status() : keep_rule(layout, options.settings);
+    if (kept) kept = archive_kept;
     has_rule_file = !options.leave_when_idle && path_exists(layout.rule());
+    const bool was_owed = std::exchange(owes_rules, !kept);
+    if (kept && control->notice_topic == Topic::rule) control.set_notice("");
     if (kept) return;
-    note(NoteLevel::warning, "engines that start without this one's settings will not know them",
-         {{"reason", kept.error().message}});
+    const std::string sentence =
+        "if this engine ends, the next one will not know its settings: " + kept.error().message;
+    control.set_notice(sentence, Topic::rule);
+    if (!was_owed) note(NoteLevel::warning, sentence);
 }
 
 // Nobody can restart an engine that an application has started, and it may outlive that program. A
@@ -258,8 +269,7 @@ void Engine::State::publish_rule() {
 // rule.
 void Engine::State::follow_settings_file() {
     // Without the rule's file, commits would stop waiting when the service ends.
-    if (has_rule_file && !path_exists(layout.rule()))
-        static_cast<void>(keep_rule(layout, options.settings));  // the next call tries again
+    if (owes_rules || (has_rule_file && !path_exists(layout.rule()))) keep_rules();
     if (!options.leave_when_idle) return;
     const Result<FileStat> file = stat_path(layout.settings());
     if (!file || file->bytes == 0 || file->changed_ns == settings_changed_ns) return;
@@ -267,6 +277,7 @@ void Engine::State::follow_settings_file() {
     const Result<Settings> now = read_settings_with_rule(layout);
     const Result<FileStat> after = stat_path(layout.settings());
     if (!after || after->changed_ns != file->changed_ns) return;
+    if (!now && now.error().code == Errc::io) return;  // the next call tries again
     settings_changed_ns = file->changed_ns;
     // A file that is not valid fails each open, with its line.
     if (!now || !check_commit_mode(layout, now->commit)) return;

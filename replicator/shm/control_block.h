@@ -205,7 +205,7 @@ struct ControlGroup {
 };
 
 // The subject of a problem or notice, for code that withdraws only its own.
-enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2, capture = 3 };
+enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2, capture = 3, rule = 4 };
 
 struct ControlOutdated {  // see outdated_schemas.h
     static constexpr uint64_t kSeveral = UINT64_MAX;

@@ -230,3 +230,13 @@ def a_file_that_differs_is_remembered_until_it_is_repaired(lab):
 @case
 def verify_finds_a_damaged_header_on_a_replica(lab):
     verify_after_damage(lab, 0, bytes(100))
+
+
+@case
+def a_rule_that_a_full_disk_refused_is_kept_later(lab):
+    lab.small_disk('a'), create('a/x.db'), lab.must('init', 'a/x.db'), lab.daemon('a/x.db').kill()
+    pathlib.Path('service.toml').write_text(f'[[database]]\npath = "{lab.folder}/a/x.db"\nack = "durable:1"\n')
+    with full_disk('a'):
+        lab.spawn([lab.build + '/tanistd', '--config', 'service.toml'], 'a.log')
+        eventually(lambda: 'will not know' in open('a.log').read())
+    eventually(lambda: os.path.exists('a/x.db-tanist/rule'))
