@@ -32,6 +32,7 @@ const char* to_string(Errc code);
 struct Error {
     Errc code = Errc::invalid;
     std::string message;
+    int os_code = 0;  // errno; 0: not known
     // "<where>: <message>"
     Error in(const std::string& where) &&;
 };

@@ -75,7 +75,7 @@ Status Packer::start(Gate gate) {
 }
 
 Status Packer::take_files_over() {
-    if (path_exists(layout_.follows())) {
+    if (TANIST_TRY(is_there(layout_.follows()))) {
         TANIST_TRY(Unpacker(api_, layout_, control_, Nanos::max()).hand_over());
         ledger_ = Ledger(layout_);
     }

@@ -115,7 +115,7 @@ Status Packer::accept_directory(const std::string& directory,
     if (directories_.contains(entry) && path_exists(path + kAccept))
         return remove_path(path + kAccept);
     if (directory.empty() || birth.empty() || directories_.contains(entry) ||
-        (!known && !path_exists(path + kAccept) && std::ranges::any_of(packed, is_missing)))
+        (!known && !stat_path(path + kAccept) && std::ranges::any_of(packed, is_missing)))
         return known;
     NameSet next = directories_;
     std::erase_if(next, is_here);

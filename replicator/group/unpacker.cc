@@ -29,7 +29,7 @@ Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control,
       keep_removed_(keep_removed),
       open_max_(std::min(kOpenFilesMax, allow_many_descriptors() / 8)),
       ledger_(layout),
-      follows_(path_exists(layout.follows())) {
+      follows_(stat_path(layout.follows()).ok()) {
     control_->group.files_lead.store(0);
 }
 
@@ -101,7 +101,9 @@ Status Unpacker::compare_step() {
         compared_.pages = pages.back();
         if (is_equal && *is_equal) return ok_status();
         const Errc code = is_equal ? Errc::corrupt : is_equal.error().code;
-        if (code != Errc::busy && code != Errc::not_found && differing_.insert(name).second)
+        const bool proves_nothing = code == Errc::busy || code == Errc::not_found ||
+                                    (!is_equal && lacks_descriptors(is_equal.error()));
+        if (!proves_nothing && differing_.insert(name).second)
             note(NoteLevel::error, "a database differs from the pack", {{"name", name}});
     }
     compared_.pages = 0;

@@ -315,7 +315,7 @@ Status extract_restored(const SqliteApi& api, const std::string& pack, const Lay
     const Result<Patterns> patterns = patterns_in(api, pack);
     TANIST_TRY(patterns ? patterns->write(layout) : patterns.error());
     // The files of the first try may be torn or written since. The packer saves those that differ.
-    if (path_exists(layout.restoring())) return replace_file(layout.follows(), {});
+    if (TANIST_TRY(is_there(layout.restoring()))) return replace_file(layout.follows(), {});
     TANIST_TRY(refuse_databases(layout));
     TANIST_TRY(replace_file(layout.restoring(), {}));
     TANIST_TRY(extract_all(api, pack, layout.root(), ""));
@@ -380,7 +380,7 @@ Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
 Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api,
                                                         const Layout& layout) {
     std::map<std::string, std::string> late;
-    if (path_exists(layout.follows())) return late;
+    if (TANIST_TRY(is_there(layout.follows()))) return late;
     const Result<Control> control = Control::open(layout.control(), false, false);
     if (!control || !packer_runs(layout, *control)) {
         const FilesCompared files = TANIST_TRY(compare_files(api, layout, ""));

@@ -127,7 +127,11 @@ Result<FileStat> stat_if_there(const std::string& path);  // an absent file has 
 std::string birth_of(const std::string& path);
 // The clock of file timestamps; it advances with the kernel's tick.
 int64_t file_clock_ns();
+// True also if stat() fails. If "true" lets the caller drop or overwrite data, use is_there().
 bool path_exists(const std::string& path);
+Result<bool> is_there(const std::string& path);
+// True if an open() has failed with EMFILE or ENFILE, which says nothing about the file.
+bool lacks_descriptors(const Error& error);
 Status make_directory(const std::string& path);  // mode 0700, name durable; may exist already
 Status sync_directory(const std::string& path);
 // Syncs what a killed process may have left unsynced: the file's content and its name. The file may

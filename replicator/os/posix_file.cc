@@ -30,8 +30,10 @@ Error os_error(const char* doing, const std::string& path, int reason) {
     Errc code = Errc::io;
     if (reason == ENOSPC || reason == EDQUOT) code = Errc::no_space;
     if (reason == ENOENT) code = Errc::not_found;
-    return {code, std::string("cannot ") + doing + " " + path + ": " +
-                      std::generic_category().message(reason)};
+    return {code,
+            std::string("cannot ") + doing + " " + path + ": " +
+                std::generic_category().message(reason),
+            reason};
 }
 
 int open_flags(File::Mode mode) {
@@ -315,6 +317,16 @@ std::string birth_of(const std::string& path) {
 Result<FileStat> stat_if_there(const std::string& path) {
     Result<FileStat> found = stat_path(path);
     return found || found.error().code != Errc::not_found ? found : FileStat();
+}
+
+Result<bool> is_there(const std::string& path) {
+    const Result<FileStat> found = stat_path(path);
+    return found || found.error().code == Errc::not_found ? Result<bool>(found.ok())
+                                                          : found.error();
+}
+
+bool lacks_descriptors(const Error& error) {
+    return error.os_code == EMFILE || error.os_code == ENFILE;
 }
 
 // If permission is missing, returns true. Opening the file then fails with the reason.

@@ -31,6 +31,7 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
         poll_status(layout, settings, members, self.moved ? kPollPatience : patience_of(settings));
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
+        if (!answer.asked && answer.asked.error().code == Errc::io) return answer.asked.error();
         if (!answer.reached || answer.cluster != to_string(self.cluster) ||
             answer.group != to_string(self.group)) {
             continue;

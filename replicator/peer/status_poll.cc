@@ -180,7 +180,11 @@ std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& sett
     std::vector<PolledStatus> answers(members.size());
     for (size_t i = 0; i < members.size(); ++i) answers[i].endpoint = members[i].endpoint;
     PeerAuth peer_auth(layout, settings);
-    if (members.empty() || !peer_auth.open()) return answers;
+    if (members.empty()) return answers;
+    if (const Status opened = peer_auth.open(); !opened) {
+        for (PolledStatus& answer : answers) answer.asked = opened;
+        return answers;
+    }
     Poll poll(peer_auth.link(), boot_now());
     for (size_t i = 0; i < members.size(); ++i)
         poll.ask(peer_auth, members[i], patience, answers[i]);

@@ -16,6 +16,7 @@ namespace tanist {
 struct PolledStatus {
     std::string endpoint;
     bool reached = false;
+    Status asked = ok_status();  // an error of this node kept it from asking
     bool runs = false;           // a process has greeted, even if it did not admit this node
     std::string cluster, group;  // hex, as in the status
     std::string role;

@@ -30,7 +30,7 @@ bool may_pass(Errc code) {
 Result<bool> settle_unfinished_sync(const SqliteApi& api, const Layout& layout,
                                     const Settings& settings, GroupId group) {
     const SyncLogFiles files(layout.log(), layout.base());
-    if (files.is_moving()) {
+    if (TANIST_TRY(files.is_moving())) {
         TANIST_TRY(files.keep());
         return true;
     }

@@ -17,7 +17,7 @@ Status SyncLogFiles::drop() const {
     return remove(path());
 }
 
-bool SyncLogFiles::is_moving() const { return path_exists(moving()); }
+Result<bool> SyncLogFiles::is_moving() const { return is_there(moving()); }
 
 Status SyncLogFiles::keep() const {
     if (has_install_plan(base_)) {

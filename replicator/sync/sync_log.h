@@ -28,7 +28,7 @@ class SyncLogFiles {
                                        const LogOptions& options) const;
     Status drop() const;
     Status keep() const;
-    bool is_moving() const;  // keep() was interrupted in its third step
+    Result<bool> is_moving() const;  // keep() was interrupted in its third step
 
   private:
     std::string moving() const { return base_ + "/moving"; }

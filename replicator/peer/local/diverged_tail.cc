@@ -223,7 +223,7 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
     tail.saved_unix_ns = unix_now_ns();
     const std::string directory = layout.diverged() + "/" + tail.name;
     const std::string facts = facts_path(layout, tail.name);
-    const bool saved_before = path_exists(facts);
+    const bool saved_before = TANIST_TRY(is_there(facts));
     TANIST_TRY(make_directory(layout.diverged()));
     TANIST_TRY(make_directory(directory));
     auto wanted = TANIST_TRY(log_options(layout, settings));
