@@ -21,9 +21,8 @@ Result<StoredSchema> read_schema(uint32_t page_bytes, const DatabasePages& datab
     };
     StoredSchema schema;
     if (const std::optional<Bytes> first = images(1)) {
-        std::set<uint32_t> leaves;
         schema = {load_be32(&(*first)[kSchemaCookieAt]),
-                  TableTree(images, usable_bytes_of(*first), 1).rows(nullptr, leaves)};
+                  TableTree(images, usable_bytes_of(*first), 1).rows()};
     }
     TANIST_TRY(readable);
     return schema;

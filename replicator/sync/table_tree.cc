@@ -5,6 +5,7 @@
 #include <bit>
 #include <cmath>
 #include <cstdio>
+#include <utility>
 
 namespace tanist {
 namespace {
@@ -15,6 +16,7 @@ constexpr int kDepthMax = 20;
 constexpr size_t kReservedBytesAt = 20;  // offset in page 1
 constexpr size_t kSchemaColumns = 5;     // type, name, tbl_name, rootpage, sql
 constexpr uint64_t kPayloadBytesMax = 64u << 20;
+constexpr uint64_t kContextOverflowBytesMax = 256u << 20;
 
 // Big-endian; Requires: at + count <= bytes.size().
 uint64_t big_endian(ByteView bytes, size_t at, size_t count) {
@@ -79,6 +81,12 @@ struct TableTree::Page {
         if (!at) return std::nullopt;
         return static_cast<uint32_t>(big_endian(bytes, *at, 4));
     }
+    // The highest rowid below child `index`; nothing for the right child.
+    std::optional<int64_t> key(size_t index) const {
+        auto at = index < cells() ? cell(index) : std::nullopt;
+        const auto found = at ? varint(bytes, *at += 4) : std::nullopt;
+        return found ? std::optional(static_cast<int64_t>(*found)) : std::nullopt;
+    }
 };
 
 std::optional<TableTree::Page> TableTree::page(uint32_t pgno) const {
@@ -110,66 +118,54 @@ std::optional<int> TableTree::depth() const {
 
 // Goes level by level. The pages of two histories may form no tree at all, so no page is entered
 // twice.
-std::vector<uint32_t> TableTree::level(int height) const {
-    std::vector<uint32_t> pages;
+std::vector<TableTree::Span> TableTree::leaves() const {
     const auto levels = depth();
-    if (!levels) return pages;
-    pages.push_back(root_);
+    if (!levels) return {};
+    std::vector<Span> spans = {{root_}};
     std::set<uint32_t> entered = {root_};
-    for (int above = *levels; above > height; --above) {
-        std::vector<uint32_t> next;
-        for (const uint32_t pgno : pages) {
-            const auto here = page(pgno);
+    for (int above = *levels; above > 0; --above) {
+        for (const Span& span : std::exchange(spans, {})) {
+            const auto here = page(span.pgno);
             if (!here || here->leaf) continue;
+            int64_t first = span.first;
             for (size_t i = 0; i <= here->cells(); ++i) {
                 const auto child = here->child(i);
-                if (child && entered.insert(*child).second) next.push_back(*child);
+                const int64_t last = std::min(here->key(i).value_or(span.last), span.last);
+                if (last < first) continue;
+                if (child && entered.insert(*child).second) spans.push_back({*child, first, last});
+                if (last == span.last) break;
+                first = last + 1;
             }
         }
-        pages = std::move(next);
     }
-    return pages;
+    return spans;
 }
 
-SqlRows TableTree::rows(const std::set<uint32_t>* wanted, std::set<uint32_t>& seen,
-                        std::set<int64_t>* mixed) const {
-    SqlRows rows;
-    for (const uint32_t pgno : level(0)) {
-        if (wanted != nullptr && !wanted->contains(pgno)) continue;
-        const auto leaf = page(pgno);
-        if (!leaf || !leaf->leaf) continue;
-        Overflows overflows;
-        SqlRows found = read_leaf(*leaf, overflows);
+std::optional<TableTree::Leaf> TableTree::leaf(const Span& span) const {
+    const auto here = page(span.pgno);
+    if (!here || !here->leaf) return std::nullopt;
+    Leaf found;
+    for (size_t i = 0; i < here->cells(); ++i) {
+        size_t at = here->cell(i).value_or(here->bytes.size());
+        const auto bytes = varint(here->bytes, at);
+        const auto key = varint(here->bytes, at);
+        if (!bytes || !key) return std::nullopt;
+        const auto rowid = static_cast<int64_t>(*key);
         // The other history may have given this page to another table.
-        if (!found.empty() &&
-            (leaf_of(found.begin()->first) != pgno || leaf_of(found.rbegin()->first) != pgno))
-            continue;
-        seen.insert(pgno);
-        rows.merge(found);
-        for (const auto& [rowid, overflow] : overflows) {
-            if (mixed != nullptr && wanted != nullptr && !wanted->contains(overflow))
-                mixed->insert(rowid);
+        if (rowid < span.first || rowid > span.last) return std::nullopt;
+        const auto record = payload(here->bytes, at, *bytes, rowid, found.overflows);
+        if (auto row = record ? decode_sql_record(*record) : std::nullopt) {
+            found.rows[rowid] = std::move(*row);
+        } else {
+            found.unreadable.insert(rowid);
         }
     }
-    return rows;
+    return found;
 }
 
-SqlRows TableTree::read_leaf(const Page& leaf, Overflows& overflows) const {
+SqlRows TableTree::rows() const {
     SqlRows rows;
-    for (size_t i = 0; i < leaf.cells(); ++i) {
-        const auto cell = leaf.cell(i);
-        if (!cell) continue;
-        size_t at = *cell;
-        const auto bytes = varint(leaf.bytes, at);
-        const auto rowid = varint(leaf.bytes, at);
-        if (!bytes || !rowid) continue;
-        const auto record =
-            payload(leaf.bytes, at, *bytes, static_cast<int64_t>(*rowid), overflows);
-        if (!record) continue;
-        if (auto row = decode_sql_record(*record)) {
-            rows[static_cast<int64_t>(*rowid)] = std::move(*row);
-        }
-    }
+    for (const Span& span : leaves()) rows.merge(leaf(span).value_or(Leaf{}).rows);
     return rows;
 }
 
@@ -201,65 +197,40 @@ std::optional<Bytes> TableTree::payload(ByteView leaf, size_t at, uint64_t bytes
     return whole;
 }
 
-uint32_t TableTree::leaf_of(int64_t rowid) const {
-    uint32_t pgno = root_;
-    for (int level = 0; level < kDepthMax; ++level) {
-        const auto here = page(pgno);
-        if (!here) return 0;
-        if (here->leaf) return pgno;
-        size_t index = 0;
-        for (; index < here->cells(); ++index) {
-            const auto cell = here->cell(index);
-            if (!cell) return 0;
-            size_t at = *cell + 4;
-            const auto key = varint(here->bytes, at);
-            if (!key) return 0;
-            if (rowid <= static_cast<int64_t>(*key)) break;
-        }
-        const auto child = here->child(index);
-        if (!child) return 0;
-        pgno = *child;
-    }
-    return 0;
-}
-
-std::optional<SqlRow> TableTree::find(int64_t rowid) const {
-    const auto leaf = page(leaf_of(rowid));
-    Overflows unused;
-    const SqlRows rows = leaf ? read_leaf(*leaf, unused) : SqlRows();
-    const auto found = rows.find(rowid);
-    return found == rows.end() ? std::nullopt : std::optional(found->second);
-}
-
-std::vector<SchemaEntry> tables_in_schema(const PageImages& pages, uint32_t usable_bytes) {
-    std::vector<SchemaEntry> tables;
-    std::set<uint32_t> seen;
-    for (const auto& [rowid, row] : TableTree(pages, usable_bytes, 1).rows(nullptr, seen)) {
+std::vector<SchemaEntry> read_schema(const PageImages& pages, uint32_t usable_bytes) {
+    std::vector<SchemaEntry> entries;
+    for (const auto& [rowid, row] : TableTree(pages, usable_bytes, 1).rows()) {
         if (row.size() < kSchemaColumns) continue;
-        const auto* type = std::get_if<SqlText>(&row[0]);
         const auto* name = std::get_if<SqlText>(&row[1]);
         const auto* root = std::get_if<int64_t>(&row[3]);
         const auto* sql = std::get_if<SqlText>(&row[4]);
-        if (type == nullptr || type->bytes != "table" || name == nullptr || root == nullptr ||
-            sql == nullptr || *root < 2 || *root > UINT32_MAX) {
-            continue;
-        }
-        tables.push_back({name->bytes, static_cast<uint32_t>(*root), sql->bytes});
+        if (name == nullptr || root == nullptr || sql == nullptr) continue;
+        const bool is_table =
+            row[0] == SqlValue(SqlText{"table"}) && *root >= 2 && *root <= UINT32_MAX;
+        entries.push_back({name->bytes, is_table ? static_cast<uint32_t>(*root) : 0, sql->bytes});
     }
-    return tables;
+    return entries;
 }
 
-std::set<uint32_t> context_pages(const PageImages& pages, uint32_t usable_bytes) {
+std::set<uint32_t> context_pages(const PageImages& pages, uint32_t usable_bytes,
+                                 const std::function<bool(uint32_t pgno)>& is_changed) {
     std::set<uint32_t> context;
     const PageImages noting = [&](uint32_t pgno) {
         std::optional<Bytes> image = pages(pgno);
         if (image) context.insert(pgno);
         return image;
     };
-    for (const SchemaEntry& table : tables_in_schema(noting, usable_bytes)) {
-        if (context.contains(table.root)) continue;
-        for (const uint32_t pgno : TableTree(noting, usable_bytes, table.root).level(1))
-            noting(pgno);
+    uint64_t room = kContextOverflowBytesMax / usable_bytes;
+    for (const SchemaEntry& table : read_schema(noting, usable_bytes)) {
+        if (table.root == 0 || context.contains(table.root)) continue;
+        const TableTree tree(pages, usable_bytes, table.root);
+        for (const auto& span : TableTree(noting, usable_bytes, table.root).leaves()) {
+            const auto leaf = room > 0 && is_changed(span.pgno) ? tree.leaf(span) : std::nullopt;
+            if (!leaf) continue;
+            for (const auto& [rowid, pgno] : leaf->overflows) {
+                if (room > 0 && !is_changed(pgno)) room -= context.insert(pgno).second;
+            }
+        }
     }
     return context;
 }

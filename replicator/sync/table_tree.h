@@ -33,23 +33,28 @@ class TableTree {
     TableTree(PageImages source, uint32_t usable_bytes, uint32_t root)
         : source_(std::move(source)), usable_bytes_(usable_bytes), root_(root) {}
 
-    // The rows on the leaves that `wanted` names; null: on all leaves. Other leaves are not read,
-    // nor is one whose rowids the tree looks for elsewhere. Adds to `seen` the leaves that were
-    // read, and to `mixed` the rows that have an overflow page outside of `wanted`.
-    SqlRows rows(const std::set<uint32_t>* wanted, std::set<uint32_t>& seen,
-                 std::set<int64_t>* mixed = nullptr) const;
-    std::optional<SqlRow> find(int64_t rowid) const;
-    // The leaf that would have the row. 0: the way to it is broken.
-    uint32_t leaf_of(int64_t rowid) const;
-    // The pages that are `height` levels above the leaves, or the root. Reads all pages above them.
-    std::vector<uint32_t> level(int height) const;
+    // A page, and the rowids that the tree looks for in it.
+    struct Span {
+        uint32_t pgno = 0;
+        int64_t first = INT64_MIN;
+        int64_t last = INT64_MAX;
+    };
+    using Overflows = std::multimap<int64_t, uint32_t>;  // the pages of each rowid
+    struct Leaf {
+        SqlRows rows;
+        std::set<int64_t> unreadable;  // too large, or the overflow pages do not fit
+        Overflows overflows;
+    };
+    // In the order of their rowids. Reads all pages above them.
+    std::vector<Span> leaves() const;
+    // Nothing: the page is no leaf, or it has rowids outside of `span`.
+    std::optional<Leaf> leaf(const Span& span) const;
+    SqlRows rows() const;  // all that can be read
 
   private:
     struct Page;
     std::optional<Page> page(uint32_t pgno) const;
     std::optional<int> depth() const;
-    using Overflows = std::multimap<int64_t, uint32_t>;  // the pages of each rowid
-    SqlRows read_leaf(const Page& leaf, Overflows& overflows) const;
     std::optional<Bytes> payload(ByteView cell, size_t at, uint64_t bytes, int64_t rowid,
                                  Overflows& overflows) const;
 
@@ -58,16 +63,17 @@ class TableTree {
     uint32_t root_;
 };
 
-// Name, root and SQL of the tables in a schema, without virtual tables.
 struct SchemaEntry {
     std::string name;
-    uint32_t root = 0;
+    uint32_t root = 0;  // 0: it is no table, or a virtual one
     std::string sql;
 };
-std::vector<SchemaEntry> tables_in_schema(const PageImages& pages, uint32_t usable_bytes);
+std::vector<SchemaEntry> read_schema(const PageImages& pages, uint32_t usable_bytes);
 
-// Returns the schema's pages and each table's interior pages. These pages name each leaf's table.
-std::set<uint32_t> context_pages(const PageImages& pages, uint32_t usable_bytes);
+// Returns the pages that are needed to read the rows of changed leaves. The schema and the interior
+// pages name each leaf's table. Overflow pages are included up to 256 MiB.
+std::set<uint32_t> context_pages(const PageImages& pages, uint32_t usable_bytes,
+                                 const std::function<bool(uint32_t pgno)>& is_changed);
 // Returns the page size without the bytes that the database's header reserves.
 uint32_t usable_bytes_of(ByteView first_page);
 

@@ -221,8 +221,8 @@ std::string render_question(const Json& status) {
     step("there, to see them:   tanist diverged list DATABASE");
     step(status.contains("databases")
              ? "to apply them:        copy their rows from the listed files to the primary"
-             : "to apply them:        tanist diverged export DATABASE NAME out.db, and write its "
-               "rows to the primary");
+             : "to apply them:        tanist diverged export DATABASE NAME out.db, check its "
+               "rows, and write them to the primary");
     step("then, or instead:     tanist diverged drop DATABASE");
     return out;
 }

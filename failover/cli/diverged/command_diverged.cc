@@ -31,6 +31,8 @@ Result<Json> read_facts(const std::string& path, const std::string& name) {
         if (facts.contains(entry.key) && facts[entry.key].type() == value.type())
             facts[entry.key] = value;
     }
+    // All histories share the point before the first record.
+    if (facts["common"] == to_string(Position{})) facts["common_proved"] = false;
     return facts;
 }
 
@@ -110,14 +112,17 @@ Exit run_diverged_list(const Options& options) {
     std::vector<Json> all = TANIST_TRY(read_diverged(Layout(options.target)));
     std::vector<std::vector<std::string>> rows = {
         {"NAME", "COMMITS", "SIZE", "AFTER", "SAVED", "DISCARDED BY"}};
+    std::string doubts;
     for (const Json& facts : all) {
+        if (!say_doubts(facts).empty())
+            doubts += "\n\n" + text(facts, "name") + ":" + say_doubts(facts);
         rows.push_back({facts["name"], facts["commits"].dump(), say_bytes(facts["bytes"]),
                         facts["common"], say_age(facts["saved_unix_ns"]), facts["primary"]});
     }
-    return print_done(
-        {{"database", Layout(options.target).db}, {"diverged", all}},
-        all.empty() ? "No commits of this node were discarded by a failover." : table(rows),
-        options.json);
+    return print_done({{"database", Layout(options.target).db}, {"diverged", all}},
+                      all.empty() ? "No commits of this node were discarded by a failover."
+                                  : table(rows) + doubts,
+                      options.json);
 }
 
 Exit run_diverged_show(const Options& options) {
@@ -177,7 +182,10 @@ Exit run_diverged_export(const Options& options) {
         options.out +
             ": tables tanist_commit (what was discarded), tanist_row (each value that "
             "differs, as it was here and as it is now) and tanist_page (the same, page by "
-            "page; in_rows = 0: only there)",
+            "page; in_rows = 0: only there). tanist_schema has the definitions that differ.\n"
+            "Check each row before you apply it: the primary may have changed it since, or given "
+            "its rowid to another row." +
+            say_doubts(facts),
         options.json);
 }
 

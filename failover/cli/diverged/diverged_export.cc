@@ -22,7 +22,8 @@ constexpr const char* kSchema =
     "CREATE TABLE tanist_page(pgno INTEGER PRIMARY KEY, lsn INTEGER, in_rows INTEGER, here BLOB,"
     " now BLOB);"
     "CREATE TABLE tanist_row(tbl TEXT, key INTEGER, kind TEXT, col TEXT, here, now,"
-    " doubted INTEGER)";
+    " doubted INTEGER);"
+    "CREATE TABLE tanist_schema(name TEXT PRIMARY KEY, here TEXT, now TEXT)";
 constexpr size_t kEncodingAt = 56;  // offset in page 1
 constexpr uint32_t kUtf8 = 1;
 
@@ -46,6 +47,7 @@ Status write_commits(SqliteHandle& out, Log& tail, LastImages& last) {
         const RecordHeader record = TANIST_TRY(log->header_of(lsn));
         if (record.kind != RecordKind::commit) continue;
         if (TANIST_TRY(log->is_aborted(record))) continue;
+        TANIST_TRY(log->check_payload(record));
         TANIST_TRY(out.run(
             "INSERT INTO tanist_commit VALUES(" + std::to_string(record.epoch.value) + "," +
             std::to_string(lsn.value) + "," + std::to_string(record.commit_time_ns) + "," +
@@ -95,6 +97,9 @@ class TwoHistories {
         : tail_(tail), context_(std::move(context)), present_(present) {}
 
     bool has_context() const { return !context_.last.empty(); }
+    bool is_saved(uint32_t pgno) const {
+        return tail_.last.contains(pgno) || context_.last.contains(pgno);
+    }
     std::optional<Bytes> now(uint32_t pgno) const {
         if (pgno > present_.db_pages()) return std::nullopt;
         Bytes page(present_.page_bytes());
@@ -127,10 +132,10 @@ class Scratch {
     std::optional<TableShape> shape_of(const SchemaEntry& entry) {
         const SqliteApi& api = linked_sqlite();
         // SQLite writes every table definition in this form. A virtual table would run its module.
-        if (!entry.sql.starts_with("CREATE TABLE ")) return {};
+        if (entry.root == 0 || !entry.sql.starts_with("CREATE TABLE ")) return {};
         const std::string define =
-            "CREATE TABLE placeholder(x); PRAGMA writable_schema=ON; UPDATE sqlite_schema SET "
-            "name=" +
+            "CREATE TABLE placeholder AS SELECT NULL; PRAGMA writable_schema=ON; "
+            "UPDATE sqlite_schema SET name=" +
             text_literal(entry.name) + ", tbl_name=" + text_literal(entry.name) +
             ", sql=" + text_literal(entry.sql) + "; PRAGMA writable_schema=RESET";
         if (api.exec(db_, define.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK) return {};
@@ -138,14 +143,14 @@ class Scratch {
         // Virtual generated columns (2) are not stored.
         const std::string sql =
             "SELECT name, upper(type) = 'INTEGER' AND pk = 1 AND "
-            "(SELECT count(*) FROM pragma_table_xinfo(t.n) WHERE pk > 0) = 1 FROM "
+            "(SELECT count(*) FROM pragma_table_xinfo(t.n) WHERE pk > 0) = 1, upper(type) FROM "
             "(SELECT " +
             text_literal(entry.name) +
             " AS n) AS t, pragma_table_xinfo(t.n) "
             "WHERE hidden <> 2 AND NOT (SELECT wr FROM pragma_table_list WHERE name = t.n)";
-        for (const auto& column : query(api, db_, sql, 2).rows) {
-            if (column[1] == "1") shape.rowid_column = static_cast<int>(shape.columns.size());
-            shape.columns.push_back(column[0]);
+        for (const auto& column : query(api, db_, sql, 3).rows) {
+            shape.columns.push_back({column[0], column[1] == "1", has_real_affinity(column[2]),
+                                     read_absent(entry.name, column[0])});
         }
         if (shape.columns.empty()) return {};
         return shape;
@@ -154,16 +159,57 @@ class Scratch {
   private:
     static constexpr int kFlags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
     static std::string text_literal(const std::string& text) { return sql_literal(SqlText{text}); }
+    static std::string identifier(const std::string& name) {
+        std::string quoted;
+        for (const char letter : name) quoted.append(letter == '"' ? 2 : 1, letter);
+        return '"' + quoted + '"';
+    }
+    // sqlite.org/datatype3.html, section 3.1.
+    static bool has_real_affinity(const std::string& type) {
+        const auto has = [&](const char* part) { return type.find(part) != std::string::npos; };
+        return std::ranges::none_of(std::array{"INT", "CHAR", "CLOB", "TEXT", "BLOB"}, has) &&
+               std::ranges::any_of(std::array{"REAL", "FLOA", "DOUB"}, has);
+    }
+    // The placeholder's row has one field, so SQLite supplies the others. It evaluates only
+    // literals.
+    SqlValue read_absent(const std::string& table, const std::string& column) {
+        const std::string sql = "SELECT typeof(v), quote(v), lower(hex(v)) FROM (SELECT " +
+                                identifier(column) + " AS v FROM " + identifier(table) +
+                                " NOT INDEXED)";
+        const QueryResult found = query(linked_sqlite(), db_, sql, 3);
+        if (found.rows.empty() || found.first() == "null") return {};
+        const std::vector<std::string>& row = found.rows[0];
+        if (row[0] == "integer") return int64_t{std::atoll(row[1].c_str())};
+        if (row[0] == "real") return std::atof(row[1].c_str());
+        Bytes bytes(row[2].size() / 2);
+        parse_hex(row[2], bytes.data(), bytes.size());
+        return row[0] == "blob" ? SqlValue(bytes) : SqlText{{bytes.begin(), bytes.end()}};
+    }
+
     sqlite3* db_ = nullptr;
 };
 
 RowSide side_of(PageImages pages, uint32_t usable_bytes) {
     RowSide side{std::move(pages), {}};
-    for (const SchemaEntry& entry : tables_in_schema(side.pages, usable_bytes)) {
+    for (const SchemaEntry& entry : read_schema(side.pages, usable_bytes)) {
         Scratch scratch;
         if (auto shape = scratch.shape_of(entry)) side.tables.push_back(std::move(*shape));
     }
     return side;
+}
+
+Status write_schemas(SqliteHandle& out, const RowSide& here, const RowSide& now, uint32_t usable) {
+    std::map<std::string, std::pair<SqlValue, SqlValue>> both;
+    for (const SchemaEntry& entry : read_schema(here.pages, usable))
+        both[entry.name].first = SqlText{entry.sql};
+    for (const SchemaEntry& entry : read_schema(now.pages, usable))
+        both[entry.name].second = SqlText{entry.sql};
+    for (const auto& [name, sql] : both) {
+        if (sql.first == sql.second) continue;
+        TANIST_TRY(out.run("INSERT INTO tanist_schema VALUES(" + sql_literal(SqlText{name}) + "," +
+                           sql_literal(sql.first) + "," + sql_literal(sql.second) + ")"));
+    }
+    return ok_status();
 }
 
 // Writes the rows that can be compared, and their pages to `understood`.
@@ -175,18 +221,19 @@ Status write_rows(SqliteHandle& out, const TwoHistories& pages, const LastImages
     const uint32_t usable = usable_bytes_of(*first);
     std::set<uint32_t> changed;
     for (const auto& [pgno, image] : last) changed.insert(pgno);
-    const RowSide here = side_of([&](uint32_t pgno) { return pages.here(pgno); }, usable);
+    RowSide here = side_of([&](uint32_t pgno) { return pages.here(pgno); }, usable);
     const RowSide now = side_of([&](uint32_t pgno) { return pages.now(pgno); }, usable);
-    RowComparison compared = compare_rows(here, now, usable, changed);
-    for (const RowDifference& one : compared.differences) {
-        TANIST_TRY(out.run("INSERT INTO tanist_row VALUES(" + sql_literal(SqlText{one.table}) +
-                           "," + std::to_string(one.rowid) + ",'" + one.kind + "'," +
-                           sql_literal(SqlText{one.column}) + "," + sql_literal(one.here) + "," +
-                           sql_literal(one.now) + "," +
-                           (one.doubted || !pages.has_context() ? "1)" : "0)")));
-    }
-    understood = std::move(compared.understood);
-    return ok_status();
+    here.is_saved = [&](uint32_t pgno) { return pages.is_saved(pgno); };
+    Status written = write_schemas(out, here, now, usable);
+    understood = compare_rows(here, now, usable, changed, [&](const RowDifference& one) {
+        if (!written) return;
+        written = out.run("INSERT INTO tanist_row VALUES(" + sql_literal(SqlText{one.table}) + "," +
+                          std::to_string(one.rowid) + ",'" + one.kind + "'," +
+                          sql_literal(SqlText{one.column}) + "," + sql_literal(one.here) + "," +
+                          sql_literal(one.now) + "," +
+                          (one.doubted || !pages.has_context() ? "1)" : "0)"));
+    });
+    return written;
 }
 
 Status write_pages(SqliteHandle& out, const TwoHistories& pages, const LastImages& last,
@@ -228,6 +275,10 @@ Status export_diverged(const Layout& layout, const std::string& directory,
     std::unique_ptr<SqliteHandle> database =
         TANIST_TRY(SqliteHandle::open(linked_sqlite(), layout.db, {}));
     PageReader present = TANIST_TRY(PageReader::open(*database));
+    // The daemon applies meanwhile, and may move rows between pages.
+    TANIST_TRY(database->run("BEGIN"));
+    TANIST_TRY(database->run("PRAGMA schema_version"));
+    TANIST_TRY(present.freeze());
     // Mode 0600, whatever the umask: the export holds data of the database.
     TANIST_TRY(File::open(path, File::Mode::create_new));
     std::unique_ptr<SqliteHandle> out = TANIST_TRY(SqliteHandle::open(

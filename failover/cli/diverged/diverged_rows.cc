@@ -5,72 +5,95 @@
 namespace tanist {
 namespace {
 
-const TableShape* shape_of(const RowSide& side, const std::string& name) {
-    const auto found = std::ranges::find(side.tables, name, &TableShape::name);
-    return found == side.tables.end() ? nullptr : &*found;
+SqlValue value_in(const TableShape& shape, const SqlRow* row, int64_t rowid,
+                  const std::string& name) {
+    const auto column = std::ranges::find(shape.columns, name, &Column::name);
+    if (row == nullptr || column == shape.columns.end()) return {};
+    const auto index = static_cast<size_t>(column - shape.columns.begin());
+    const SqlValue& value = index < row->size() ? (*row)[index] : column->absent;
+    if (column->is_rowid && value == SqlValue()) return rowid;
+    const auto* number = std::get_if<int64_t>(&value);
+    return column->is_real && number != nullptr ? SqlValue(static_cast<double>(*number)) : value;
 }
 
-// Rows from before an ALTER TABLE ADD COLUMN lack the new column.
-SqlValue column_of(const SqlRow* row, const TableShape& shape, size_t column, int64_t rowid) {
-    if (row == nullptr) return std::monostate{};
-    const SqlValue value = column < row->size() ? (*row)[column] : SqlValue();
-    const bool is_rowid = static_cast<int>(column) == shape.rowid_column;
-    if (is_rowid && std::holds_alternative<std::monostate>(value)) return rowid;
-    return value;
-}
+// One table in both histories. Page numbers mean nothing across them, so rows meet by their rowids.
+class TableComparison {
+  public:
+    TableComparison(const TableShape& here, const TableShape& now, TableTree present,
+                    const TakeDifference& take)
+        : here_(here), now_(now), present_(std::move(present)), take_(take) {}
 
-void compare_table(const TableShape& shape, const TableTree* here, const TableTree* now,
-                   const std::set<uint32_t>& changed, RowComparison& out) {
-    std::set<int64_t> mixed;
-    const auto differ = [&](int64_t rowid, const SqlRow* old_row, const SqlRow* new_row) {
-        const char* kind = !old_row ? "only now" : !new_row ? "only here" : "changed";
-        for (size_t i = 0; i < shape.columns.size(); ++i) {
-            SqlValue old_value = column_of(old_row, shape, i, rowid);
-            SqlValue new_value = column_of(new_row, shape, i, rowid);
-            if (old_row != nullptr && new_row != nullptr && old_value == new_value) continue;
-            out.differences.push_back({shape.name, rowid, shape.columns[i], kind,
-                                       std::move(old_value), std::move(new_value),
-                                       mixed.contains(rowid)});
+    // False: a row of either history could not be read.
+    bool compare(const TableTree::Span& span, TableTree::Leaf old, std::set<int64_t> mixed) {
+        mixed_ = std::move(mixed);
+        bool is_whole = old.unreadable.empty();
+        for (const int64_t rowid : old.unreadable) report_unreadable(rowid);
+        const auto counts = [&](int64_t rowid) {
+            return span.first <= rowid && rowid <= span.last && !old.unreadable.contains(rowid);
+        };
+        auto at = std::ranges::lower_bound(spans_, span.first, {}, &TableTree::Span::last);
+        for (; at != spans_.end() && at->first <= span.last; ++at) {
+            const std::optional<TableTree::Leaf> leaf = present_.leaf(*at);
+            is_whole = is_whole && leaf && std::ranges::none_of(leaf->unreadable, counts);
+            if (!leaf) continue;
+            for (const int64_t rowid : leaf->unreadable) {
+                if (counts(rowid)) report_unreadable(rowid);
+            }
+            for (const auto& [rowid, row] : leaf->rows) {
+                const auto other = old.rows.extract(rowid);
+                if (counts(rowid)) report(rowid, other ? &other.mapped() : nullptr, &row);
+            }
         }
-    };
-    SqlRows old_rows;
-    SqlRows new_rows;
-    std::set<uint32_t> present;
-    if (here != nullptr) old_rows = here->rows(&changed, out.understood, &mixed);
-    if (now != nullptr) new_rows = now->rows(&changed, present);
-    for (const auto& [rowid, row] : old_rows) {
-        const auto other = now != nullptr ? now->find(rowid) : std::nullopt;
-        if (!other || *other != row) differ(rowid, &row, other ? &*other : nullptr);
+        for (const auto& [rowid, row] : old.rows) report(rowid, &row, nullptr);
+        return is_whole;
     }
-    for (const auto& [rowid, row] : new_rows) {
-        if (old_rows.count(rowid) != 0) continue;
-        // The tail did not delete a row whose leaf it did not change.
-        if (here == nullptr || out.understood.contains(here->leaf_of(rowid)))
-            differ(rowid, nullptr, &row);
+
+  private:
+    void report(int64_t rowid, const SqlRow* old_row, const SqlRow* new_row) const {
+        const char* kind = !old_row ? "only now" : !new_row ? "only here" : "changed";
+        for (const Column& column : (old_row != nullptr ? here_ : now_).columns) {
+            SqlValue old_value = value_in(here_, old_row, rowid, column.name);
+            SqlValue new_value = value_in(now_, new_row, rowid, column.name);
+            if (old_row != nullptr && new_row != nullptr && old_value == new_value) continue;
+            take_({here_.name, rowid, column.name, kind, std::move(old_value), std::move(new_value),
+                   mixed_.contains(rowid)});
+        }
     }
-}
+    void report_unreadable(int64_t rowid) const {
+        take_({here_.name, rowid, "", "unreadable", {}, {}, true});
+    }
+
+    const TableShape& here_;
+    const TableShape& now_;
+    const TableTree present_;
+    const std::vector<TableTree::Span> spans_ = present_.leaves();
+    const TakeDifference& take_;
+    std::set<int64_t> mixed_;  // rows with an overflow page from the present database
+};
 
 }  // namespace
 
-RowComparison compare_rows(const RowSide& here, const RowSide& now, uint32_t usable_bytes,
-                           const std::set<uint32_t>& changed) {
-    RowComparison out;
-    std::set<std::string> names;
-    for (const RowSide* side : {&here, &now}) {
-        for (const TableShape& shape : side->tables) names.insert(shape.name);
+std::set<uint32_t> compare_rows(const RowSide& here, const RowSide& now, uint32_t usable_bytes,
+                                const std::set<uint32_t>& changed, const TakeDifference& take) {
+    std::set<uint32_t> understood;
+    for (const TableShape& shape : here.tables) {
+        const auto found = std::ranges::find(now.tables, shape.name, &TableShape::name);
+        const TableShape other = found == now.tables.end() ? TableShape{} : *found;
+        TableComparison table(shape, other, {now.pages, usable_bytes, other.root}, take);
+        const TableTree tree(here.pages, usable_bytes, shape.root);
+        for (const TableTree::Span& span : tree.leaves()) {
+            auto leaf = changed.contains(span.pgno) ? tree.leaf(span) : std::nullopt;
+            if (!leaf) continue;
+            std::set<int64_t> mixed;
+            std::set<uint32_t> pages = {span.pgno};
+            for (const auto& [rowid, pgno] : leaf->overflows) {
+                if (!here.is_saved(pgno)) mixed.insert(rowid);
+                if (changed.contains(pgno)) pages.insert(pgno);
+            }
+            if (table.compare(span, std::move(*leaf), std::move(mixed))) understood.merge(pages);
+        }
     }
-    for (const std::string& name : names) {
-        const TableShape* old_shape = shape_of(here, name);
-        const TableShape* new_shape = shape_of(now, name);
-        std::optional<TableTree> old_tree;
-        std::optional<TableTree> new_tree;
-        if (old_shape != nullptr) old_tree.emplace(here.pages, usable_bytes, old_shape->root);
-        if (new_shape != nullptr) new_tree.emplace(now.pages, usable_bytes, new_shape->root);
-        compare_table(old_shape != nullptr ? *old_shape : *new_shape,
-                      old_tree ? &*old_tree : nullptr, new_tree ? &*new_tree : nullptr, changed,
-                      out);
-    }
-    return out;
+    return understood;
 }
 
 }  // namespace tanist

@@ -14,30 +14,34 @@ struct RowDifference {
     std::string table;
     int64_t rowid = 0;
     std::string column;
-    const char* kind = "";  // changed; only here; only now
+    const char* kind = "";  // changed; only here; only now; unreadable
     SqlValue here;
     SqlValue now;
     bool doubted = false;  // a part of the row `here` was read from the present database
 };
 
+struct Column {
+    std::string name;
+    bool is_rowid = false;  // an INTEGER PRIMARY KEY is stored as NULL
+    bool is_real = false;   // whole numbers are stored as integers
+    SqlValue absent = {};   // in rows from before its ALTER TABLE ADD COLUMN
+};
+
 struct TableShape {
     std::string name;
     uint32_t root = 0;
-    std::vector<std::string> columns;  // the stored ones, in order
-    int rowid_column = -1;             // INTEGER PRIMARY KEY, which is stored as NULL; -1: none
+    std::vector<Column> columns;  // the stored ones, in order
 };
 
 struct RowSide {
     PageImages pages;
     std::vector<TableShape> tables;
+    std::function<bool(uint32_t pgno)> is_saved = {};  // false: `pages` has the present one
 };
 
-struct RowComparison {
-    std::vector<RowDifference> differences;
-    std::set<uint32_t> understood;  // pages of `changed` whose rows were read
-};
-
-RowComparison compare_rows(const RowSide& here, const RowSide& now, uint32_t usable_bytes,
-                           const std::set<uint32_t>& changed);
+using TakeDifference = std::function<void(const RowDifference&)>;
+// Returns the pages of `changed` whose rows were all read.
+std::set<uint32_t> compare_rows(const RowSide& here, const RowSide& now, uint32_t usable_bytes,
+                                const std::set<uint32_t>& changed, const TakeDifference& take);
 
 }  // namespace tanist

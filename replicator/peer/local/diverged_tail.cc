@@ -110,12 +110,12 @@ Result<SavedDatabase> save_database(const SqliteApi& api, const Layout& layout, 
     return found;
 }
 
-// A database from before `common` may have other trees than those that the tail has changed.
-Status save_context(const SqliteApi& api, const Layout& layout, const LogPoint& common, Log& to) {
+// A database from before the tail's base may have other trees than those that the tail has changed.
+Status save_context(const SqliteApi& api, const Layout& layout, Log& tail, Log& to) {
     TANIST_TRY(to.reset({}));
     const std::optional<Intent> last = TANIST_TRY(read_intent(layout.intent()));
     if (TANIST_TRY(database_to_save(layout)) != SavedDatabase::own || !last ||
-        last->done.position.lsn < common.position.lsn)
+        last->done.position.lsn < tail.base().position.lsn)
         return refused(layout.db + " is not known to have the commits before these");
     auto handle = TANIST_TRY(SqliteHandle::open(api, layout.db, {.switch_to_wal = true}));
     auto pages = TANIST_TRY(PageReader::open(*handle));
@@ -127,7 +127,9 @@ Status save_context(const SqliteApi& api, const Layout& layout, const LogPoint& 
         if (read) read = pages.read(pgno, image);
         return read ? std::optional(image) : std::nullopt;
     };
-    const std::set<uint32_t> context = context_pages(source, usable_bytes);
+    const auto changed = TANIST_TRY(pages_in(tail));
+    const std::set<uint32_t> context =
+        context_pages(source, usable_bytes, [&](uint32_t pgno) { return changed.contains(pgno); });
     TANIST_TRY(read);
     TANIST_TRY(append_pages(pages, {context.begin(), context.end()}, layout, to));
     TANIST_TRY(to.sync());
@@ -244,7 +246,7 @@ Result<DivergedTail> save_diverged_tail(const SqliteApi& api, const Layout& layo
         wanted.segment_bytes = kContextSegmentBytes;
         const auto context = Log::open(directory + "/context", log.group(), wanted);
         const Status saved =
-            context ? save_context(api, layout, tail.common, **context) : context.error();
+            context ? save_context(api, layout, *copy, **context) : context.error();
         if (!saved) {
             note(NoteLevel::warning, "an export of the diverged commits will doubt every row",
                  {{"reason", saved.error().message}});

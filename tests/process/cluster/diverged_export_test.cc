@@ -107,12 +107,29 @@ TEST_CASE("diverged export: what has no rowid is there as pages") {
                         "instr(here, 'blue') AND instr(now, 'red')") == "1");
 }
 
-TEST_CASE("diverged export: a long value that may mix both histories is doubted") {
+TEST_CASE("diverged export: a long value has no part of the other history") {
     // A row that keeps its size is overwritten in place, so its overflow pages are not written.
     const Discarded export_of("UPDATE person SET name = upper(name) WHERE id IN (1, 2)",
                               "UPDATE person SET photo = randomblob(9000) WHERE id = 1", false,
                               "UPDATE person SET photo = zeroblob(9000) WHERE id = 1");
-    CHECK(export_of.ask("SELECT group_concat(DISTINCT key) FROM tanist_row WHERE doubted") == "1");
+    CHECK(export_of.ask("SELECT key FROM tanist_row WHERE here = zeroblob(9000) AND NOT doubted") ==
+          "1");
+}
+
+TEST_CASE("diverged export: deleted rows are found wherever the primary has them now") {
+    const Discarded export_of("DELETE FROM person WHERE id BETWEEN 1001 AND 3000 OR id = 4500",
+                              "UPDATE person SET photo = zeroblob(300); VACUUM");
+    CHECK(export_of.ask("SELECT count(DISTINCT key) FROM tanist_row WHERE kind = 'only now'") ==
+          "2001");
+}
+
+TEST_CASE("diverged export: columns meet by name, and an added one has its default") {
+    const Discarded export_of("UPDATE person SET score = 7, role = NULL WHERE id = 5",
+                              "ALTER TABLE person DROP COLUMN photo", false,
+                              "ALTER TABLE person ADD COLUMN role DEFAULT 'admin'");
+    CHECK(export_of.ask("SELECT group_concat(col || quote(here) || now) FROM tanist_row") ==
+          "score7.02.5,roleNULLadmin");
+    CHECK(export_of.ask("SELECT group_concat(name) FROM tanist_schema") == "person");
 }
 
 TEST_CASE("diverged export: a page that the primary gave to another table is no row of that") {
@@ -122,7 +139,8 @@ TEST_CASE("diverged export: a page that the primary gave to another table is no 
         " AS SELECT zeroblob(1000) FROM person LIMIT 100");
     CHECK(export_of.ask(
               "SELECT count(*) FROM tanist_row WHERE tbl = 'other' AND kind = 'only here'") == "0");
-    CHECK(export_of.ask("SELECT here FROM tanist_row WHERE key = 2500 AND col = 'score'") == "-1");
+    CHECK(export_of.ask("SELECT here FROM tanist_row WHERE key = 2500 AND col = 'score'") ==
+          "-1.0");
 }
 
 TEST_CASE("diverged export: without the saved context every row is doubted") {

@@ -349,8 +349,11 @@ struct Restored : Pair {
         for (const auto& tail : list["diverged"]) {
             const std::string name = tail["name"];
             shell(dir, kTanist + " diverged export replica.db " + name + " " + name);
-            values +=
-                StockSqlite(dir.path(name)).ask("SELECT group_concat(here) FROM tanist_row") + ";";
+            values += StockSqlite(dir.path(name))
+                          .ask(
+                              "SELECT group_concat(here) FROM (SELECT here FROM tanist_row ORDER "
+                              "BY tbl, key)") +
+                      ";";
         }
         return values;
     }
