@@ -305,8 +305,7 @@ void define_diverged(Definition& app, Options& o) {
     diverged.command("drop", "Delete all that is saved here, and so answer the primary's question")
         .argument("database", o.target, "the node's database")
         .flag("--yes", o.yes, "do not ask")
-        .runs(run_diverged_drop, "  tanist diverged drop app.db\n",
-              {Enter::node, FileOfGroup::means_all});
+        .runs(run_diverged_drop, "  tanist diverged drop app.db\n", kRules);
 }
 
 void define_token(Definition& app, Options& o) {

@@ -92,6 +92,15 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
     return json;
 }
 
+std::vector<std::string> select_saved(const Options& options) {
+    std::vector<std::string> paths = list_diverged(Layout(options.target));
+    std::erase_if(paths, [&](const std::string& path) {
+        const std::string file = base_name(path);
+        return !options.only.empty() && flat_name(options.only) != file.substr(file.find('-') + 1);
+    });
+    return paths;
+}
+
 Exit list_saved_databases(const Options& options) {
     const Layout layout(options.target);
     // list_diverged() takes a folder that cannot be read for an empty one.
@@ -100,10 +109,9 @@ Exit list_saved_databases(const Options& options) {
     const Result<Patterns> patterns = Patterns::read(layout);
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"DATABASE", "SAVED", "AS"}};
-    for (const std::string& path : list_diverged(layout)) {
+    for (const std::string& path : select_saved(options)) {
         const std::string file = base_name(path);
         const std::string flat = file.substr(file.find('-') + 1);
-        if (!options.only.empty() && flat_name(options.only) != flat) continue;
         // A name may have a % of its own, so only the group's directories get their slashes back.
         std::string name = flat;
         for (const std::string& directory : patterns ? patterns->directories() : NameSet()) {

@@ -13,6 +13,8 @@ Status set_up_group(const Layout& layout, const Options& options);
 void print_patterns(const Layout& layout);
 // Compares this machine's files with its pack. Without --json, also prints the result.
 Result<Json> verify_files(const Layout& layout, const Options& options);
+// The paths of what this node has saved; with `only`, of that database.
+std::vector<std::string> select_saved(const Options& options);
 Exit list_saved_databases(const Options& options);
 // As await_packer(). refused: the pack lacks commits of the databases that the message names.
 Status refuse_stale_pack(const Layout& layout);

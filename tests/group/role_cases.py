@@ -145,6 +145,7 @@ def the_primary_asks_about_saved_databases_until_they_are_dropped(lab):
     lab.must('promote', 'b', '--yes', '--force', '--accept-loss', '--assert-fenced', 'a')
     lab.start('a')
     eventually(lambda: lab.must('status', 'b')['question'])
+    assert lab.must('diverged', 'drop', 'a/other.db', '--yes')['dropped'] == []
     assert lab.must('diverged', 'drop', 'a', '--yes')['dropped'] and not lab.saved('a')
     eventually(lambda: not lab.must('status', 'b')['question'])
 
