@@ -44,10 +44,9 @@ std::string why_no_primary(const Json& status) {
 std::string why_no_replica(const Json& status, std::optional<double> lag_most) {
     if (text(status, "role") != "replica") return "this node is " + text(status, "role");
     if (at(at(status, "engine"), "answers") != true) return "its daemon does not answer";
-    if (text(status, "link") == "at_rest") return "";  // all is applied
     const std::optional<double> heard = real(status, "primary_heard_seconds_ago");
-    if (text(status, "link") != "connected" || !heard || *heard > kHeardLately)
-        return "it does not hear its primary";
+    const bool hears = text(status, "link") == "connected" && heard && *heard <= kHeardLately;
+    if (!hears && text(status, "link") != "at_rest") return "it does not hear its primary";
     if (text(status, "data") == "damaged") return "its log or its database is damaged";
     if (text(status, "data") != "whole")
         return "it is being brought up to date: " + text(status, "state");

@@ -264,6 +264,7 @@ void ShipLoop::receive_all() {
                 peer.deltas.run_bytes_max = kRunBytesMax;
             peer.deltas.in_chunks = (welcome->capabilities & kTakesDeltaChunks) != 0;
             peer.takes_needed = (welcome->capabilities & kTakesNeeded) != 0;
+            peer.takes_lag = (welcome->capabilities & kTakesLag) != 0;
             peer.takes_verdict = (welcome->capabilities & kTakesVerdict) != 0;
             if (!reached_by(peer, welcome->node)) continue;
             member_list_sender_->say_list(member);
@@ -455,6 +456,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Send& action) {
     if (auto* heartbeat = std::get_if<Heartbeat>(&action.message.body)) {
         heartbeat->sent_unix_ns = unix_now_ns();
         if (peer.takes_needed) heartbeat->needed = needed_by_connections(control_, boot_now());
+        if (peer.takes_lag) heartbeat->lag_ms = lag_to_tell(peer);
         action.message.envelope.offset = control_->durable_lsn.load();
     }
     if (!send_message(*link_, action.on_sync_socket ? peer.sync : peer.main, action.message))

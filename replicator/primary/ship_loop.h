@@ -81,6 +81,7 @@ class ShipLoop {
         SessionDeltas deltas;
         bool takes_deltas = false;
         bool takes_needed = false;
+        bool takes_lag = false;
         bool takes_verdict = false;
         bool is_held = false;
         LinkId main = 0;
@@ -141,6 +142,7 @@ class ShipLoop {
     void fail_link(Peer& peer);
     void send_sync_pages();
     void end_settled();
+    uint32_t lag_to_tell(const Peer& peer) const;
     void publish_views();
     void resume_risk();
     Lsn skip_records_without_data(Lsn safe);
@@ -195,6 +197,7 @@ class ShipLoop {
         Lsn from, to, end;
     } skipped_;           // the last answer of skip_records_without_data(), and the log's end then
     LagHistory history_;  // of the log
+    std::optional<Instant> capture_held_since_;
     uint32_t degraded_logged_ = 0;  // ControlBlock::degraded as it was last noted
     std::atomic<bool> stopping_{false};
     // Every member has applied the log up to here. Zero: some member lacks something. Callers

@@ -8,8 +8,17 @@
 
 namespace tanist {
 
+uint32_t ShipLoop::lag_to_tell(const Peer& peer) const {
+    const Instant now = boot_now();
+    const Nanos lag = std::max(history_.behind(peer.progress->view().reached(), now).age,
+                               now - capture_held_since_.value_or(now));
+    return lag < 1s ? 0 : static_cast<uint32_t>(std::min<int64_t>(lag / 1ms, UINT32_MAX));
+}
+
 void ShipLoop::publish_views() {
     const Instant now = boot_now();
+    const bool is_held = control_->problem_topic == Topic::capture;
+    capture_held_since_ = is_held ? capture_held_since_.value_or(now) : std::optional<Instant>();
     const Lsn end = log_view().end.position.lsn;
     Lsn needed = end;
     bool shipped = true;

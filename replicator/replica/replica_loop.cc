@@ -350,6 +350,7 @@ void ReplicaLoop::act(receiver_action::PrimaryHeard& action) {
     shared_.control->primary_lsn.store(action.end.lsn.value, std::memory_order_relaxed);
     shared_.control->primary_heard_ns.store(boot_now().ns, std::memory_order_relaxed);
     shared_.control->needed_at_primary.store(action.needed, std::memory_order_relaxed);
+    told_lag_ = std::chrono::milliseconds(action.lag_ms);
     history_.note(action.end.lsn, action.log_bytes, boot_now());
 }
 
@@ -373,6 +374,8 @@ void ReplicaLoop::publish_view() {
     ControlBlock& block = *shared_.control;
     const Lag lag = history_.behind(shared_.applies_late() ? view.durable : view.applied, now);
     block.lag_bytes.store(lag.bytes, std::memory_order_relaxed);
+    if (!view.connected) told_lag_ = {};
+    block.told_lag_ns.store(told_lag_.count(), std::memory_order_relaxed);
     block.lag_ns.store(static_cast<uint64_t>(lag.age.count()), std::memory_order_relaxed);
     const bool damaged = shared_.damaged.load() || shared_.fsync_failed.load();
     shared_.whole.store(view.whole && !damaged);

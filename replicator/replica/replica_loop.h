@@ -68,6 +68,7 @@ class ReplicaLoop {
     std::vector<StoreCommand> to_store_;    // from the event being handled
     Frame frame_;                           // keeps the bytes of the message being handled
     LagHistory history_;                    // of the primary's log
+    Nanos told_lag_{0};                     // by the last heartbeat
     std::string published_refusal_;
     Position synced_;  // see primary_synced.h
     File synced_file_;

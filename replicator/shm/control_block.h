@@ -285,7 +285,8 @@ struct ControlBlock {
     std::atomic<uint64_t> lag_bytes;        // replica
     std::atomic<uint64_t> sync_done_bytes;  // replica: delta sync under way; total 0: none
     std::atomic<uint64_t> sync_total_bytes;
-    uint8_t reserved4[94];
+    std::atomic<int64_t> told_lag_ns;  // replica: Heartbeat::lag_ms
+    uint8_t reserved4[86];
     std::atomic<ReplicaCondition> replica_condition;
     std::atomic<uint32_t> peers;  // entries of peer[] in use
     std::atomic<uint32_t> problem_sequence;

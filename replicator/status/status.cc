@@ -212,6 +212,9 @@ void add_replica(Json& json, const Control& control, uint64_t applied, Instant n
     json["lag"] = !known ? Json()
                          : lag(control->primary_lsn.load(), late ? durable : applied,
                                control->lag_bytes.load(), control->lag_ns.load());
+    if (known)
+        json["lag"]["seconds"] =
+            std::max(json["lag"]["seconds"].get<double>(), seconds(control->told_lag_ns.load()));
     // Null: the replica applies what it gets. `waiting`: commits of its log that readers do not
     // see.
     json["late"] = late ? Json{{"delay_seconds", seconds(delay_ns)},

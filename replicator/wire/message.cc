@@ -80,9 +80,20 @@ void transfer_rest(ByteReader& in, uint8_t& last) {
     if (last == 0) in.fail();
 }
 
+void transfer_rest(ByteWriter& out, const Heartbeat& beat) {
+    if (beat.lag_ms == 0) return transfer_rest(out, beat.needed);
+    out.fields(beat.needed, beat.lag_ms);
+}
+
+void transfer_rest(ByteReader& in, Heartbeat& beat) {
+    if (in.left() <= sizeof beat.needed) return transfer_rest(in, beat.needed);
+    in.fields(beat.needed, beat.lag_ms);
+    if (beat.lag_ms == 0) in.fail();
+}
+
 void transfer(auto& io, Is<Heartbeat> auto& m) {
     io.fields(m.sent_unix_ns, m.end, m.committed, m.log_bytes);
-    transfer_rest(io, m.needed);
+    transfer_rest(io, m);
 }
 
 void transfer_rest(ByteWriter& out, const LateFiles& late) {

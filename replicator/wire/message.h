@@ -127,6 +127,7 @@ constexpr uint32_t kTakesNeeded = 8;        // it reads Heartbeat::needed
 constexpr uint32_t kTakesLongRuns = 16;     // of deltas, up to kRunBytesMax
 constexpr uint32_t kTakesDeltaChunks = 32;  // it knows kDataDeltaChunk
 constexpr uint32_t kTakesVerdict = 64;      // it knows MessageType::verdict
+constexpr uint32_t kTakesLag = 128;         // it reads Heartbeat::lag_ms
 
 enum class ReplicaState : uint16_t { empty = 1, following = 2, needs_sync = 3 };
 
@@ -172,6 +173,9 @@ struct Heartbeat {
     Lsn committed;
     uint64_t log_bytes = 0;  // running total of record bytes; gives the lag in bytes
     uint8_t needed = 0;  // replicas, by the strictest rule of a connection; only after kTakesNeeded
+    // The replica's lag as the primary sees it; 0 below a second. Only after kTakesLag. The replica
+    // cannot measure it: heartbeats wait behind the records, and capture may be held up.
+    uint32_t lag_ms = 0;
 };
 
 struct Ack {

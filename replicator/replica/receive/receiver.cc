@@ -185,7 +185,7 @@ void Receiver::State::welcome() {
     welcome.name = self.name;
     welcome.state = state;
     welcome.capabilities = kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesNeeded |
-                           kTakesVerdict | (self.late ? kAppliesLate : 0) |
+                           kTakesVerdict | kTakesLag | (self.late ? kAppliesLate : 0) |
                            (self.held ? kIsHeld : 0);
     welcome.end = received.position;
     welcome.end_chain = received.chain;
@@ -373,7 +373,7 @@ void Receiver::State::heartbeat(const Heartbeat& beat) {
     primary_end = beat.end;
     const bool settles = beat.committed > committed;
     committed = std::max(committed, beat.committed);
-    emit(act::PrimaryHeard{beat.end, beat.log_bytes, beat.needed});
+    emit(act::PrimaryHeard{beat.end, beat.log_bytes, beat.needed, beat.lag_ms});
     if (settles) return ack_after(last_ack);
     ack();
 }

@@ -210,6 +210,7 @@ struct PrimaryHeard {
     Position end;
     uint64_t log_bytes;
     uint8_t needed;  // see Heartbeat
+    uint32_t lag_ms;
 };
 struct Report {
     std::string what;
