@@ -131,7 +131,11 @@ Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted)
         auto reached = position_text(file);
         if (!reached.ok()) return reached;
         const auto here = parse_position(*reached);
-        if (here && here->epoch >= position->epoch && here->lsn >= position->lsn) return reached;
+        if (here && here->epoch >= position->epoch && here->lsn >= position->lsn) {
+            if (file.role() != Role::replica || !file.gate.reads_old_snapshot()) return reached;
+            return refused("this connection reads a snapshot that may lack position " + wanted +
+                           "; end its transaction and its statements before tanist_wait");
+        }
         const Nanos left = deadline - boot_now();
         if (left.count() <= 0) {
             return Error{Errc::unreachable, "position " + wanted + " was not reached within " +

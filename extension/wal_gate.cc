@@ -83,6 +83,10 @@ WalMoment WalGate::moment() const {
             word(kMaxFrameAt)};
 }
 
+bool WalGate::reads_old_snapshot() const {
+    return (shared_ & kReadSlots) != 0 && region0_ != nullptr && word(kChangeAt) != snapshot_;
+}
+
 bool WalGate::has_outdated_schema(DatabaseFile& file) {
     if (first_read_.ns == 0) first_read_ = boot_now();
     if (!file.control || !is_schema_outdated(*file.control, file.id.inode, first_read_))
@@ -117,6 +121,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
             rc = real_lock(real, first, count, flags);
         }
         if (rc == SQLITE_OK) (exclusive ? exclusive_ : shared_) |= slots;
+        if (rc == SQLITE_OK && !exclusive && region0_ != nullptr) snapshot_ = word(kChangeAt);
         return rc;
     }
     (exclusive ? exclusive_ : shared_) &= ~slots;

@@ -39,6 +39,8 @@ class WalGate {
     void wal_begins(DatabaseFile& file, const void* header) const;
     // Region 0 of the wal-index, or null when it is unmapped.
     void set_region(volatile void* region0) { region0_ = static_cast<volatile uint8_t*>(region0); }
+    // True inside a read transaction that began before the last commit.
+    bool reads_old_snapshot() const;
     volatile void* region() const { return region0_; }
 
   private:
@@ -70,7 +72,8 @@ class WalGate {
     uint32_t word(uint32_t offset) const;
 
     volatile uint8_t* region0_ = nullptr;
-    uint32_t shared_ = 0;  // slots held, one bit each
+    uint32_t snapshot_ = 0;  // iChange when a read slot was last shared
+    uint32_t shared_ = 0;    // slots held, one bit each
     uint32_t exclusive_ = 0;
     WalMoment at_lock_;                // end of the WAL when WRITE was taken
     bool at_lock_is_settled_ = false;  // false: WRITE was taken to recover, at_lock_ says nothing
