@@ -84,7 +84,10 @@ Result<std::string> captured_position(DatabaseFile& file) {
 
 }  // namespace
 
-std::string role_text(const DatabaseFile& file) { return to_string(file.role()); }
+std::string role_text(const DatabaseFile& file) {
+    const bool has_lost_lease = file.role() == Role::primary && file.lease() == LeaseGate::closed;
+    return to_string(has_lost_lease ? Role::fenced : file.role());
+}
 
 std::string primary_text(const DatabaseFile& file) {
     const ActingAsOwner owner(file.layout.db);

@@ -189,6 +189,7 @@ void Handover::maintain() {
         const failover::event::Greeted greeted = site_.host.epoch_guard().greeted();
         elected(greeted.epoch, greeted.leader);
     }
+    watch_lease();
     if (!pending_) return;
     if (!elections_.host()) {
         // With automatic failover the host starts again, unless its files keep it from that.
@@ -352,17 +353,30 @@ void Handover::on(failover::action::Report& order) {
     maintain();
 }
 
+// A primary that is cut off hears of no successor. Its address or service must not stay up beside
+// the successor's.
+void Handover::watch_lease() {
+    constexpr Nanos kStepDownWithin = 1s;  // after a release has closed the gate
+    const Instant now = boot_now();
+    const LeaseGate gate = lease_gate(*site_.control, now);
+    const bool watches = !elections_.manual() && role_.role() == Role::primary;
+    if (!watches || gate != LeaseGate::closed) lease_seen_ = now;
+    if (now - lease_seen_ > kStepDownWithin && role_.is_announced())
+        role_.run_hook(HookEvent::fence, "", "lease", 0);
+    if (watches && gate == LeaseGate::open && opened_ == role_.file().epoch &&
+        !role_.is_announced())
+        role_.run_hook(HookEvent::promote, site_.host.own_endpoint(), "lease", 0);
+}
+
 void Handover::opened() {
     const bool began = std::exchange(opened_, role_.file().epoch) != role_.file().epoch;
     if (!began) return;  // the same epoch; the leader has its majority again
     const bool mine = pending_ && pending_->asked.kind == Kind::promote;
     const uint64_t lost =
         mine ? pending_->result["plan"].value("lost_commits_at_least", uint64_t{0}) : 0;
-    role_.run_hook(HookEvent::promote, site_.host.own_endpoint(),
-                   !elections_.manual() ? "elected"
-                   : mine               ? "operator"
-                                        : "switchover",
-                   lost);
+    const char* reason = !elections_.manual() ? "elected" : mine ? "operator" : "switchover";
+    if (role_.file().role != Role::fenced)
+        role_.run_hook(HookEvent::promote, site_.host.own_endpoint(), reason, lost);
     note(NoteLevel::warning, "elected: this node is the primary",
          {{"database", site_.layout.db}, {"epoch", std::to_string(role_.file().epoch.value)}});
     if (mine) finish(ok_status());

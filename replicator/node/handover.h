@@ -77,6 +77,7 @@ class Handover {
     bool is_done() const;
     void give_up();
     void opened();
+    void watch_lease();
     void elected(Epoch epoch, const NodeKey& leader);
     void finish(const Status& outcome);
 
@@ -86,6 +87,8 @@ class Handover {
     Elections& elections_;
     std::optional<PendingCommand> pending_;
     Epoch opened_;  // the epoch in which the gate was last opened
+    Instant lease_seen_ =
+        boot_now();  // the last time when this node was no primary without a lease
 };
 
 }  // namespace tanist

@@ -18,3 +18,15 @@ def a_wait_fails_inside_a_snapshot_that_lacks_its_position(lab):
     wait = "PRAGMA tanist_wait='%s'" % db.execute('PRAGMA tanist_position').fetchone()
     shows(B, 1)
     assert failure(reader, wait) and reader.execute('COMMIT') and not failure(reader, wait)
+
+
+@case
+def role_and_hooks_follow_the_lease_and_the_fence(lab):
+    note = f'echo $TANIST_EVENT >> {lab.folder}/hooks'
+    hooks = lambda *wanted: eventually(lambda: os.path.exists('hooks') and open('hooks').read().split() == list(wanted))
+    create(A), lab.cluster('ab', *AUTOMATIC, '--on-promote', note, '--on-fence', note), hooks('promote')
+    lab.must('fence', 'a'), lab.must('unfence', 'a'), hooks('promote', 'fence', 'promote'), os.remove('hooks')
+    lab.kill('b'), hooks('fence')
+    assert lab.connect(A).execute('PRAGMA tanist_role').fetchone() == ('fenced',)
+    lab.kill('a'), os.remove('hooks'), lab.start('a'), hooks('fence')
+    lab.start('b'), hooks('fence', 'promote')

@@ -184,6 +184,8 @@ Status RoleChange::unfence(const std::string& who) {
     mark_pending_ = false;
     forget_unwritten_fence();
     role_.show(Role::primary);
+    if (lease_gate(*site_.control, boot_now()) == LeaseGate::open)
+        role_.run_hook(HookEvent::promote, site_.host.own_endpoint(), "unfence", 0);
     note(NoteLevel::info, "unfenced", {{"database", site_.layout.db}, {"by", who}});
     return ok_status();
 }

@@ -133,6 +133,7 @@ void RunningRole::end_daemon_without_role(const Error& why) {
 
 void RunningRole::run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                            uint64_t lost_commits) {
+    is_announced_ = event == HookEvent::promote;
     hooks_.post({.event = event,
                  .database = site_.layout.named(),
                  .epoch = file_.epoch,

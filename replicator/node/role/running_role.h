@@ -61,6 +61,8 @@ class RunningRole {
     // Runs the operator's hook with this node's present state.
     void run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                   uint64_t lost_commits);
+    // True if the last hook was on_promote. An earlier daemon may have run that.
+    bool is_announced() const { return is_announced_; }
 
     // -- any thread
     Role role() const { return role_.load(); }
@@ -72,6 +74,7 @@ class RunningRole {
     bool lost_sync() const;                    // see Node
 
   private:
+    bool is_announced_ = true;
     // At most one is set.
     struct Running {
         std::unique_ptr<Engine> engine = {};
