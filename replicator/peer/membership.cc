@@ -7,6 +7,7 @@
 #include "replicator/peer/call.h"
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/peer/peer_auth.h"
+#include "replicator/shm/control_block.h"
 
 namespace tanist {
 namespace {
@@ -127,6 +128,11 @@ Status change_membership(const Layout& layout, const OperatorCommand& command) {
     if (command.kind == OperatorCommand::Kind::members_list) return ok_status();
     const Status changed = change_as_primary(layout, command);
     audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
+    // The removed member may have been the one that had those records.
+    if (changed && command.kind == OperatorCommand::Kind::members_remove) {
+        if (const auto control = Control::open(layout.control(), false, false))
+            (*control)->safe_lsn = 0;
+    }
     return changed;
 }
 

@@ -419,6 +419,33 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
                          {"problems", problems}};
 }
 
+std::string why_commits_fail(const Json& status) {
+    const std::string rule = text(at(status, "commit_rule"), "unmet");
+    if (rule.empty()) return "";
+    return "too few replicas follow for " + rule +
+           "; `tanist status` on this machine names the way on";
+}
+
+// Adds what only a running engine knows: the elections, and the remaining problems.
+void add_running(Json& json, const Control& control, const Layout& layout, Role role, Instant now) {
+    const Json elections = parse_json(control.failover());
+    json["endpoint"] = text(elections, "endpoint");
+    json["failover"] = failover_json(elections, now);
+    json["lease"] = Json(at(json["failover"], "lease_seconds"));
+    // A voter publishes nothing between two lists of voters, or without a list.
+    const bool is_closed = role == Role::primary && lease_gate(*control, now) != LeaseGate::open;
+    if (is_closed && json["lease"].is_null()) json["lease"] = 0.0;
+    if (role == Role::fenced && !json.contains("set_back")) {
+        add_problem(json, "fenced",
+                    "fenced: every write is refused; `tanist unfence " + layout.named() +
+                        "` restores it, when this node is still the rightful primary");
+    }
+    add_problem(json, "archive", why_unarchived(control, layout, role));
+    add_problem(json, "settings", why_rule_is_old(control, layout, role));
+    add_problem(json, "failover", text(elections, "problem"));
+    if (role == Role::primary) add_problem(json, "commits", why_commits_fail(json));
+}
+
 void add_live(Json& json, const Control& control, const Layout& layout, Role role) {
     Instant now = boot_now();
     CapturedPoint captured = control.captured();
@@ -472,22 +499,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     // A silent engine does not know of the commits since it last read the WAL.
     if (!silence.empty() && json.contains("data_at_risk")) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);
-    if (!live) return;
-    const Json elections = parse_json(control.failover());
-    json["endpoint"] = text(elections, "endpoint");
-    json["failover"] = failover_json(elections, now);
-    json["lease"] = Json(at(json["failover"], "lease_seconds"));
-    // A voter publishes nothing between two lists of voters, or without a list.
-    const bool is_closed = role == Role::primary && lease_gate(*control, now) != LeaseGate::open;
-    if (is_closed && json["lease"].is_null()) json["lease"] = 0.0;
-    if (role == Role::fenced && !json.contains("set_back")) {
-        add_problem(json, "fenced",
-                    "fenced: every write is refused; `tanist unfence " + layout.named() +
-                        "` restores it, when this node is still the rightful primary");
-    }
-    add_problem(json, "archive", why_unarchived(control, layout, role));
-    add_problem(json, "settings", why_rule_is_old(control, layout, role));
-    add_problem(json, "failover", text(elections, "problem"));
+    if (live) add_running(json, control, layout, role, now);
 }
 
 }  // namespace

@@ -1,8 +1,8 @@
-"""Answers that programs act on: lag, role, waits and hooks of a single database."""
+"""Answers that programs act on: lag, role, waits and hooks."""
 import resource
 
 from groups import *
-from sync_cases import A, B, set_up, start
+from sync_cases import A, B, set_up
 
 
 @case
@@ -30,3 +30,10 @@ def role_and_hooks_follow_the_lease_and_the_fence(lab):
     assert lab.connect(A).execute('PRAGMA tanist_role').fetchone() == ('fenced',)
     lab.kill('a'), os.remove('hooks'), lab.start('a'), hooks('fence')
     lab.start('b'), hooks('fence', 'promote')
+
+
+@case
+def commits_that_lack_their_replica_are_a_problem(lab):
+    create(A), lab.cluster(ack='durable:1'), lab.kill('b')
+    eventually(lambda: 'commits' in lab.must('status', 'a')['problems'])
+    lab.start('b'), eventually(lambda: not lab.must('status', 'a')['problem'])

@@ -34,11 +34,13 @@ void find_engine(const Layout& layout, const Json& status, Role role, Findings& 
                            layout.db);
     }
     if (std::string problem = text(at(status, "problems"), "engine"); !problem.empty()) {
-        findings.warns(check, problem, "see " + layout.engine_log());
+        findings.fails(check, problem, "see " + layout.engine_log());
     }
     if (std::string problem = text(at(status, "problems"), "settings"); !problem.empty()) {
         findings.fails(check, problem, "restart its tanistd");
     }
+    if (text(status, "link") == "waiting" && flag(at(status, "engine"), "alive"))
+        findings.warns(check, "no primary is connected", "run `tanist doctor` on the primary");
     if (std::string notice = text(status, "notice"); !notice.empty()) {
         findings.warns(check, notice, "check that this is intended");
     }
