@@ -84,6 +84,7 @@ class Archiver {
 
     const ArchiverOptions options_;
     Control& control_;
+    const uint64_t commits_at_start_ = control_->commits_captured;
     Event stop_;
     const std::unique_ptr<Store> store_;
     const HistoryFolder history_;

@@ -164,8 +164,9 @@ Result<Survey> Archiver::survey_and_publish() {
         return corrupt(history_.where() + " has lost files that were written to it");
     }
     // The copy may have stopped. The next file then gives the history's end back to this node.
+    // A node without commits may be the copy itself.
     if (copy_has_tip) {
-        resume_due_ = true;
+        resume_due_ = resume_due_ || control_->commits_captured != commits_at_start_;
         return corrupt(history_.where() + " ends with the commits of a copy of this node; stop it");
     }
     if (found->latest) base_ = found->latest->base;

@@ -37,7 +37,15 @@ class Planner {
 
     Result<RestorePlan> operator()(Latest) const {
         if (timelines_.empty()) return missing("has no log files");
-        return plan(timelines_.front(), end_of(*timelines_.front().logs.back()));
+        RestorePlan chosen =
+            TANIST_TRY(plan(timelines_.front(), end_of(*timelines_.front().logs.back())));
+        for (const Timeline& branch : timelines_) {
+            const RecordMark end = end_of(*branch.logs.back());
+            if (branch.is_branch && end.point.position.epoch == chosen.target.epoch)
+                chosen.remarks.push_back("A copy of the primary wrote other commits, up to " +
+                                         say(end));
+        }
+        return chosen;
     }
 
     Result<RestorePlan> operator()(Position wanted) const {

@@ -74,3 +74,11 @@ def archive_takes_a_discarded_tail_that_begins_with_a_gap_for_a_branch(lab):
     commit(lab, 'a', 4), fail_over(lab), commit(lab, 'b', 5)
     assert restored(lab, '--to-time', then) == [1]  # retention keeps what this plan needs
     assert lab.must('restore', 'archive', '--dry-run', '--to-time', then)['remarks'][0].endswith(position)
+
+
+@case
+def archive_is_not_taken_over_by_an_idle_clone(lab):
+    set_up(lab), lab.stop('a'), subprocess.run(['cp', '-a', 'a', 'c']), lab.must('init', '--keep', 'c/x.db')
+    start(lab, 'c'), lab.wait_archived('c/x.db'), os.remove('c.sock'), start(lab, 'a'), commit(lab, 'a', 1, 2), lab.stop('a')
+    eventually(lambda: lab.must('status', 'c/x.db')['archive']['failures'] > 2)
+    assert restored(lab) == [1, 2]
