@@ -89,10 +89,11 @@ failover::NodeView FailoverHost::view() const {
     return node_->view();
 }
 
-std::vector<NodeKey> FailoverHost::present_voters() const {
+std::vector<NodeKey> FailoverHost::present_voters(Instant since) const {
+    const Nanos lease = start_.list.config.timing.lease;
     std::lock_guard lock(epoch_guard_.mutex_);
     std::vector<NodeKey> voters =
-        node_->leader().renewing(boot_now() + start_.list.config.timing.lease / 2);
+        node_->leader().renewing(std::max(since + lease, boot_now() + lease / 2));
     voters.push_back(self());
     if (authority_) voters.push_back(node_->config().authority()->node);
     return voters;

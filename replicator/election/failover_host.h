@@ -63,8 +63,8 @@ class FailoverHost {
         post(failover::event::Tick{});
     }
     failover::NodeView view() const;
-    // Leader: the voters that have renewed its lease lately, this node included.
-    std::vector<NodeKey> present_voters() const;
+    // Leader: the voters that have renewed its lease lately and after `since`, this node included.
+    std::vector<NodeKey> present_voters(Instant since) const;
     bool manual() const { return start_.list.config.manual(); }
     const VoterList& list() const { return start_.list; }
     NodeKey self() const { return signer_->self(); }

@@ -121,9 +121,9 @@ std::optional<failover::Config> with_k_again(const failover::Config& now, const 
     if (asynchronous || ack.level < AckLevel::durable) return std::nullopt;
     failover::Config next = now;
     next.sync_k = static_cast<uint8_t>(std::min(replicas_needed(ack, most), most));
-    const bool rises = was_forced && next.sync_k > now.sync_k;
-    const bool falls = ack.majority && next.sync_k < now.sync_k;
-    return rises || falls ? std::optional(next) : std::nullopt;
+    const bool changes =
+        ack.majority ? next.sync_k != now.sync_k : was_forced && next.sync_k > now.sync_k;
+    return changes ? std::optional(next) : std::nullopt;
 }
 
 CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own) {

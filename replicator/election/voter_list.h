@@ -46,7 +46,7 @@ failover::Config step_towards(const failover::Config& wanted, const failover::Co
 
 // A forced promotion lowers k, the number of confirmations per commit, to what its voters can give.
 // Returns `now` with k raised again to the leader's setting `ack`, as far as its data members can
-// confirm. If `ack` is a majority, k also falls with the number of members. Nothing: k stays.
+// confirm. If `ack` is a majority, k follows the number of members. Nothing: k stays.
 std::optional<failover::Config> with_k_again(const failover::Config& now, const AckRule& ack);
 
 // Returns the commit policy for connections on the primary. Elections rely on the group's k. So if

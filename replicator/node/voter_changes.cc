@@ -135,7 +135,7 @@ Result<std::optional<failover::Config>> Elections::next_voters(const failover::C
         }
         const failover::Config next = with_voter(now, voter.node, {});
         // If commits need this replica, its successor gets a vote first.
-        if (failover::why_invalid(next).empty() || missing.empty()) return std::optional(next);
+        if (!lacks_replicas(next) || missing.empty()) return std::optional(next);
     }
     // If commits wait for no replica (k = 0), an election needs the logs of all data members. The
     // member that was added last may still be catching up.
@@ -151,6 +151,16 @@ Result<std::optional<failover::Config>> Elections::next_voters(const failover::C
     // Writers wait during a change, so try it only if it can succeed.
     const auto raised = with_k_again(now, site_.settings.commit.rule);
     return raised && all_follow(*raised, Lsn(0)) ? raised : rotated;
+}
+
+// True if fewer than k data members of `list` follow.
+bool Elections::lacks_replicas(const failover::Config& list) const {
+    const auto follows = [&](const failover::Member& member) {
+        const auto report = site_.control.peer_at(voters_.find(member.node)->endpoint);
+        return list_.node_of(member.node) != nullptr && report &&
+               report->state == PeerState::streaming;
+    };
+    return std::ranges::count_if(list.members, follows) < list.sync_k;
 }
 
 // True if each data member of `list` follows and has everything up to `end` on its disk.
@@ -174,9 +184,21 @@ bool Elections::all_hold_the_log(const failover::Config& list) const {
 
 void Elections::change_voters_when_due() {
     if (!host_ || !role_.engine() || !changes_.allows(boot_now())) return;
-    if (host_->view().leader != failover::LeaderPhase::open) return;
+    const failover::LeaderPhase phase = host_->view().leader;
+    if (phase != failover::LeaderPhase::open && phase != failover::LeaderPhase::starting) return;
     const failover::Config now = voters_.config;
     auto next = next_voters(now);
+    const size_t voters = (next && *next ? **next : now).members.size();
+    // A leader that has lost its replicas opens only with a new one.
+    if (phase == failover::LeaderPhase::starting &&
+        (voters <= now.members.size() || !lacks_replicas(now)))
+        return;
+    if (voters >= now.members.size()) {
+        removal_due_.reset();
+    } else if (!removal_due_) {
+        removal_due_ = boot_now();
+        return;
+    }
     if (!next || !*next) {
         auto other =
             authority_.next(now, site_.settings.failover.authority, all_follow(now, Lsn(0)));
@@ -197,7 +219,7 @@ void Elections::change_voters_when_due() {
 Status Elections::change_voters(const failover::Config& now, const failover::Config& wanted) {
     const failover::Config next = step_towards(wanted, now, role_.file().epoch, own_);
     TANIST_TRY(failover::check(next));
-    std::vector<NodeKey> present = host_->present_voters();
+    std::vector<NodeKey> present = host_->present_voters(removal_due_.value_or(Instant()));
     failover::Config staying = next;
     for (const NodeKey& voter : next.voters()) {
         if (!now.votes(voter)) present.push_back(voter);  // it has just answered
@@ -205,7 +227,9 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
             staying = with_voter(staying, voter, {});
     }
     if (!can_elect(next, present))
-        return Error{Errc::busy, "too few voters answer for an election; start the others"};
+        return Error{Errc::busy,
+                     "too few voters answer for an election; start the others, or stop all daemons "
+                     "and run `tanist members forget-voters` on each node"};
     auto hold = TANIST_TRY(site_.hold_writers(kHoldPatience));
     const bool removes = next.members.size() < now.members.size();
     const bool relies_on_more = next.sync_k > now.sync_k;

@@ -12,6 +12,20 @@
 namespace tanist {
 namespace {
 
+// The voters lower k only by an election whose first record k replicas confirm.
+Status check_majority_can_shrink(const Layout& layout, const MemberList& rest,
+                                 const NodeKey& self) {
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    if (!control || !unpack_commit_policy((*control)->commit_policy).rule.majority)
+        return ok_status();
+    const int64_t k = int64_t{(*control)->confirmations} - 1;
+    if (k < 2 || std::ranges::count(rest.others(self), false, &Member::witness) >= k)
+        return ok_status();
+    return refused(
+        "the voters still count on " + std::to_string(k) +
+        " replicas; wait until they have dropped the last removed member, or add a replica first");
+}
+
 constexpr Nanos kJoinPatience = std::chrono::seconds(8);
 
 // Hands `list` to a node that printed an invitation. There is no second attempt: the node may have
@@ -104,8 +118,9 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
         return refused(command.node + " is this primary; hand over first: tanist switchover " +
                        layout.db + " --to MEMBER");
     }
+    const bool has_data = !member->witness && !is_operator(member->rights);
     std::erase(list.nodes, Member(*member));
-    return ok_status();
+    return has_data ? check_majority_can_shrink(layout, list, self) : ok_status();
 }
 
 Status change_as_primary(const Layout& layout, const OperatorCommand& command) {

@@ -84,3 +84,19 @@ def removed_members_promote_nobody_without_force(lab):
     assert not commit_in(lab, 'a', '1min')
     lab.kill('a', 'b'), lab.set('c', ack='durable:majority'), [lab.start(node) for node in 'cde']
     assert 'too few' in lab.tanist('promote', 'c', '--yes')['error']
+
+
+@case
+def voters_shrink_a_majority_step_by_step_and_raise_it_again(lab):
+    elect(lab, 'abcd', 'durable:majority'), remove(lab, 'a', 'd')
+    eventually(lambda: 'error' not in lab.tanist('members', 'remove', 'a', 'c'))
+    eventually(lambda: voters(lab, 'a') == 2 and not commit_in(lab, 'a', '5s'))
+    lab.start('e'), lab.add('a', 'e'), lab.start('f'), lab.add('a', 'f')
+    eventually(lambda: (lab.must('status', 'a')['failover'] or {}).get('policy', {}).get('k') == 2)
+
+
+@case
+def voters_replace_a_needed_replica_under_a_later_leader(lab):
+    elect(lab, 'abc', 'durable:2'), lab.must('switchover', 'a', '--to', 'b'), lab.leader(), lab.streams('b', 2)
+    lab.kill('a'), remove(lab, 'b', [lab.endpoint('a')]), lab.start('d'), lab.add('b', 'd')
+    eventually(lambda: not commit_in(lab, 'b', '1s'))
