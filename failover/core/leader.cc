@@ -35,7 +35,8 @@ void Leader::begin(const Token& token) {
     committed_ = {};
     without_lease_since_ = now_;
     gate_ = Gate{GateState::closed, token.epoch()};
-    stored_ = newest_policy(token, config_);
+    next_ = stored_ = newest_policy(token, config_);
+    storing_at_.clear();
     policy_ = configured_policy(config_);
     policy_.id = {token.epoch(), policy_step_ = 0};
     // If the config asks for less than the stored policy, the weaker one must be stored first here,

@@ -25,20 +25,23 @@ void Leader::begin_storing(Policy next, Change change) {
     send_policy();
 }
 
+// A voter that has missed the end of a pause would refuse every election. So the stored policy is
+// sent until each voter has it. An authority's pause counts only if it is newer than the node's.
 void Leader::send_policy() {
-    if (now_ < resend_) return;
+    if (now_ < resend_ || next_.id == PolicyId{}) return;
     resend_ = now_ + timing_.heartbeat;
     for (const NodeKey& voter : config_.voters()) {
+        if (change_ == Change::none && is_authority(voter)) continue;
         if (std::ranges::count(storing_at_, voter) == 0) send(voter, PolicyStore{epoch(), next_});
     }
 }
 
 void Leader::on_policy_stored(const NodeKey& from, const PolicyStored& stored) {
-    const bool expected = change_ == Change::storing_weaker || change_ == Change::storing;
-    if (!active() || stored.epoch != epoch() || !expected || stored.id != next_.id) return;
+    if (!active() || stored.epoch != epoch() || stored.id != next_.id) return;
     if (std::ranges::count(storing_at_, from) != 0) return;
     storing_at_.push_back(from);
-    if (!is_majority(config_, storing_at_)) return;
+    const bool expected = change_ == Change::storing_weaker || change_ == Change::storing;
+    if (!expected || !is_majority(config_, storing_at_)) return;
     policy_ = stored_ = next_;
     change_ = Change::none;
     act(action::Report{"policy: " + std::to_string(policy_.k) + " acknowledgements" +
@@ -71,8 +74,9 @@ void Leader::maintain_change() {
     }
     switch (change_) {
         case Change::none:
-            if (phase_ == LeaderPhase::open) maintain_strength();
-            return;
+            if (phase_ != LeaderPhase::open) return;
+            maintain_strength();
+            return send_policy();
         case Change::proving:
             if (proof_ == Lsn(0) || committed_.lsn < proof_) return;
             return begin_storing(policy_, Change::storing);

@@ -100,3 +100,11 @@ def voters_replace_a_needed_replica_under_a_later_leader(lab):
     elect(lab, 'abc', 'durable:2'), lab.must('switchover', 'a', '--to', 'b'), lab.leader(), lab.streams('b', 2)
     lab.kill('a'), remove(lab, 'b', [lab.endpoint('a')]), lab.start('d'), lab.add('b', 'd')
     eventually(lambda: not commit_in(lab, 'b', '1s'))
+
+
+@case
+def voters_that_missed_the_end_of_a_pause_learn_it(lab):
+    is_paused = lambda: (lab.must('status', 'c')['failover'] or {}).get('policy', {}).get('paused')
+    elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a'), eventually(is_paused), lab.stop('c'), lab.must('resume', 'a')
+    lab.stop('a'), lab.start('a'), lab.leader(), lab.start('c'), eventually(lambda: is_paused() is False)
+    lab.kill(lab.leader()), lab.leader()
