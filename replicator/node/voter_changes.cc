@@ -17,13 +17,6 @@ constexpr Nanos kFreshAnswer = 1500ms;
 constexpr Nanos kHoldPatience = 1s;  // writers wait at most this long for a change
 constexpr Nanos kVoterChangePoll = 1ms;
 
-// Each list begins with an election. If that fails, nobody takes writes.
-bool can_elect(const failover::Config& next, const std::vector<NodeKey>& present) {
-    return failover::is_majority(next, present) &&
-           (next.lag_max_on_failover > 0 ||
-            failover::meets_every_ack_set(next, present, next.sync_k));
-}
-
 }  // namespace
 
 void Elections::publish_outcome(const std::string& problem, const Status& done) {
@@ -226,7 +219,8 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
         if (std::ranges::count(present, voter) == 0 || list_.node_of(voter) == nullptr)
             staying = with_voter(staying, voter, {});
     }
-    if (!can_elect(next, present))
+    // Each list begins with an election. If that fails, nobody takes writes.
+    if (!failover::can_elect(next, present))
         return Error{Errc::busy,
                      "too few voters answer for an election; start the others, or stop all daemons "
                      "and run `tanist members forget-voters` on each node"};

@@ -12,6 +12,21 @@
 namespace tanist {
 namespace {
 
+// A removed node is cut off at once, and loses its vote only by an election.
+Status check_voters_can_elect(const MemberList& rest, const Member& removed) {
+    const Result<failover::Config> config = config_of(rest);
+    if (!config || !(config->votes(removed.key) || config->votes(removed.old_key)))
+        return ok_status();
+    std::vector<NodeKey> voters = config->voters();
+    const size_t leaving = std::erase_if(voters, [&](const NodeKey& voter) {
+        return !failover::is_authority(voter) && rest.node_of(voter) == nullptr;
+    });
+    if (leaving < 2 || failover::can_elect(*config, voters)) return ok_status();
+    return Error{Errc::busy,
+                 "an earlier member still has its vote, and without both no election "
+                 "would succeed; see the notice in `tanist status`, and try again"};
+}
+
 // The voters lower k only by an election whose first record k replicas confirm.
 Status check_majority_can_shrink(const Layout& layout, const MemberList& rest,
                                  const NodeKey& self) {
@@ -118,8 +133,10 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
         return refused(command.node + " is this primary; hand over first: tanist switchover " +
                        layout.db + " --to MEMBER");
     }
-    const bool has_data = !member->witness && !is_operator(member->rights);
-    std::erase(list.nodes, Member(*member));
+    const Member removed = *member;
+    std::erase(list.nodes, removed);
+    TANIST_TRY(check_voters_can_elect(list, removed));
+    const bool has_data = !removed.witness && !is_operator(removed.rights);
     return has_data ? check_majority_can_shrink(layout, list, self) : ok_status();
 }
 

@@ -2,6 +2,7 @@
 #include "failover/cli/which_database.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/members/short_name.h"
+#include "replicator/os/event.h"
 #include "replicator/peer/membership.h"
 #include "replicator/status/status.h"
 
@@ -26,8 +27,15 @@ Result<Json> carry_out(Options options, Kind kind) {
 
 Exit run(Options options, Kind kind, const char* done) {
     if (kind != Kind::members_add) TANIST_TRY(expand_member_name(options, options.node));
-    const Json membership = TANIST_TRY(carry_out(options, kind));
-    return print_done(membership, target_of(options) + done, options.json);
+    Result<Json> membership = carry_out(options, kind);
+    // The voters drop one member at a time.
+    for (const Instant give_up = boot_now() + kMembersPatience;
+         kind == Kind::members_remove && !membership && membership.error().code == Errc::busy &&
+         boot_now() < give_up;
+         membership = carry_out(options, kind))
+        pause_for(1s);
+    if (!membership) return membership.error();
+    return print_done(*membership, target_of(options) + done, options.json);
 }
 
 void print_membership(const Options& options, const Json& membership) {

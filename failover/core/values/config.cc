@@ -136,6 +136,11 @@ bool meets_every_ack_set(const Config& config, NodeSet data_nodes, uint8_t k) {
     return count > 0 && missing <= k;
 }
 
+bool can_elect(const Config& config, NodeSet nodes) {
+    return is_majority(config, nodes) &&
+           (config.lag_max_on_failover > 0 || meets_every_ack_set(config, nodes, config.sync_k));
+}
+
 uint8_t k_max(const Config& config) {
     const size_t syncing = std::ranges::count_if(config.members, &Member::syncs);
     return static_cast<uint8_t>(std::clamp<size_t>(syncing, 1, kMembersMax) - 1);
