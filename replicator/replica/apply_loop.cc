@@ -389,6 +389,7 @@ void ApplyLoop::apply_what_is_due() {
     }
     shared_.holding.store(held);
     if (!applier_ || stuck_) return;
+    if (!held && std::exchange(hold_stopped_sync_, false)) shared_.control.set_problem("");
     const Lsn target = due();
     if (target <= applier_->applied().position.lsn) {
         if (std::exchange(retry_, false)) shared_.control.set_problem("");

@@ -91,11 +91,12 @@ class ApplyLoop {
     RateLimit repairs_{500ms};   // after a failed fsync
     bool compares_all_ = false;  // at the next poll: another program has run a checkpoint
     bool syncing_ = false;
-    bool stuck_ = false;            // the net thread was told that a sync is needed
-    bool retry_ = false;            // the last apply failed, but may succeed later
-    bool maintain_failed_ = false;  // the last maintain() or settle() failed
-    uint64_t publications_ = 0;     // calls of publish_applied()
-    int tries_with_loss_ = 0;       // repairs in a row that missed a frame
+    bool stuck_ = false;              // the net thread was told that a sync is needed
+    bool hold_stopped_sync_ = false;  // the problem says so
+    bool retry_ = false;              // the last apply failed, but may succeed later
+    bool maintain_failed_ = false;    // the last maintain() or settle() failed
+    uint64_t publications_ = 0;       // calls of publish_applied()
+    int tries_with_loss_ = 0;         // repairs in a row that missed a frame
     int asks_in_flight_ = 0;
     std::optional<SyncEnd> end_;
     std::unique_ptr<LogReader> sync_reader_;  // of the sync's log, until it is installed

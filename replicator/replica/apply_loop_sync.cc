@@ -96,6 +96,7 @@ void ApplyLoop::try_install() {
     if (!sink_) return;
     // A sync would show readers the primary's present state.
     if ((applier_ || intent_.fsync_failed()) && shared_.held.load() && !shared_.installing.load()) {
+        hold_stopped_sync_ = true;
         return sync_failed({Errc::refused, "an operator holds this replica (tanist hold)"});
     }
     if (!end_) return;
