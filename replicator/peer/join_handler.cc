@@ -154,7 +154,9 @@ std::string JoinHandler::why_refused(const Caller& from, const MemberList& offer
     const bool is_later = !followed.votes && !followed.session &&
                           offered.epoch > peer_auth_.list().epoch && peer_auth_.may_lead(from.node);
     if (!is_later && !is_primary(from, followed)) {
-        return "key " + to_string(from.node) + " is not the primary, which alone changes the list";
+        return "key " + to_string(from.node) +
+               " is not the primary, which alone changes the list; if this node was removed, "
+               "delete its -tanist directory and add it anew";
     }
     return why_list_refused(peer_auth_.list(), offered, NodeKey{});
 }

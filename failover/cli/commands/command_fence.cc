@@ -67,6 +67,7 @@ Exit run_fence(const Options& options) {
     return run(options, Kind::fence,
                " is fenced: it can be read, and every write is refused.\n"
                "  Restore it with: tanist unfence DATABASE\n"
+               "  With automatic failover, `tanist pause` keeps the others from taking over.\n"
                "  Connections without the extension that saw the fence must be opened anew then.",
                " is fenced already");
 }
