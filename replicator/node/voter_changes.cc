@@ -177,7 +177,11 @@ bool Elections::all_hold_the_log(const failover::Config& list) const {
 
 void Elections::change_voters_when_due() {
     if (!host_ || !role_.engine() || !changes_.allows(boot_now())) return;
-    const failover::LeaderPhase phase = host_->view().leader;
+    // Only a lease proves that a majority has stored the present list: a voter grants its vote
+    // before that. Without this proof, the list before and the next one could both elect.
+    const failover::NodeView view = host_->view();
+    if (view.lease_until <= boot_now()) return;
+    const failover::LeaderPhase phase = view.leader;
     if (phase != failover::LeaderPhase::open && phase != failover::LeaderPhase::starting) return;
     const failover::Config now = voters_.config;
     auto next = next_voters(now);
@@ -200,7 +204,7 @@ void Elections::change_voters_when_due() {
     Status changed = ok_status();
     if (!next) {
         changed = std::move(next).error();
-    } else if (*next && host_->view().policy.paused) {
+    } else if (*next && view.policy.paused) {
         // The new list needs an election, and an operator wants none.
         changed = Error{Errc::busy, "elections are paused (tanist resume)"};
     } else if (*next) {

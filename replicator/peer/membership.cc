@@ -36,9 +36,9 @@ Status check_majority_can_shrink(const Layout& layout, const MemberList& rest,
     const int64_t k = int64_t{(*control)->confirmations} - 1;
     if (k < 2 || std::ranges::count(rest.others(self), false, &Member::witness) >= k)
         return ok_status();
-    return refused(
-        "the voters still count on " + std::to_string(k) +
-        " replicas; wait until they have dropped the last removed member, or add a replica first");
+    return Error{Errc::busy, "the voters still count on " + std::to_string(k) +
+                                 " replicas, and lower that only while all members follow; start "
+                                 "them, or add a replica first"};
 }
 
 constexpr Nanos kJoinPatience = std::chrono::seconds(8);

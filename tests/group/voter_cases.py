@@ -108,3 +108,13 @@ def voters_that_missed_the_end_of_a_pause_learn_it(lab):
     elect(lab, 'abc', 'durable:1'), lab.must('pause', 'a'), eventually(is_paused), lab.stop('c'), lab.must('resume', 'a')
     lab.stop('a'), lab.start('a'), lab.leader(), lab.start('c'), eventually(lambda: is_paused() is False)
     lab.kill(lab.leader()), lab.leader()
+
+
+@case
+def voters_get_no_further_list_from_a_leader_without_a_lease(lab):
+    failover = lambda: lab.must('status', 'a')['failover'] or {}
+    elect(lab, 'abcde', 'durable:4'), lab.start('f'), lab.start('g'), lab.kill('d', 'e'), lab.add('a', 'f')
+    eventually(lambda: failover().get('phase') == 'starting'), lab.kill('c')
+    silence = lambda: max([one['heard_seconds_ago'] or 0 for one in failover().get('voters', ()) if one['name'] == 'c'], default=0)
+    eventually(lambda: silence() > 4), lab.add('a', 'g'), eventually(lambda: voters(lab, 'a') == 7 or silence() > 8)
+    assert voters(lab, 'a') == 6
