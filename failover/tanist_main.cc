@@ -128,6 +128,7 @@ void define_members(Definition& app, Options& o) {
     members.command("remove", "Stop replicating to a daemon")
         .node("the primary's database")
         .argument("node", o.node, "its name or endpoint")
+        .flag("--force", o.force, "cut it off now, even if the voters then cannot elect")
         .runs(run_members_remove, "  tanist members remove app.db 127.0.0.1:7401\n");
 }
 

@@ -24,7 +24,8 @@ Status check_voters_can_elect(const MemberList& rest, const Member& removed) {
     if (leaving < 2 || failover::can_elect(*config, voters)) return ok_status();
     return Error{Errc::busy,
                  "an earlier member still has its vote, and without both no election "
-                 "would succeed; see the notice in `tanist status`, and try again"};
+                 "would succeed; see the notice in `tanist status`, and try again (--force for a "
+                 "leaked key)"};
 }
 
 // The voters lower k only by an election whose first record k replicas confirm.
@@ -135,6 +136,7 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
     }
     const Member removed = *member;
     std::erase(list.nodes, removed);
+    if (command.force) return ok_status();
     TANIST_TRY(check_voters_can_elect(list, removed));
     const bool has_data = !removed.witness && !is_operator(removed.rights);
     return has_data ? check_majority_can_shrink(layout, list, self) : ok_status();
