@@ -100,6 +100,7 @@ class Elections {
     Status check_answer(const Member& member) const;
     Status found();
     Result<std::optional<failover::Config>> next_voters(const failover::Config& now);
+    bool will_elect(const failover::Config& now, const failover::Config& next) const;
     bool lacks_replicas(const failover::Config& list) const;
     bool all_follow(const failover::Config& list, Lsn end) const;
     bool all_hold_the_log(const failover::Config& list) const;
@@ -122,8 +123,7 @@ class Elections {
     std::map<std::string, MemberSaid> answers_;  // the newest, by endpoint
     std::atomic<bool> seeks_voters_{false};
     const Instant began_ = boot_now();
-    std::optional<Instant> removal_due_;  // since then; a removed node may have just been killed
-    RateLimit changes_{2s};               // attempts to change the list
+    RateLimit changes_{2s};                    // attempts to change the list
     std::optional<std::string> last_outcome_;  // why the last one failed
     Instant needed_{0};                        // when a manual host was last needed
     std::vector<Member> started_with_;         // the members of that host

@@ -190,12 +190,6 @@ void Elections::change_voters_when_due() {
     if (phase == failover::LeaderPhase::starting &&
         (voters <= now.members.size() || !lacks_replicas(now)))
         return;
-    if (voters >= now.members.size()) {
-        removal_due_.reset();
-    } else if (!removal_due_) {
-        removal_due_ = boot_now();
-        return;
-    }
     if (!next || !*next) {
         auto other =
             authority_.next(now, site_.settings.failover.authority, all_follow(now, Lsn(0)));
@@ -213,18 +207,33 @@ void Elections::change_voters_when_due() {
     publish_outcome("the voters are not changed yet", changed);
 }
 
+// Each list begins with an election. If that fails, nobody takes writes. Operators often stop a
+// node just when they change the members, so this waits for the next renewals.
+bool Elections::will_elect(const failover::Config& now, const failover::Config& next) const {
+    const auto can_elect = [&](Instant since) {
+        std::vector<NodeKey> present = host_->present_voters(since);
+        for (const NodeKey& voter : next.voters()) {
+            if (!now.votes(voter)) present.push_back(voter);  // it has just answered
+        }
+        return failover::can_elect(next, present);
+    };
+    // After half a lease both sets are the same.
+    for (const Instant began = boot_now(); can_elect(Instant()); pause_for(kVoterChangePoll)) {
+        if (can_elect(began)) return true;
+    }
+    return false;
+}
+
 Status Elections::change_voters(const failover::Config& now, const failover::Config& wanted) {
     const failover::Config next = step_towards(wanted, now, role_.file().epoch, own_);
     TANIST_TRY(failover::check(next));
-    std::vector<NodeKey> present = host_->present_voters(removal_due_.value_or(Instant()));
+    const std::vector<NodeKey> present = host_->present_voters(Instant());
     failover::Config staying = next;
     for (const NodeKey& voter : next.voters()) {
-        if (!now.votes(voter)) present.push_back(voter);  // it has just answered
         if (std::ranges::count(present, voter) == 0 || list_.node_of(voter) == nullptr)
             staying = with_voter(staying, voter, {});
     }
-    // Each list begins with an election. If that fails, nobody takes writes.
-    if (!failover::can_elect(next, present))
+    if (!will_elect(now, next))
         return Error{Errc::busy,
                      "too few voters answer for an election; start the others, or stop all daemons "
                      "and run `tanist members forget-voters` on each node"};
