@@ -87,8 +87,8 @@ class Handover {
     Elections& elections_;
     std::optional<PendingCommand> pending_;
     Epoch opened_;  // the epoch in which the gate was last opened
-    Instant lease_seen_ =
-        boot_now();  // the last time when this node was no primary without a lease
+    // Stops advancing while this node is a primary with a closed gate.
+    Instant lease_seen_ = boot_now();
 };
 
 }  // namespace tanist

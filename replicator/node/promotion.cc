@@ -52,7 +52,7 @@ void count_replicas(PromotionPlan& plan, const failover::Config& config) {
     plan.unsafe.push_back("too few replicas answer to confirm its commits");
 }
 
-// `counts_alone`: no other member that is asked need have what this one has confirmed.
+// `counts_alone`: a confirmed commit may be on this member only.
 void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bool counts_alone) {
     if (answer.log_end > end) {
         plan.behind = true;
@@ -97,7 +97,7 @@ std::vector<PolledStatus> Handover::survey(const std::vector<Member>& members, P
         answers[i].reached &= answers[i].cluster == to_string(role_.file().cluster) &&
                               answers[i].group == to_string(role_.file().group);
         if (!answers[i].reached) continue;
-        // A boot may have cleared both here.
+        // A boot may have cleared this node's `needed` and `heard`.
         auto& needed = site_.control->needed_at_primary;
         needed = std::max(needed.load(), answers[i].needed);
         if (!answers[i].whole && answers[i].epoch >= role_.file().epoch)

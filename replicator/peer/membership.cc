@@ -162,7 +162,7 @@ Status change_membership(const Layout& layout, const OperatorCommand& command) {
     if (command.kind == OperatorCommand::Kind::members_list) return ok_status();
     const Status changed = change_as_primary(layout, command);
     audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
-    // The removed member may have been the one that had those records.
+    // The removed member may have been the only replica with the records up to safe_lsn.
     if (changed && command.kind == OperatorCommand::Kind::members_remove) {
         if (const auto control = Control::open(layout.control(), false, false))
             (*control)->safe_lsn = 0;
