@@ -33,8 +33,11 @@ Status apply_rule(const std::string& path, Names names, Settings& settings) {
     return ok_status();
 }
 
-Status keep_differences(const std::string& path, Names names, const Settings& file,
-                        const Settings& given, const std::string& last_line) {
+Settings file_of(const Settings& given) { return given.in_file ? *given.in_file : Settings{}; }
+
+Status keep_differences(const std::string& path, Names names, const Settings& given,
+                        const std::string& last_line) {
+    const Settings file = file_of(given);
     std::string text;
     for (const char* name : names) {
         const std::string value = setting_text(given, name);
@@ -75,22 +78,19 @@ Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
 }
 
 Status keep_rule(const Layout& layout, const Settings& service) {
-    Settings file;
-    file.commit = service.commit_in_file;
-    file.max_lag = service.max_lag_in_file;
-    return keep_differences(layout.rule(), kCommitSettings, file, service, "");
+    return keep_differences(layout.rule(), kCommitSettings, service, "");
 }
 
 Status keep_archive_rule(const Layout& layout, const Settings& settings) {
-    const Settings file = TANIST_TRY(read_settings(layout.settings()));
-    const std::string hash = toml_quote(std::to_string(archive_settings_hash(file)));
-    return keep_differences(layout.archive_rule(), kArchiveSettings, file, settings,
+    const std::string hash = toml_quote(std::to_string(archive_settings_hash(file_of(settings))));
+    return keep_differences(layout.archive_rule(), kArchiveSettings, settings,
                             kFileHashKey + (" = " + hash + "\n"));
 }
 
 uint64_t commit_settings_hash(const Settings& settings) {
+    const Settings file = file_of(settings);
     Bytes bytes;
-    ByteWriter(bytes).fields(pack(settings.commit_in_file), pack(settings.max_lag_in_file));
+    ByteWriter(bytes).fields(pack(file.commit), pack(file.max_lag));
     return hash64(bytes);
 }
 

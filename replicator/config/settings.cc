@@ -405,8 +405,7 @@ Result<Settings> read_settings(const std::string& toml_path, Role role) {
     for (const TomlEntry& entry : entries) {
         TANIST_TRY(apply_entry(settings, toml_path, entry, role));
     }
-    settings.commit_in_file = settings.commit;
-    settings.max_lag_in_file = settings.max_lag;
+    settings.in_file = std::make_shared<Settings>(settings);
     return settings;
 }
 

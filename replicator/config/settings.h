@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -75,9 +76,6 @@ struct Settings {
     std::chrono::milliseconds engine_idle_exit{10'000};
     CommitPolicy commit;  // initial values for each connection
     LagBound max_lag;
-    // These two as tanist.toml had them when it was read. The file may have changed since.
-    CommitPolicy commit_in_file;
-    LagBound max_lag_in_file;
     FailoverSettings failover;
     bool curve = false;               // also on ipc and loopback; always used elsewhere
     std::optional<bool> status_open;  // nothing: open on ipc and loopback without CURVE
@@ -90,6 +88,8 @@ struct Settings {
     std::chrono::milliseconds verify_every{0};  // 0: only on request
     std::chrono::milliseconds apply_delay{0};   // of this node as a replica
     std::chrono::milliseconds keep_removed = std::chrono::hours(1);
+    // What tanist.toml had when it was read; null: it was not read. It may have changed since.
+    std::shared_ptr<const Settings> in_file;
 };
 
 // An absent file gives the defaults. A setting without meaning in `role` is refused; Role::unknown

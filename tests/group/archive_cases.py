@@ -82,3 +82,9 @@ def archive_is_not_taken_over_by_an_idle_clone(lab):
     start(lab, 'c'), lab.wait_archived('c/x.db'), os.remove('c.sock'), start(lab, 'a'), commit(lab, 'a', 1, 2), lab.stop('a')
     eventually(lambda: lab.must('status', 'c/x.db')['archive']['failures'] > 2)
     assert restored(lab) == [1, 2]
+
+
+@case
+def an_edit_of_the_archive_setting_outlasts_a_promotion(lab):
+    create('a/x.db'), lab.cluster(), lab.set('b', archive=lab.folder + '/new'), lab.fail_over()
+    eventually(lambda: 'restart' in lab.must('status', 'b')['problems'].get('archive', ''))
