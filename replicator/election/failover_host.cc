@@ -3,6 +3,7 @@
 #include "replicator/config/state/alarm.h"
 #include "replicator/election/failover_status.h"
 #include "replicator/os/notes.h"
+#include "replicator/os/priority.h"
 #include "replicator/os/random.h"
 #include "replicator/shm/rules_in_force.h"
 
@@ -106,6 +107,7 @@ failover::OperatorCert FailoverHost::sign(failover::OperatorCert order) const {
 }
 
 void FailoverHost::run() {
+    name_thread("tanist-vote");
     perform(first_);
     while (!stopping_.load()) {
         const Nanos left = std::clamp(node_->deadline() - boot_now(), Nanos(0), kElectionWait);

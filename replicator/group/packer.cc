@@ -6,6 +6,7 @@
 #include "replicator/group/unpacker.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
+#include "replicator/os/priority.h"
 
 namespace tanist {
 namespace {
@@ -101,6 +102,7 @@ std::unique_lock<std::mutex> Packer::enter() {
 }
 
 void Packer::run() {
+    name_thread("tanist-pack");
     while (!stopping_.load()) {
         std::vector<Readable> fds{{wake_.fd()}};
         Nanos wait = 1s;

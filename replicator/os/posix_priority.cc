@@ -1,4 +1,5 @@
 #include <sched.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -31,6 +32,8 @@ constexpr uint64_t kShortestSliceNs = 100'000;
 }  // namespace
 
 // On Linux, process 0 in these calls is the calling thread alone.
+void name_thread(const char* name) { ::prctl(PR_SET_NAME, name); }
+
 void give_way(int steps) {
     constexpr int kLowest = 19;
     errno = 0;

@@ -1,7 +1,10 @@
-// Scheduling priority of threads.
+// Names and scheduling priority of threads.
 #pragma once
 
 namespace tanist {
+
+// Names the calling thread for `top -H`, debuggers and profilers. At most 15 characters count.
+void name_thread(const char* name);
 
 // Steps of nice; each step is about 1.25 times less processor time. Threads that serve a replica
 // yield to threads that the application waits for. See docs/decisions/0007-who-gives-way.md.

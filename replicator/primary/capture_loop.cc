@@ -169,6 +169,7 @@ void CaptureLoop::request_epoch_record() {
 void CaptureLoop::wake() { control_.wake_engine(true); }
 
 void CaptureLoop::run() {
+    name_thread("tanist-capture");
     run_soon_after_waking();
     while (!stopping_.load()) {
         if (at_rest_.load())

@@ -102,6 +102,7 @@ void ShipLoop::open_wake_pipe() {
 }
 
 void ShipLoop::run() {
+    name_thread("tanist-ship");
     give_way(kShippingGivesWay);
     std::vector<int> fds = {wake_pipe_.fd(), capture_.watch().fd(), wake_.fd(), syncs_->fd(),
                             posted_.fd()};

@@ -272,6 +272,7 @@ void ApplyLoop::stop() {
 }
 
 void ApplyLoop::run() {
+    name_thread("tanist-apply");
     give_way(shared_.gives_way);
     if (unpacker_) publish_applied();
     end_turn();

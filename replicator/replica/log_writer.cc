@@ -27,6 +27,7 @@ void LogWriter::stop() {
 }
 
 void LogWriter::run() {
+    name_thread("tanist-store");
     give_way(shared_.gives_way);
     while (true) {
         pause_under_load();

@@ -46,6 +46,7 @@ void ReplicaLoop::stop() {
 }
 
 void ReplicaLoop::run() {
+    name_thread("tanist-net");
     give_way(shared_.gives_way);
     for (Instant polled;;) {
         Instant due = receiver_->deadline();
