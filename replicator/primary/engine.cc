@@ -177,6 +177,8 @@ Status Engine::State::open(const SqliteApi& api) {
     control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
     control->engine_pid.store(static_cast<uint32_t>(process_id()));
     control->engine_beat_ns.store(boot_now().ns);
+    control->ship_beat_ns.store(0);
+    control->ship_pid.store(control->engine_pid.load());
     control->engine_writes.store(0);
     control->writes_back.store(0);
     control->hears_wake_pipe.store(0);

@@ -71,6 +71,7 @@ void ShipLoop::stop(Nanos patience, bool rests) {
     stopping_.store(true);
     wake_.signal();
     thread_.join();
+    control_->ship_beat_ns.store(0);
     stop_expecting();
     capture_.wake();
     keep_diverged();

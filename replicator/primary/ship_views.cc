@@ -17,6 +17,7 @@ uint32_t ShipLoop::lag_to_tell(const Peer& peer) const {
 
 void ShipLoop::publish_views() {
     const Instant now = boot_now();
+    control_->ship_beat_ns.store(now.ns, std::memory_order_relaxed);
     const bool is_held = control_->problem_topic == Topic::capture;
     capture_held_since_ = is_held ? capture_held_since_.value_or(now) : std::optional<Instant>();
     const Lsn end = log_view().end.position.lsn;

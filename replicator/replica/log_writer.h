@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "replicator/base/rate_limit.h"
+#include "replicator/replica/receive/stall.h"
 #include "replicator/replica/replica_state.h"
 
 namespace tanist {
@@ -25,6 +26,8 @@ class LogWriter {
 
     // -- net thread.
     void hand_over(std::vector<StoreCommand>& commands);
+    // Net thread. How long the store thread has finished none of the commands that wait for it.
+    Nanos stall(Instant now) { return stall_.step(handled_.load(), handed_over_, now); }
     // Appends the records on the calling thread. False: the caller must hand them over. The events
     // for the receiver, also those of a later sync_here(), go to `to_net` after the store thread's
     // events. The receiver expects the answers in the order of its commands.
@@ -65,6 +68,7 @@ class LogWriter {
     // Numbers of commands handed over and handled. They are equal if the thread has nothing to do.
     uint64_t handed_over_ = 0;  // net thread
     std::atomic<uint64_t> handled_{0};
+    Stall stall_;
     std::mutex working_;              // guards the log's writing end and the members below
     Nanos sync_took_{0};              // duration of the last sync
     bool problem_published_ = false;  // until a record is stored again

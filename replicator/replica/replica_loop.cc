@@ -369,6 +369,15 @@ void ReplicaLoop::act(receiver_action::Alarm& action) {
     raise_alarm(shared_.layout, "tanistd", action.what);
 }
 
+void ReplicaLoop::publish_stalls(bool is_whole, Instant now) {
+    ControlBlock& block = *shared_.control;
+    const Lsn all = appliable(Lsn(shared_.durable_lsn.load()), Lsn(shared_.committed_lsn.load()));
+    const Lsn due = is_whole && !shared_.applies_late() ? all : Lsn(0);
+    const Nanos apply = apply_stall_.step(block.applied_lsn.load(), due.value, now);
+    block.apply_stall_ns.store(apply.count(), std::memory_order_relaxed);
+    block.store_stall_ns.store(store_.stall(now).count(), std::memory_order_relaxed);
+}
+
 void ReplicaLoop::publish_view() {
     ReceiverView view = receiver_->view();
     Instant now = boot_now();
@@ -380,6 +389,7 @@ void ReplicaLoop::publish_view() {
     block.lag_ns.store(static_cast<uint64_t>(lag.age.count()), std::memory_order_relaxed);
     const bool damaged = shared_.damaged.load() || shared_.fsync_failed.load();
     shared_.whole.store(view.whole && !damaged);
+    publish_stalls(view.whole, now);
     const Position& goal = view.primary_end;
     if (view.connected && view.whole && goal.epoch == view.epoch &&
         view.end.position.epoch == goal.epoch && view.durable >= goal.lsn) {

@@ -51,6 +51,7 @@ class ReplicaLoop {
     void send(LinkId to, const Message& message);
     bool admitted(const Incoming& incoming, const Envelope& envelope, const Body& body);
     void publish_view();
+    void publish_stalls(bool is_whole, Instant now);
     void record_primary();
     void keep_synced(Position synced);
     void report_diverged();
@@ -69,6 +70,7 @@ class ReplicaLoop {
     Frame frame_;                           // keeps the bytes of the message being handled
     LagHistory history_;                    // of the primary's log
     Nanos told_lag_{0};                     // by the last heartbeat
+    Stall apply_stall_;
     std::string published_refusal_;
     Position synced_;  // see primary_synced.h
     File synced_file_;

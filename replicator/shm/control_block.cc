@@ -12,7 +12,7 @@ namespace {
 // How often a reader tries again while a writer is at work. A write is some dozen stores, so if it
 // takes longer the writer has died, or has lost its processor.
 constexpr int kReadTries = 10'000;
-constexpr Nanos kPackerSilent = std::chrono::seconds(3);
+constexpr Nanos kThreadSilent = std::chrono::seconds(3);
 
 // Sequence words without fences, which thread sanitizer does not know. Every field is stored with
 // release and loaded with acquire, which keeps the load between the two reads of the word.
@@ -266,6 +266,12 @@ Lsn AckPoints::durable_somewhere() const {
 }
 
 // The sum of two terms: records of the log that no replica has, and commits that the log lacks.
+Nanos Control::ship_stall(Instant now) const {
+    const Instant beat{get(block_->ship_beat_ns)};
+    const bool runs = beat.ns != 0 && get(block_->ship_pid) == get(block_->engine_pid);
+    return runs && now - beat >= kThreadSilent ? now - beat : Nanos(0);
+}
+
 AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const {
     AtRisk risk;
     const auto add = [&](uint64_t commits, uint64_t bytes, int64_t since_ns) {
@@ -278,6 +284,7 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
     if (point.position.lsn > safest) {
         add(point.position.lsn.value - safest.value, get(block_->unsafe_bytes),
             get(block_->unsafe_since_ns));
+        risk.age = std::max(risk.age, ship_stall(now));  // that thread sets unsafe_since_ns
     }
     const ControlGroup& group = block_->group;
     if (!wal) {
@@ -289,7 +296,7 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
         // is gone, the whole WAL counts.
         const WalMoment& end = wal->end;
         const Instant beat{get(group.beat_ns)};
-        if (now - beat >= kPackerSilent) {
+        if (now - beat >= kThreadSilent) {
             add(end.change, uint64_t{std::max(end.frame, end.change)} * wal->page_bytes, 0);
             risk.age = std::max(risk.age, now - beat);
         }

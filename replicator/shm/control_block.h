@@ -151,6 +151,8 @@ class Control {
     // `wal`, the commits of that database count even if nothing captures them. Without it, only a
     // working engine knows of such commits.
     AtRisk at_risk(const std::optional<VisibleWal>& wal, Instant now) const;
+    // How long the ship thread has done nothing; zero while it works, or if there is none.
+    Nanos ship_stall(Instant now) const;
     // For a log whose records the earlier engines' counts do not describe.
     void forget_risk();
     void set_commit_lsn(const WalMoment& moment, Lsn lsn);  // engine

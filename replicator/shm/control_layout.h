@@ -274,7 +274,12 @@ struct ControlBlock {
     std::atomic<uint64_t> sync_done_bytes;  // replica: delta sync under way; total 0: none
     std::atomic<uint64_t> sync_total_bytes;
     std::atomic<int64_t> told_lag_ns;  // replica: Heartbeat::lag_ms
-    uint8_t reserved4[86];
+    // A thread may hang in a system call while the one that sets engine_beat_ns goes on.
+    std::atomic<int64_t> ship_beat_ns;    // primary: boot clock; 0: no ship thread runs
+    std::atomic<int64_t> store_stall_ns;  // replica: how long its log has taken no waiting record
+    std::atomic<int64_t> apply_stall_ns;  // replica: the same for its database
+    std::atomic<uint32_t> ship_pid;       // ship_beat_ns counts only if this is engine_pid
+    uint8_t reserved4[58];
     std::atomic<ReplicaCondition> replica_condition;
     std::atomic<uint32_t> peers;  // entries of peer[] in use
     std::atomic<uint32_t> problem_sequence;

@@ -18,12 +18,11 @@
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/status/differences.h"
+#include "replicator/status/silence.h"
 
 namespace tanist {
 namespace {
 
-// The engine updates its heartbeat once a second, but a slow disk may delay it.
-constexpr int64_t kSilentAfterNs = 5'000'000'000;
 constexpr double kOverdueSeconds = 20;
 
 double seconds(uint64_t ns) { return static_cast<double>(ns) / 1e9; }
@@ -240,40 +239,6 @@ uint32_t engine_process(const Layout& layout) {
     return static_cast<uint32_t>(std::atoi(std::string(text->begin(), text->end()).c_str()));
 }
 
-std::string why_starting(uint32_t process) {
-    return "the daemon" + (process == 0 ? "" : ", process " + std::to_string(process) + ",") +
-           " is starting and does not have the database yet; if that lasts, another process keeps "
-           "the database locked (`fuser` names it)";
-}
-
-// Returns "" or a warning if the daemon holds its lock but does nothing. A signal or a debugger may
-// have stopped it, or it hangs.
-std::string why_silent(const Control& control, Role role) {
-    const uint32_t process = control->engine_pid.load();
-    const std::string pid = std::to_string(process);
-    if (static_cast<EngineState>(control->engine_state.load()) == EngineState::starting) {
-        return why_starting(process);
-    }
-    const int64_t silent_ns = boot_now().ns - control->engine_beat_ns.load();
-    if (silent_ns < kSilentAfterNs) {
-        const int64_t packed_ns = role == Role::primary ? control->group.beat_ns.load() : 0;
-        if (packed_ns == 0 || boot_now().ns - packed_ns < kSilentAfterNs) return "";
-        return "process " + pid + " has packed nothing for " +
-               std::to_string((boot_now().ns - packed_ns) / 1'000'000'000) +
-               " s, so no commit is shipped; look at the disks of the databases, or restart it";
-    }
-    const std::string stands = "process " + pid + " has done nothing for " +
-                               std::to_string(silent_ns / 1'000'000'000) +
-                               " s: it is stopped, or it hangs; ";
-    const std::string remedy = "`kill -CONT " + pid + "` lets a stopped one go on";
-    if (role == Role::replica) {
-        return "the daemon, " + stands + "this replica stays as it is; " + remedy;
-    }
-    return "the engine, " + stands +
-           "commits go on, nothing is shipped, and the WAL grows as long as this lasts; " + remedy +
-           ", and when it ends, the next commit through the extension starts another";
-}
-
 std::string no_engine(const Layout& layout, Role role) {
     if (role == Role::replica || has_voters(layout)) {
         return std::string("no tanistd runs for this ") +
@@ -487,6 +452,8 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (const std::string last = control.problem(); live) {
         add_problem(json, "silent", silence);
         add_problem(json, "engine", last);
+        if (role == Role::replica && silence.empty())
+            add_problem(json, "stalled", why_stalled(control));
     } else {
         add_problem(json, "stopped",
                     no_engine(layout, role) + (last.empty() ? "" : "; the last one said: " + last));

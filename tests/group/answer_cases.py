@@ -37,3 +37,21 @@ def commits_that_lack_their_replica_are_a_problem(lab):
     create(A), lab.cluster(ack='durable:1'), lab.kill('b')
     eventually(lambda: 'commits' in lab.must('status', 'a')['problems'])
     lab.start('b'), eventually(lambda: not lab.must('status', 'a')['problem'])
+
+
+@case
+def a_hanging_ship_thread_is_a_problem_and_counts_for_max_lag(lab):
+    create(A), lab.cluster(max_lag='2s'), (db := lab.connect(A)).execute('PRAGMA busy_timeout=100')
+    with lab.hanging_thread('a', 'ship'):
+        insert(db, 1), eventually(lambda: 'shipped nothing' in lab.problems('a'))
+        assert failure(db, 'INSERT INTO t VALUES(2)') == sqlite3.SQLITE_BUSY
+    shows(B, 1), eventually(lambda: not lab.problems('a'))
+
+
+@case
+def hanging_threads_of_replicas_are_a_problem_and_a_hold_is_none(lab):
+    create(A), lab.cluster('abcd'), lab.must('hold', 'd')
+    with lab.hanging_thread('b', 'apply'), lab.hanging_thread('c', 'store'):
+        run(A, 'INSERT INTO ballast VALUES(randomblob(200000))')
+        eventually(lambda: 'applied nothing' in lab.problems('b') and 'stored nothing' in lab.problems('c'))
+    eventually(lambda: not any(map(lab.problems, 'bcd')))

@@ -26,6 +26,7 @@ AUTOMATIC = ('--failover', 'automatic')
 UNCONFIRMED = 21770
 CLONE_NEWNS, MS_BIND, MS_REC, MS_SLAVE, MS_SHARED = 0x20000, 0x1000, 0x4000, 0x80000, 0x100000
 EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, (2).to_bytes(4, sys.byteorder)
+PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 LIBC = ctypes.CDLL(None)
 CASES = []
 case = CASES.append
@@ -347,6 +348,23 @@ class Groups(Lab):
         assert holder.stdout.readline()
         yield
         holder.kill()
+
+    @contextlib.contextmanager
+    def hanging_thread(self, node, name):
+        """One thread of the daemon stands still, as in a system call that does not return."""
+        task, = (one for one in pathlib.Path(f'/proc/{self.nodes[node].pid}/task').iterdir()
+                 if (one / 'comm').read_text() == f'tanist-{name}\n')
+        thread = int(task.name)
+        if LIBC.ptrace(PTRACE_SEIZE, thread, None, None) != 0:
+            raise Skipped('it must trace a thread')
+        LIBC.ptrace(PTRACE_INTERRUPT, thread, None, None), os.waitpid(thread, 0)
+        try:
+            yield
+        finally:
+            LIBC.ptrace(PTRACE_DETACH, thread, None, None)
+
+    def problems(self, target):
+        return ' '.join(self.must('status', target)['problems'].values())
 
     def databases(self, node):
         return self.must('status', node)['databases']

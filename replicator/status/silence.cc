@@ -1,0 +1,66 @@
+#include "replicator/status/silence.h"
+
+namespace tanist {
+namespace {
+
+// Each thread updates its heartbeat once a second, but a slow disk may delay it.
+constexpr Nanos kSilentAfter = 5s;
+// A large commit, or a checkpoint, takes its time.
+constexpr Nanos kStalledAfter = 20s;
+
+std::string process_of(const Control& control) {
+    return "process " + std::to_string(control->engine_pid.load());
+}
+
+std::string nothing_for(Nanos time) { return " nothing for " + std::to_string(time / 1s) + " s"; }
+
+std::string why_unshipped(const Control& control, Instant now) {
+    const Instant packed{control->group.beat_ns.load()};
+    if (packed.ns != 0 && now - packed >= kSilentAfter) {
+        return process_of(control) + " has packed" + nothing_for(now - packed) +
+               ", so no commit is shipped; look at the disks of the databases, or restart it";
+    }
+    const Nanos stall = control.ship_stall(now);
+    if (stall < kSilentAfter) return "";
+    return process_of(control) + " has shipped" + nothing_for(stall) +
+           "; look at the disk of its log, or restart it";
+}
+
+}  // namespace
+
+std::string why_starting(uint32_t process) {
+    return "the daemon" + (process == 0 ? "" : ", process " + std::to_string(process) + ",") +
+           " is starting and does not have the database yet; if that lasts, another process keeps "
+           "the database locked (`fuser` names it)";
+}
+
+std::string why_silent(const Control& control, Role role) {
+    const uint32_t process = control->engine_pid.load();
+    if (static_cast<EngineState>(control->engine_state.load()) == EngineState::starting)
+        return why_starting(process);
+    const Instant now = boot_now();
+    const Nanos silence = now - Instant{control->engine_beat_ns.load()};
+    if (silence < kSilentAfter) return role == Role::primary ? why_unshipped(control, now) : "";
+    const std::string stands =
+        process_of(control) + " has done" + nothing_for(silence) + ": it is stopped, or it hangs; ";
+    const std::string remedy =
+        "`kill -CONT " + std::to_string(process) + "` lets a stopped one go on";
+    if (role == Role::replica)
+        return "the daemon, " + stands + "this replica stays as it is; " + remedy;
+    return "the engine, " + stands +
+           "commits go on, nothing is shipped, and the WAL grows as long as this lasts; " + remedy +
+           ", and when it ends, the next commit through the extension starts another";
+}
+
+std::string why_stalled(const Control& control) {
+    const Nanos store(control->store_stall_ns.load()), apply(control->apply_stall_ns.load());
+    if (store >= kStalledAfter) {
+        return "commits wait, and " + process_of(control) + " has stored" + nothing_for(store) +
+               "; look at the disk of its log";
+    }
+    if (apply < kStalledAfter) return "";
+    return "commits wait, and " + process_of(control) + " has applied" + nothing_for(apply) +
+           "; unless one of them is very large, look at the disk of its database";
+}
+
+}  // namespace tanist

@@ -1,0 +1,18 @@
+// Sentences for a daemon that holds its lock, but does not do its work. A signal or a debugger may
+// have stopped it, or one of its threads hangs in a system call. "": it works. Any thread.
+#pragma once
+
+#include <string>
+
+#include "replicator/shm/control_block.h"
+
+namespace tanist {
+
+// `process`: 0 if it is not known.
+std::string why_starting(uint32_t process);
+// A thread that publishes the status is silent, so the status may be out of date.
+std::string why_silent(const Control& control, Role role);
+// A replica answers, but its log or its database does not advance.
+std::string why_stalled(const Control& control);
+
+}  // namespace tanist
