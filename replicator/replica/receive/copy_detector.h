@@ -32,6 +32,9 @@ class CopyDetector {
         lived_at_ = sent + *least_delay_;
     }
 
+    // How much longer than the fastest one the last heartbeat was on its way.
+    Nanos delay() const { return last_heartbeat_ - lived_at_; }
+
     // Only such a copy may be restored after a restart of the replica, which knows no primary then.
     bool is_of_other_instance(uint32_t process) const {
         return process >> kProcessBits != followed_ >> kProcessBits;

@@ -373,7 +373,11 @@ void Receiver::State::heartbeat(const Heartbeat& beat) {
     primary_end = beat.end;
     const bool settles = beat.committed > committed;
     committed = std::max(committed, beat.committed);
-    emit(act::PrimaryHeard{beat.end, beat.log_bytes, beat.needed, beat.lag_ms});
+    // On a slow link the primary's figure is old. Without any lag there, a delay may only be a
+    // step of its clock.
+    const Nanos told = std::chrono::milliseconds(beat.lag_ms);
+    const Nanos lag = beat.lag_ms == 0 ? told : std::max(told, copies.delay());
+    emit(act::PrimaryHeard{beat.end, beat.log_bytes, beat.needed, lag});
     if (settles) return ack_after(last_ack);
     ack();
 }

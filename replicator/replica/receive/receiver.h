@@ -210,7 +210,7 @@ struct PrimaryHeard {
     Position end;
     uint64_t log_bytes;
     uint8_t needed;  // see Heartbeat
-    uint32_t lag_ms;
+    Nanos lag;
 };
 struct Report {
     std::string what;
