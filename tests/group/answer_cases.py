@@ -55,3 +55,11 @@ def hanging_threads_of_replicas_are_a_problem_and_a_hold_is_none(lab):
         run(A, 'INSERT INTO ballast VALUES(randomblob(200000))')
         eventually(lambda: 'applied nothing' in lab.problems('b') and 'stored nothing' in lab.problems('c'))
     eventually(lambda: not any(map(lab.problems, 'bcd')))
+
+
+@case
+def a_backup_warns_if_its_replica_does_not_follow(lab):
+    create(A), set_up(lab), eventually(lambda: lab.must('status', B)['data'] == 'whole')
+    assert not lab.must('backup', A, '1')['warning'] and not lab.must('backup', B, '2')['warning']
+    lab.kill('a'), eventually(lambda: lab.must('status', B)['link'] == 'waiting')
+    assert 'may be old' in lab.must('backup', B, '3')['warning']

@@ -3,6 +3,7 @@
 #include "replicator/config/patterns.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/local/backup.h"
+#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -14,11 +15,28 @@ Status choose_user(const Options& options) {
     return from == to ? become_owner_of(options.target) : ok_status();
 }
 
+// A nightly backup of a replica that has stopped following would succeed for ever. "": no doubt.
+std::string warning_of(const Layout& layout) {
+    const ActingAsOwner owner(layout.db);
+    const Json status = status_document(layout);
+    const bool is_replica = text(status, "role") == "replica";
+    const bool follows = at(status, "lag").is_object() && text(status, "data") == "whole" &&
+                         flag(at(status, "engine"), "answers") &&
+                         !at(status, "problems").contains("stalled");
+    if (is_replica ? !follows : text(status, "role") == "fenced") {
+        return std::string("the copy may be old, because this node ") +
+               (is_replica ? "does not follow its primary" : "is fenced") +
+               "; see: tanist status " + layout.named();
+    }
+    return text(at(status, "problems"), "differs");
+}
+
 }  // namespace
 
 Exit run_backup(const Options& options) {
     TANIST_TRY(choose_user(options));
     const Layout layout(options.target);
+    const std::string warning = warning_of(layout);
     const auto copy = [&](const std::string& out) {
         return back_up(linked_sqlite(), layout, {.out = out, .check = !options.no_check});
     };
@@ -39,10 +57,12 @@ Exit run_backup(const Options& options) {
                        {"out", options.out},
                        {"bytes", done->bytes},
                        {"position", position.empty() ? Json() : Json(position)},
-                       {"checked", !options.no_check}},
+                       {"checked", !options.no_check},
+                       {"warning", warning}},
                       options.out + ": " + say_bytes(done->bytes) + ", " +
                           (position.empty() ? "position not known" : "at position " + position) +
-                          (options.no_check ? ", not checked" : ", integrity_check passed"),
+                          (options.no_check ? ", not checked" : ", integrity_check passed") +
+                          (warning.empty() ? "" : "\nwarning: " + warning),
                       options.json);
 }
 
