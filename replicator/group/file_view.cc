@@ -29,6 +29,7 @@ constexpr int kIndexReadsMax = 100;
 constexpr Nanos kCountProvesFor = std::chrono::seconds(1);
 constexpr uint8_t kVersionWal = 2;
 constexpr size_t kHeaderBytes = 100;
+constexpr size_t kSuccessorAt = 128;  // in the unused space of an empty page 1
 
 // A WAL or a journal that SQLite would play into the database.
 bool is_hot(const std::string& path) {
@@ -358,9 +359,11 @@ Result<bool> FileView::is_marked() {
     return is_replica_page_1(start) || start[kWriteVersionAt] == kWriteVersionMoved;
 }
 
-bool FileView::is_moved() {
-    uint8_t start[kReadVersionAt];
-    return read_stored(1, start) && start[kWriteVersionAt] == kWriteVersionMoved;
+Result<std::optional<int64_t>> FileView::successor() {
+    uint8_t start[kSuccessorAt + sizeof(int64_t)];
+    TANIST_TRY(read_stored(1, start));
+    if (start[kWriteVersionAt] != kWriteVersionMoved) return std::optional<int64_t>();
+    return std::optional<int64_t>(ByteReader(ByteView(start).subspan(kSuccessorAt)).u64());
 }
 
 // SQLite changes the salts before it overwrites a frame. It raises nBackfillAttempted before it
@@ -518,8 +521,12 @@ Status FileView::set_mark(bool marked, FilePlace& known) {
 }
 
 // https://www.sqlite.org/fileformat2.html#b_tree_pages
-Status commit_moved(SqliteHandle& database, Bytes image) {
-    std::fill(image.begin() + kHeaderBytes, image.end(), 0);
+Status commit_moved(SqliteHandle& database, Bytes image, int64_t successor) {
+    const size_t page_bytes = image.size();
+    image.resize(kHeaderBytes);
+    image.resize(kSuccessorAt);
+    ByteWriter(image).u64(successor);
+    image.resize(page_bytes);
     image[kWriteVersionAt] = kWriteVersionMoved;
     store_be32(&image[28], 1);                                           // pages
     for (const size_t at : {32, 36, 52, 64}) store_be32(&image[at], 0);  // free list, auto_vacuum
@@ -530,16 +537,17 @@ Status commit_moved(SqliteHandle& database, Bytes image) {
     return WalWriter(database, database).commit_under_lock(page, Synchronous::full);
 }
 
-Status FileView::commit_moved() {
+Status FileView::commit_moved(int64_t successor) {
     Bytes image(page_bytes_);
     TANIST_TRY(read(1, image));
     if (!connection_ || held_ != Held::wal) return changed();
-    return tanist::commit_moved(*connection_, std::move(image));
+    return tanist::commit_moved(*connection_, std::move(image), successor);
 }
 
 Status FileView::commit_again() {
     if (!connection_ || held_ != Held::wal) return changed();
-    return is_moved() ? commit_moved() : commit_mark(false);
+    const std::optional<int64_t> moved_to = TANIST_TRY(successor());
+    return moved_to ? commit_moved(*moved_to) : commit_mark(false);
 }
 
 // If the file was renamed or replaced, SQLite leaves its WAL under the old name. Without this

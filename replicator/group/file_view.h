@@ -44,8 +44,9 @@ Status remove_wal_of(const std::string& path);
 Result<std::unique_ptr<SqliteHandle>> connect_to(const SqliteApi& api, const std::string& path);
 Status refuse_own_node(const std::string& path);  // invalid: `<path>-tanist` exists
 
-// Makes a database empty and read-only for good. `image` is its page 1. Requires: WRITE.
-Status commit_moved(SqliteHandle& database, Bytes image);
+// Makes a database empty and read-only for good. `image` is its page 1. `successor` is the identity
+// of the file that has its data. Requires: WRITE.
+Status commit_moved(SqliteHandle& database, Bytes image, int64_t successor);
 
 class FileView {
   public:
@@ -75,7 +76,8 @@ class FileView {
     // Page 1 is that of a writable database in WAL mode, whatever the file says.
     Status read(uint32_t pgno, MutableBytes image);
     Result<bool> is_marked();  // read-only for SQLite, as a replica is
-    bool is_moved();           // by commit_moved()
+    // As given to commit_moved(); 0 from an earlier version. Nothing: the database was not moved.
+    Result<std::optional<int64_t>> successor();
     Status check();
     Status copy_to(File& out, const PageList& pages);  // includes check()
 
@@ -100,7 +102,7 @@ class FileView {
     // before.
     Status set_mark(bool marked, FilePlace& known);
     // Makes the database empty and read-only for good. Requires: keep() and hold().
-    Status commit_moved();
+    Status commit_moved(int64_t successor);
     // Repeats page 1 in a durable commit. That overwrites a commit which a killed program has
     // written and not published, and which a recovery would accept. Requires: keep() and hold().
     Status commit_again();

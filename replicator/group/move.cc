@@ -41,7 +41,12 @@ Status remove_database(const std::string& path) {
     return remove_wal_of(path);
 }
 
-std::string key_of(const FileStamp& file) { return std::to_string(file.identity()) + ":"; }
+std::string key_of(int64_t identity) { return std::to_string(identity) + ":"; }
+std::string key_of(const FileStamp& file) { return key_of(file.identity()); }
+std::string new_key_in(const std::string& line) {
+    const std::string keys = line.substr(0, line.find(' '));
+    return keys.substr(keys.find(':') + 1);
+}
 
 Result<std::string> key_at(const std::string& path) {
     const Result<FileStamp> file = stamp_of(path);
@@ -153,7 +158,7 @@ struct Move {
     Status hold_old_file(const std::function<Status()>& meanwhile);
     Status record(bool has_begun) const;
     Result<bool> finish_interrupted();
-    Result<bool> decide_interrupted(bool has_copy);
+    Result<bool> decide_interrupted(const std::string& line);
     Status create();
     Status fill_and_lock(const std::string& path);
     Error abandon(const Error& why);
@@ -211,8 +216,7 @@ Result<bool> Move::finish_interrupted() {
         if (!line.starts_with(old_key)) continue;
         // A second move would empty the old file, and the first would seem to have happened.
         if (arguments_in(line) != arguments) return refused(advice_for(line));
-        const std::string keys = old_key + TANIST_TRY(key_at(to.path));
-        return decide_interrupted(line.starts_with(keys));
+        return decide_interrupted(line);
     }
     const NameSet lines = TANIST_TRY(read_names(to.file.group.moves()));
     const bool has_left_copy =
@@ -223,16 +227,24 @@ Result<bool> Move::finish_interrupted() {
                    " stays; it may lack the last commits");
 }
 
-Result<bool> Move::decide_interrupted(bool has_copy) {
+Result<bool> Move::decide_interrupted(const std::string& line) {
+    const std::string new_key = TANIST_TRY(key_at(to.path));
+    const bool has_copy = new_key_in(line) == new_key;
     TANIST_TRY(open_old_file());
     TANIST_TRY(hold_old_file(ok_status));
-    const bool is_moved = view.is_moved();
+    const std::optional<int64_t> successor = TANIST_TRY(view.successor());
+    const bool is_moved = successor.has_value();
     const Status decided = view.commit_again();
     view.release();
     TANIST_TRY(decided);
     TANIST_TRY(from.await(kWritersWaitLongest));
     if (!is_moved && !path_exists(to.path)) TANIST_TRY(remove_wal_of(to.path));
     TANIST_TRY(record(false));
+    if (is_moved && key_of(*successor) == new_key) return true;
+    if (successor.value_or(0) != 0 && key_of(*successor) != new_key_in(line)) {
+        return refused("another move has taken " + from.path + " elsewhere, so " + to.path +
+                       " may lack commits; use the file that the other move has made");
+    }
     if (is_moved == has_copy) return is_moved;
     if (is_moved) {
         return refused(from.path + " was moved, and then " + to.path +
@@ -252,10 +264,11 @@ Status Move::create() {
         return ok_status();
     };
     TANIST_TRY(open_old_file());
-    TANIST_TRY(copy_newest([&](const PageList&) -> Status {
-        if (!view.is_moved()) return view.check();
+    const auto refuse_moved = [&](const PageList&) -> Status {
+        if (!TANIST_TRY(view.successor())) return view.check();
         return invalid(from.path + " was moved already; remove it");
-    }));
+    };
+    TANIST_TRY(copy_newest(refuse_moved));
     copied = {};
     TANIST_TRY(refuse_taken());
     const std::string unfinished = unfinished_path(to.path);
@@ -304,7 +317,7 @@ Error Move::abandon(const Error& why) {
 // file without reading it. That one will use the WAL of the next file with this name, so the
 // deleted file must be empty and marked, too.
 Status Move::remove_target() {
-    const Status marked = commit_moved(*target, first_page);
+    const Status marked = commit_moved(*target, first_page, from.first->identity());
     for (int tries = 0; marked && tries < kMoveRoundsMax; ++tries, pause_for(kQuickRound)) {
         const auto written = target->checkpoint_passive();
         if (written && written->backfilled == written->wal_frames) return remove_database(to.path);
@@ -380,7 +393,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     }
     move.from.cancelled = nullptr;
     // After a failover of the old group, a replica without this commit would take writes again.
-    Status gone = move.view.commit_moved();
+    Status gone = move.view.commit_moved(move.to.first->identity());
     move.view.release();
     if (gone) gone = move.from.await(kWritersWaitLongest);
     if (!gone) {

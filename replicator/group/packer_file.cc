@@ -259,7 +259,8 @@ Status Packer::set_mark(const std::string& name, FileView& view, bool marked) {
         return is_database ? viewed : ok_status();
     }
     const bool is_marked = TANIST_TRY(view.is_marked());
-    if (is_marked != marked && !view.is_moved()) TANIST_TRY(view.set_mark(marked, known.place));
+    if (is_marked != marked && !TANIST_TRY(view.successor()))
+        TANIST_TRY(view.set_mark(marked, known.place));
     if (!draining_) view.release();
     known.marked = marked;
     ledger_.set(name, known);
