@@ -213,6 +213,10 @@ Status Move::record(bool has_begun) const {
 Result<bool> Move::finish_interrupted() {
     const std::string old_key = TANIST_TRY(key_at(from.path));
     for (const std::string& line : TANIST_TRY(read_names(from.file.group.moves()))) {
+        if (new_key_in(line) == old_key) {  // it may be an old copy
+            return refused(advice_for(line) + "; if that group is gone, remove " +
+                           from.file.group.moves());
+        }
         if (!line.starts_with(old_key)) continue;
         // A second move would empty the old file, and the first would seem to have happened.
         if (arguments_in(line) != arguments) return refused(advice_for(line));
@@ -397,9 +401,9 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     move.view.release();
     if (gone) gone = move.from.await(kWritersWaitLongest);
     if (!gone) {
-        return Error{Errc::unknown_outcome, gone.error().message + "; " + move.to.path +
-                                                " has all commits; use it only when " + from.name +
-                                                " has no tables on any node of the old group"};
+        return Error{Errc::unknown_outcome,
+                     gone.error().message +
+                         "; the move may have happened, so remove neither file, and run it again"};
     }
     move.target->unlock(kLockWrite, 1, true);
     const Nanos pause = boot_now() - move.held;

@@ -191,3 +191,9 @@ def an_interrupted_move_does_not_take_the_mark_of_another_for_its_own(lab):
     lab.must('move', 'b/x.db', '--to', 'c/y.db')
     lab.must('switchover', 'b', '--to', lab.endpoint('a')), lab.streams('a')
     assert 'c/x.db may lack commits' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+
+
+@case
+def the_copy_of_an_interrupted_move_is_not_moved_on(lab):
+    kill_move_at_its_last_commit(lab)
+    assert 'a move was interrupted' in str(lab.tanist('move', 'c/x.db', '--to', 'c/y.db'))
