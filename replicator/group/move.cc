@@ -41,6 +41,17 @@ Status remove_database(const std::string& path) {
     return remove_wal_of(path);
 }
 
+// The file comes last, so whoever finds it also finds our lock.
+Status rename_database(const std::string& from, const std::string& to) {
+    Status done = remove_wal_of(to);
+    for (const char* suffix : {"-shm", "-wal", ""}) {
+        if (done) done = rename_to_new(from + suffix, to + suffix);
+    }
+    if (done) return done;
+    if (!TANIST_TRY(is_there(to))) TANIST_TRY(remove_wal_of(to));
+    return done;
+}
+
 std::string key_of(int64_t identity) { return std::to_string(identity) + ":"; }
 std::string key_of(const FileStamp& file) { return key_of(file.identity()); }
 std::string new_key_in(const std::string& line) {
@@ -211,6 +222,7 @@ Status Move::record(bool has_begun) const {
 
 // True: an earlier run has moved the database. False: this run may begin.
 Result<bool> Move::finish_interrupted() {
+    TANIST_TRY(remove_database(unfinished_path(to.path)));
     const std::string old_key = TANIST_TRY(key_at(from.path));
     for (const std::string& line : TANIST_TRY(read_names(from.file.group.moves()))) {
         if (new_key_in(line) == old_key) {  // it may be an old copy
@@ -277,26 +289,21 @@ Status Move::create() {
     TANIST_TRY(refuse_taken());
     const std::string unfinished = unfinished_path(to.path);
     Status done = fill_and_lock(unfinished);
-    if (done) done = record(true);
     if (done) done = refuse_taken();
-    if (done) done = remove_wal_of(to.path);
-    // The file comes last, so whoever finds it also finds our lock.
-    for (const char* suffix : {"-shm", "-wal", ""}) {
-        if (done) done = rename_to_new(unfinished + suffix, to.path + suffix);
-    }
+    if (done) done = rename_database(unfinished, to.path);
     if (!done && remove_database(unfinished)) static_cast<void>(record(false));
     return done;
 }
 
 Status Move::fill_and_lock(const std::string& path) {
-    TANIST_TRY(remove_database(path));
     {
         File out = TANIST_TRY(File::open(path, File::Mode::create_new));
+        to.first = TANIST_TRY(stamp_of(path));
+        TANIST_TRY(record(true));
         TANIST_TRY(copy_permissions(from.path, out));
         TANIST_TRY(copy_newest([&](const PageList& pages) { return view.copy_to(out, pages); }));
         TANIST_TRY(out.sync_data());
     }
-    to.first = TANIST_TRY(stamp_of(path));
     first_page.resize(view.page_bytes());
     target = TANIST_TRY(SqliteHandle::open(api, path, {}));
     TANIST_TRY(target->read_db(0, first_page));

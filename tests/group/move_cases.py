@@ -197,3 +197,14 @@ def an_interrupted_move_does_not_take_the_mark_of_another_for_its_own(lab):
 def the_copy_of_an_interrupted_move_is_not_moved_on(lab):
     kill_move_at_its_last_commit(lab)
     assert 'a move was interrupted' in str(lab.tanist('move', 'c/x.db', '--to', 'c/y.db'))
+
+
+@case
+def a_move_that_is_killed_while_it_copies_is_reported(lab):
+    two_groups(lab), os.symlink('.x.db-tanist-new', 'STOPS')
+    with lab.failing_disk(SYNCS_STOP='STOPS'):
+        mover = lab.spawn([lab.build + '/tanist', 'move', 'a/x.db', '--to', 'c'], 'move.log')
+    os.waitpid(mover.pid, os.WUNTRACED), mover.kill(), mover.wait()
+    assert reporting(lab) == ['a', 'c']
+    lab.must('move', 'a/x.db', '--to', 'c')
+    assert not glob.glob('c/.x.db*') and not reporting(lab)
