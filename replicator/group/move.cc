@@ -17,6 +17,9 @@ constexpr Nanos kQuickRound = 20ms;
 constexpr Nanos kWritersWaitLongest = 3s;
 constexpr Nanos kPassiveCheckpointGivesUp = 2ms;
 constexpr Nanos kReplicasFollowWithin = 1h;
+constexpr Nanos kReplicasStallAfter = 30s;
+
+using Chore = std::function<Status()>;
 
 class ViewedPages final : public PageSource {
   public:
@@ -73,6 +76,30 @@ Result<File> take_move_lock(const std::string& path) {
         if (TANIST_TRY(file.try_lock(true))) return file;
     }
     return Error{Errc::busy, "another move uses " + directory_of(path) + "; try again"};
+}
+
+uint64_t records_stored(const AckPoints& acks, Lsn end) {
+    uint64_t sum = 0;
+    for (const AckPoint& replica : acks.all()) sum += std::min(replica.durable, end).value;
+    return sum;
+}
+
+// A full disk would stop all databases of the group. The file, the pack and the log take room.
+Status check_room(const GroupFile& file, uint64_t bytes) {
+    const std::pair<std::string, uint64_t> parts[] = {
+        {directory_of(file.group.path_of(file.name)), bytes},
+        {file.group.root(), bytes},
+        {file.group.directory, std::min(bytes, limits::kLogBytesMax)}};
+    std::map<uint64_t, uint64_t> needed;  // by device
+    for (const auto& [directory, more] : parts)
+        needed[TANIST_TRY(stat_path(directory)).device] += more;
+    for (const auto& [directory, unused] : parts) {
+        const uint64_t all = needed[TANIST_TRY(stat_path(directory)).device];
+        if (all <= TANIST_TRY(free_bytes(directory))) continue;
+        return Error{Errc::no_space, "the move needs " + std::to_string((all >> 20) + 1) +
+                                         " MiB on the disk of " + directory + "; make room there"};
+    }
+    return ok_status();
 }
 
 // One of the two files, and its group.
@@ -134,20 +161,26 @@ struct MoveSide {
         return refused("too few replicas follow " + file.group.root() +
                        " to protect the database; see: tanist status");
     }
-    // Waits as a commit to the file would.
-    Status await(Nanos patience, const std::function<Status()>& meanwhile = ok_status) const {
+    // Waits as a commit to the file would. Returns the LSN that covers the file.
+    Result<Lsn> await(Nanos patience, const Chore& meanwhile = ok_status) const {
         WakePipe pipe;
         PackQuestion question(file.group, control, pipe, {file.name, first->inode});
         std::optional<Lsn> lsn;
-        for (const Instant began = boot_now(); boot_now() < began + patience; pause_for(500us)) {
+        uint64_t last_stored = 0;
+        const Instant began = boot_now();
+        for (Instant progress_at = began;
+             boot_now() < std::min(began + patience, progress_at + kReplicasStallAfter);
+             pause_for(500us)) {
             if (!lsn) lsn = question.answer(control);
-            if (!lsn) TANIST_TRY(refuse_problem(file.group, file.name, began));
+            if (!lsn) TANIST_TRY(refuse_problem(file.group, control, file.name, began));
             const AckPoints acks = control.acks();
             TANIST_TRY(check());
             if (lsn && (!rule.waits() || satisfied(rule, acks.all(), control->peers.load(), *lsn)))
-                return ok_status();
+                return *lsn;
             TANIST_TRY(has_replicas());
             TANIST_TRY(meanwhile());
+            const uint64_t stored = lsn ? records_stored(acks, *lsn) : 0;
+            if (!lsn || std::exchange(last_stored, stored) != stored) progress_at = boot_now();
         }
         return Error{Errc::busy, path + " was not replicated in time; see: tanist status"};
     }
@@ -166,7 +199,7 @@ struct Move {
 
     Status copy_newest(const std::function<Status(PageList)>& write);
     Status open_old_file();
-    Status hold_old_file(const std::function<Status()>& meanwhile);
+    Status hold_old_file(const Chore& meanwhile);
     Status record(bool has_begun) const;
     Result<bool> finish_interrupted();
     Result<bool> decide_interrupted(const std::string& line);
@@ -200,7 +233,7 @@ Status Move::open_old_file() {
     return view.keep();
 }
 
-Status Move::hold_old_file(const std::function<Status()>& meanwhile) {
+Status Move::hold_old_file(const Chore& meanwhile) {
     for (const Instant give_up = boot_now() + kWritersWaitLongest; !view.hold(); pause_for(50us)) {
         TANIST_TRY(meanwhile());
         if (boot_now() >= give_up) return view.hold();
@@ -287,6 +320,7 @@ Status Move::create() {
     TANIST_TRY(copy_newest(refuse_moved));
     copied = {};
     TANIST_TRY(refuse_taken());
+    TANIST_TRY(check_room(to.file, view.bytes()));
     const std::string unfinished = unfinished_path(to.path);
     Status done = fill_and_lock(unfinished);
     if (done) done = refuse_taken();
@@ -404,9 +438,9 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     }
     move.from.cancelled = nullptr;
     // After a failover of the old group, a replica without this commit would take writes again.
-    Status gone = move.view.commit_moved(move.to.first->identity());
+    const Status marked = move.view.commit_moved(move.to.first->identity());
     move.view.release();
-    if (gone) gone = move.from.await(kWritersWaitLongest);
+    const Result<Lsn> gone = marked ? move.from.await(kWritersWaitLongest) : marked.error();
     if (!gone) {
         return Error{Errc::unknown_outcome,
                      gone.error().message +

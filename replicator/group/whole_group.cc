@@ -161,7 +161,7 @@ Status await_removal(const Layout& layout, const Control& control, Pack& pack,
         TANIST_TRY(pack.commit());
         TANIST_TRY(pack.begin_read());
         if (!TANIST_TRY(pack.find(name))) break;
-        TANIST_TRY(refuse_problem(layout, name, began));
+        TANIST_TRY(refuse_problem(layout, control, name, began));
         TANIST_TRY(check_packer(layout, control));
     }
     return ok_status();
@@ -176,7 +176,7 @@ Status await_answer(const Layout& layout, const Control& control, const std::str
                   : stamp.error().code == Errc::not_found)
             break;
         TANIST_TRY(stamp ? check_name(name) : stamp.error());
-        TANIST_TRY(refuse_problem(layout, name, began));
+        TANIST_TRY(refuse_problem(layout, control, name, began));
         TANIST_TRY(check_packer(layout, control));
     }
     return ok_status();

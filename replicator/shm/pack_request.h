@@ -45,8 +45,10 @@ struct GroupProblem {
     std::string sentence;
 };
 std::vector<GroupProblem> read_group_problems(const Layout& layout);
-// For a request without an answer. refused: the packer reports why it cannot take this file.
-Status refuse_problem(const Layout& group, const std::string& name, Instant asked);
+std::string unsaved_problems_of(const Layout& group);  // see ControlGroup::problems_unsaved
+// For a request without an answer. refused: the daemon reports why it cannot take this file.
+Status refuse_problem(const Layout& group, const Control& control, const std::string& name,
+                      Instant asked);
 
 std::vector<PackRequest> take_requests(const WakePipe& pipe);
 void answer_requests(const Control& control, const std::vector<uint32_t>& tickets, Lsn lsn);

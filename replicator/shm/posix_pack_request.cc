@@ -71,14 +71,23 @@ std::vector<GroupProblem> read_group_problems(const Layout& layout) {
     return problems;
 }
 
+std::string unsaved_problems_of(const Layout& group) {
+    return group.root() +
+           " has problems that cannot be written down; see the daemon's log, and whether its disk "
+           "is full";
+}
+
 // The report may be older than the request, so the packer gets time to try again.
-Status refuse_problem(const Layout& group, const std::string& name, Instant asked) {
+Status refuse_problem(const Layout& group, const Control& control, const std::string& name,
+                      Instant asked) {
     if (boot_now() - asked < kProblemCountsAfter) return ok_status();
     const std::string directory = "./" + name.substr(0, name.rfind('/') + 1);
     for (const auto& [about, sentence] : read_group_problems(group)) {
         if (about == name || about == directory || about == "." || about == ".group")
             return refused(sentence);
     }
+    if (control->problem_topic.load() == Topic::capture) return refused(control.problem());
+    if (control->group.problems_unsaved.load() != 0) return refused(unsaved_problems_of(group));
     return ok_status();
 }
 

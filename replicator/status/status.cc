@@ -361,12 +361,7 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
             problems.push_back({{"name", name}, {"problem", sentence}});
         if (name.starts_with('.')) add_problem(json, "group", sentence);
     }
-    if (group.problems_unsaved.load() != 0) {
-        add_problem(json, "group",
-                    layout.root() +
-                        " has problems that cannot be written down; see the daemon's log, and "
-                        "whether its disk is full");
-    }
+    if (group.problems_unsaved.load() != 0) add_problem(json, "group", unsaved_problems_of(layout));
     for (const Json& peer : json.value("replicas", Json::array())) {
         if (!peer.value("lag", Json()).is_object() || peer["lag"]["seconds"] < kFileLagSeconds ||
             peer["state"] != "streaming" || peer["applied"] >= peer["durable"] ||

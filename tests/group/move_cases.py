@@ -208,3 +208,18 @@ def a_move_that_is_killed_while_it_copies_is_reported(lab):
     assert reporting(lab) == ['a', 'c']
     lab.must('move', 'a/x.db', '--to', 'c')
     assert not glob.glob('c/.x.db*') and not reporting(lab)
+
+
+@case
+def a_move_does_not_fill_the_disk_of_the_new_group(lab):
+    lab.small_disk('c'), create('a/big.db', megabytes=40), two_groups(lab)
+    assert 'the move needs' in str(lab.tanist('move', 'a/big.db', '--to', 'c'))
+    assert not glob.glob('c/*big*', include_hidden=True) and not lab.problems('c')
+
+
+@case
+def a_move_gives_up_on_a_replica_that_stores_nothing(lab):
+    create('a/big.db', 1, megabytes=3), two_groups(lab)
+    with lab.hanging_thread('d', 'store'):
+        assert 'nothing was moved' in str(lab.tanist('move', 'a/big.db', '--to', 'c'))
+    assert values('a/big.db') == [1]
