@@ -158,6 +158,7 @@ void Archiver::run_log() {
         if (const uint64_t now = control_->gaps.load(); std::exchange(gaps, now) != now) {
             urgent_ = std::max(urgent_, source.log.end().position.lsn.next());
         }
+        urgent_ = std::max(urgent_, Lsn(control_->group.archive_wanted_lsn.exchange(0)));
         const bool waiting = !after_ || after_->lsn < committed();
         const bool is_urgent =
             !after_ || after_->lsn < urgent_ || source.bytes_appended() >= full_at;

@@ -184,6 +184,23 @@ struct MoveSide {
         }
         return Error{Errc::busy, path + " was not replicated in time; see: tanist status"};
     }
+    bool archives() const { return control.archive(ArchiveKind::store).has_value(); }
+    // Waits until the archive can restore the file.
+    Status await_archive(const Chore& meanwhile) const {
+        const Lsn lsn = TANIST_TRY(await(kReplicasFollowWithin, meanwhile));
+        for (const Instant end = boot_now() + kReplicasFollowWithin; boot_now() < end;
+             pause_for(1ms)) {
+            TANIST_TRY(check());
+            const ArchiveReport report =
+                control.archive(ArchiveKind::store).value_or(ArchiveReport());
+            if (!report.failing.empty())
+                return refused("the archive of " + file.group.root() + " fails: " + report.failing);
+            if (report.base != Lsn() && report.through >= lsn) return ok_status();
+            control->group.archive_wanted_lsn.store(lsn.value);
+            TANIST_TRY(meanwhile());
+        }
+        return Error{Errc::busy, path + " was not archived in time; see: tanist status"};
+    }
 };
 
 struct Move {
@@ -210,6 +227,9 @@ struct Move {
     Status copy_changes();
     Status make_way_for_checkpoint();
     Status catch_up_and_hold();
+    Moved result(Nanos pause) const {
+        return {pause, from.ack, to.ack, from.archives() && !to.archives()};
+    }
 };
 
 Status Move::copy_newest(const std::function<Status(PageList)>& write) {
@@ -400,6 +420,8 @@ Status Move::make_way_for_checkpoint() {
 Status Move::catch_up_and_hold() {
     const auto make_way = [&] { return make_way_for_checkpoint(); };
     TANIST_TRY(sync_directory(directory_of(to.path)));
+    // The newest state of the old archive is about to lose the database.
+    if (from.archives() && to.archives()) TANIST_TRY(to.await_archive(make_way));
     for (int rounds = 0; rounds < kMoveRoundsMax; ++rounds) {
         const Instant began = boot_now();
         TANIST_TRY(copy_changes());
@@ -429,7 +451,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     std::vector<File> locks;
     for (const std::string& path : std::set{from.group.move_lock(), to.group.move_lock()})
         locks.push_back(TANIST_TRY(take_move_lock(path)));
-    if (TANIST_TRY(move.finish_interrupted())) return Moved{{}, move.from.ack, move.to.ack};
+    if (TANIST_TRY(move.finish_interrupted())) return move.result({});
     TANIST_TRY(move.create());
     if (const Status ready = move.catch_up_and_hold(); !ready) {
         const Error error = move.abandon(ready.error());
@@ -452,7 +474,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     move.target.reset();
     if (const auto last = SqliteHandle::open(api, move.to.path, {})) (*last)->leave_no_wal();
     static_cast<void>(move.record(false));
-    return Moved{pause, move.from.ack, move.to.ack};
+    return move.result(pause);
 }
 
 }  // namespace tanist

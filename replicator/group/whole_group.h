@@ -69,6 +69,7 @@ struct Moved {
     Nanos pause;  // neither file took writes
     std::string ack_before;
     std::string ack;
+    bool archiving_ends;  // only the old group has an archive
 };
 Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const GroupFile& to,
                             const std::atomic<bool>& cancelled);

@@ -189,7 +189,8 @@ struct ControlGroup {
     std::atomic<uint32_t> problems_unsaved;    // 1: Layout::problems() cannot be written
     std::atomic<uint64_t> answers[kAnswers];   // the rest of the ticket, and the LSN
     std::atomic<uint64_t> databases, pending, problems, found, renamed, removed;  // for status
-    uint8_t reserved[2448];
+    std::atomic<uint64_t> archive_wanted_lsn;  // a move waits for it; the archiver sets it to 0
+    uint8_t reserved[2440];
 };
 
 // The subject of a problem or notice, for code that withdraws only its own.

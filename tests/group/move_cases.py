@@ -155,7 +155,8 @@ def a_moved_database_is_restored_only_from_before_its_move(lab):
     lab.cluster('a', archive=lab.folder + '/archive', archive_every='1s'), lab.cluster('c')
     lab.wait_archived('a')
     before = lab.must('status', 'a')['position']
-    lab.must('move', 'a/x.db', '--to', 'c'), lab.wait_archived('a')
+    assert lab.must('move', 'a/x.db', '--to', 'c')['archiving_ends']
+    lab.wait_archived('a')
     assert 'moved to another group' in str(lab.tanist('restore', 'archive', 'one', '--database', 'x.db'))
     lab.must('restore', 'archive', 'one', '--database', 'x.db', '--to-position', before)
     assert values('one') == [1]
@@ -223,3 +224,19 @@ def a_move_gives_up_on_a_replica_that_stores_nothing(lab):
     with lab.hanging_thread('d', 'store'):
         assert 'nothing was moved' in str(lab.tanist('move', 'a/big.db', '--to', 'c'))
     assert values('a/big.db') == [1]
+
+
+@case
+def a_moved_database_is_in_the_new_archive_before_it_leaves_the_old_one(lab):
+    create('a/x.db', 1)
+    lab.cluster('a', archive=lab.folder + '/old'), lab.cluster('c', archive=lab.folder + '/new', archive_every='1h')
+    lab.wait_archived('c'), lab.must('move', 'a/x.db', '--to', 'c'), lab.kill('c')
+    lab.must('restore', 'new', 'one', '--database', 'x.db')
+    assert values('one') == [1]
+
+
+@case
+def an_archived_database_does_not_move_to_a_group_whose_archive_fails(lab):
+    create('a/x.db', 1), pathlib.Path('file').touch()
+    lab.cluster('a', archive=lab.folder + '/old'), lab.cluster('c', archive=lab.folder + '/file/new')
+    assert 'nothing was moved' in str(lab.tanist('move', 'a/x.db', '--to', 'c')) and values('a/x.db') == [1]
