@@ -201,6 +201,8 @@ bool DirectoryWatch::take(std::vector<Change>& changes) {
             changes.push_back({std::move(name), (own & (IN_MOVE | IN_DELETE)) != 0, bypasses});
         }
     }
+    if (!complete)
+        std::erase_if(journals_, [&](const auto& one) { return !path_exists(root_ + "/" + one); });
     return complete;
 }
 

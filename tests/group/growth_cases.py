@@ -1,0 +1,17 @@
+"""What piles up in a daemon that runs for months, or whose replica is far away."""
+import signal
+
+from groups import *
+
+
+@case
+def a_restore_in_place_is_recognised_after_lost_events(lab):
+    create('a/x.db', 1), create('other', 7), lab.cluster()
+    with stock('a/x.db') as db:
+        insert(db, 2), shows('b/x.db', 1, 2), lab.nodes['a'].send_signal(signal.SIGSTOP)
+        for number in range(int(open('/proc/sys/fs/inotify/max_queued_events').read()) + 1):
+            pathlib.Path(f'a/noise{number % 2}').touch()
+    lab.nodes['a'].send_signal(signal.SIGCONT), create('a/y.db', 1), shows('b/y.db', 1)
+    pathlib.Path('a/x.db').write_bytes(pathlib.Path('other').read_bytes())
+    shows('b/x.db', 7)
+    assert [1, 2] in removed('b')
