@@ -17,7 +17,6 @@ constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kRoundLongest = 10ms;
 constexpr Nanos kAfterPackFailure = 200ms;
 constexpr Nanos kMarkAgainAfter = 10s;
-constexpr Nanos kReplicasKeepUpWithin = 200ms;
 constexpr Nanos kTakeOverPatience = 200ms;
 constexpr int kFoldsWhenIdle = 32;
 constexpr size_t kUnmarkedAtOnce = 200;
@@ -178,6 +177,8 @@ void Packer::start_over(const std::string& name) {
 
 // True: there was a request. Changes are read last, so they include what preceded the requests.
 bool Packer::listen() {
+    long_steps_.confirmed(control_.acks().durable_somewhere(),
+                          Nanos(control_->group.round_trip_ns.load()), boot_now());
     const std::vector<PackRequest> requests = take_requests(requests_);
     for (const PackRequest& request : requests) {
         if (!watch_.patterns().match(request.name)) continue;
@@ -291,9 +292,8 @@ Status Packer::pack_what_is_due() {
             TANIST_TRY(pack_->fold(*folded_, due.empty() ? kFoldsWhenIdle : 1, files_with_job()));
     }
     TANIST_TRY(pack_->commit());
-    if (const std::optional<Lsn> lsn = stepped ? capture_(false) : std::nullopt) {
-        if (std::exchange(long_step_lsn_, *lsn) != *lsn) long_step_at_ = boot_now();
-    }
+    if (const std::optional<Lsn> lsn = stepped ? capture_(false) : std::nullopt)
+        long_steps_.sent(*lsn, boot_now());
     return ok_status();
 }
 
@@ -313,8 +313,7 @@ Status Packer::tidy() {
 }
 
 bool Packer::replicas_keep_up() const {
-    if (boot_now() - long_step_at_ >= kReplicasKeepUpWithin) return true;
-    if (control_.acks().durable_somewhere() >= long_step_lsn_) return true;
+    if (long_steps_.has_room(boot_now())) return true;
     for (size_t i = 0; i < std::min<size_t>(control_->peers.load(), limits::kMembersMax); ++i) {
         if (control_.peer(i, 0ns).state == PeerState::streaming) return false;
     }

@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "replicator/group/pack_job.h"
+#include "replicator/group/step_window.h"
 #include "replicator/shm/pack_request.h"
 
 namespace tanist {
@@ -151,8 +152,7 @@ class Packer {
     Instant stamps_due_;
     Instant delete_due_;
     Instant not_before_;  // the pack has failed
-    Lsn long_step_lsn_;   // the end of the log after the last step of a long job
-    Instant long_step_at_;
+    StepWindow long_steps_;
     size_t jobs_ = 0;
     size_t in_background_ = 0;
     Gate gate_ = Gate::closed;

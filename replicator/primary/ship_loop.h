@@ -89,11 +89,12 @@ class ShipLoop {
         SyncJob job = 0;
         std::optional<uint64_t> settling;  // the capture barrier a sync waits for at its end
         uint64_t session = 0;
-        NodeKey answered_as;              // in its last WELCOME
-        unsigned attempts = 0;            // connections since the last answer
-        NodeKey server;                   // the key that the present connection expects
-        int64_t echo_unix_ns = 0;         // of the last heartbeat that it has answered...
-        std::optional<Nanos> round_trip;  // ...in this session
+        NodeKey answered_as;                 // in its last WELCOME
+        unsigned attempts = 0;               // connections since the last answer
+        NodeKey server;                      // the key that the present connection expects
+        int64_t echo_unix_ns = 0;            // of the last heartbeat that it has answered...
+        std::optional<Nanos> round_trip;     // ...in this session
+        Nanos shortest_trip = Nanos::max();  // since it streams
         AckDelay durable, applied;
         Instant answered_at{0};
         Instant keeps_place_until{0};  // see why_double()

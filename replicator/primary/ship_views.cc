@@ -26,6 +26,7 @@ void ShipLoop::publish_views() {
     bool served = true;
     bool present_served = true;
     uint64_t late = 0;
+    Nanos nearest = Nanos::max();
     ReplicaCounts following;
     const Nanos timeout = shortest_timeout(control_, now);
     const AckPoints acks = control_.acks();
@@ -43,6 +44,8 @@ void ShipLoop::publish_views() {
         Peer& peer = *peers_[i];
         if (view.state < PeerState::syncing) peer.round_trip.reset();
         const std::optional<Nanos> none, trip = streams ? peer.round_trip : none;
+        peer.shortest_trip = trip ? std::min(*trip, peer.shortest_trip) : Nanos::max();
+        nearest = std::min(nearest, peer.shortest_trip);
         following.durable += peer.durable.step(trip, view.durable, history_, now) < timeout;
         following.applied +=
             peer.applied.step(peer.is_held ? none : trip, view.applied, history_, now) < timeout;
@@ -57,6 +60,8 @@ void ShipLoop::publish_views() {
                               .reason = view.reason,
                               .held = peers_[i]->is_held});
     }
+    control_->group.round_trip_ns.store(nearest == Nanos::max() ? 0 : nearest.count(),
+                                        std::memory_order_relaxed);
     control_->late_peers.store(late, std::memory_order_relaxed);
     control_->following.store(following, std::memory_order_relaxed);
     publish_risk(now);

@@ -190,7 +190,8 @@ struct ControlGroup {
     std::atomic<uint64_t> answers[kAnswers];   // the rest of the ticket, and the LSN
     std::atomic<uint64_t> databases, pending, problems, found, renamed, removed;  // for status
     std::atomic<uint64_t> archive_wanted_lsn;  // a move waits for it; the archiver sets it to 0
-    uint8_t reserved[2440];
+    std::atomic<int64_t> round_trip_ns;        // the shortest to a streaming replica; 0: unknown
+    uint8_t reserved[2432];
 };
 
 // The subject of a problem or notice, for code that withdraws only its own.

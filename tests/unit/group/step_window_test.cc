@@ -1,0 +1,44 @@
+#include "replicator/group/step_window.h"
+
+#include <doctest/doctest.h>
+
+using namespace tanist;
+
+namespace {
+
+struct LinkUse {
+    uint64_t steps = 0;
+    Nanos longest_queue{};
+};
+
+// Ten seconds on a link that needs `per_step` to transmit one step.
+LinkUse use_link(Nanos round_trip, Nanos per_step) {
+    StepWindow window;
+    std::deque<Instant> confirmations;
+    LinkUse use;
+    for (Instant now{1}, idle_at; now < Instant() + 10s; now = now + 1ms) {
+        while (!confirmations.empty() && confirmations.front() <= now) confirmations.pop_front();
+        window.confirmed(Lsn(use.steps - confirmations.size()), round_trip, now);
+        if (!window.has_room(now)) continue;
+        window.sent(Lsn(++use.steps), now);
+        idle_at = std::max(idle_at, now) + per_step;
+        confirmations.push_back(idle_at + round_trip);
+        use.longest_queue = std::max(use.longest_queue, idle_at - now);
+    }
+    return use;
+}
+
+}  // namespace
+
+TEST_CASE("a near or narrow link gets one step at a time") {
+    CHECK(use_link(1ms, 10ms).longest_queue == 10ms);
+    CHECK(use_link(80ms, 100ms).longest_queue == 100ms);
+}
+
+TEST_CASE("a long link is filled, and a commit queues for about one round trip at most") {
+    const LinkUse use = use_link(80ms, 10ms);
+    CHECK(use.steps > 800);
+    CHECK(use.longest_queue <= 90ms);
+}
+
+TEST_CASE("steps go on slowly while no replica confirms") { CHECK(use_link(1h, 1ms).steps == 50); }
