@@ -27,7 +27,6 @@ constexpr int64_t kChangesKept = 65536;
 constexpr int64_t kChangesDroppedTogether = 256;
 constexpr size_t kListedPagesMax = 1u << 18;
 constexpr uint32_t kWriteBackEvery = 1000;  // frames
-constexpr int64_t kTidyBytes = 1 << 20;
 
 // A staged page has the negative key.
 int64_t key_of(int64_t id, uint32_t pgno) { return id << 32 | pgno; }
@@ -428,42 +427,46 @@ Result<std::vector<int64_t>> Pack::untidy() {
     return ids;
 }
 
-Result<bool> Pack::tidy(int64_t id) {
+Result<int64_t> Pack::tidy(int64_t id) {
     bool is_dead = false;
     bool merging = false;
-    int64_t count = 1;
+    int64_t page_bytes = limits::kPageBytesMax;
     uint32_t pages = 0;
     TANIST_TRY(sql_.run("SELECT name IS NULL, merging, page_bytes, pages FROM files WHERE id = ?",
                         {id}, [&](const SqlRow& row) {
                             is_dead = row.integer(0) != 0;
                             merging = !is_dead && row.integer(1) != 0;
-                            count = kTidyBytes / std::max<int64_t>(row.integer(2), 1);
+                            page_bytes = std::clamp<int64_t>(row.integer(2), 1, page_bytes);
                             pages = is_dead ? 0 : static_cast<uint32_t>(row.integer(3));
                         }));
-    // Deletes the first `count` pages between two keys, or moves them. False: there are none.
-    const auto clear = [&](int64_t first, int64_t last, bool move) -> Result<bool> {
-        const Result<int64_t> end =
-            integer("SELECT key FROM pages WHERE key BETWEEN ? AND ? ORDER BY key LIMIT ?",
-                    {first, last, count});
-        if (!end || *end == 0) return end ? Result<bool>(false) : end.error();
+    // Deletes the first pages between two keys, or moves them. Returns their bytes.
+    const auto clear = [&](int64_t first, int64_t last, bool move) -> Result<int64_t> {
+        int64_t end = 0;
+        int64_t bytes = 0;
+        TANIST_TRY(sql_.run("SELECT key FROM pages WHERE key BETWEEN ? AND ? ORDER BY key LIMIT ?",
+                            {first, last, kTidyBytes / page_bytes}, [&](const SqlRow& row) {
+                                end = row.integer(0);
+                                bytes += page_bytes;
+                            }));
+        if (bytes == 0) return bytes;
         TANIST_TRY(
             sql_.run("DELETE FROM patches WHERE key IN (SELECT key * ? FROM pages WHERE key "
                      "BETWEEN ? AND ?)",
-                     {int64_t{move ? -1 : 1}, first, *end}));
+                     {int64_t{move ? -1 : 1}, first, end}));
         TANIST_TRY(sql_.run(move
                                 ? "UPDATE OR REPLACE pages SET key = -key WHERE key BETWEEN ? AND ?"
                                 : "DELETE FROM pages WHERE key BETWEEN ? AND ?",
-                            {first, *end}));
-        return true;
+                            {first, end}));
+        return bytes;
     };
-    Result<bool> cleared = clear(-key_of(id, UINT32_MAX), -key_of(id, 1), merging);
-    if (!cleared || *cleared) return cleared;
+    Result<int64_t> cleared = clear(-key_of(id, UINT32_MAX), -key_of(id, 1), merging);
+    if (!cleared || *cleared != 0) return cleared;
     cleared = clear(key_of(id, pages) + 1, key_of(id, UINT32_MAX), false);
-    if (!cleared || *cleared || !(is_dead || merging)) return cleared;
+    if (!cleared || *cleared != 0 || !(is_dead || merging)) return cleared;
     TANIST_TRY(sql_.run(
         is_dead ? "DELETE FROM files WHERE id = ?" : "UPDATE files SET merging = 0 WHERE id = ?",
         {id}));
-    return true;
+    return page_bytes;
 }
 
 }  // namespace tanist

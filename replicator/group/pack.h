@@ -108,8 +108,10 @@ class Pack {
 
     // The files with staged or surplus pages, and those without a name.
     Result<std::vector<int64_t>> untidy();
-    // Merges or deletes some of these pages. False: there was nothing to do.
-    Result<bool> tidy(int64_t id);
+    // Merges or deletes up to kTidyBytes of these pages. Returns the work done, in bytes; 0: there
+    // was nothing to do.
+    Result<int64_t> tidy(int64_t id);
+    static constexpr int64_t kTidyBytes = 1 << 20;
     // Writes `count` patches after the key `after` into their pages, whose old bytes then leave the
     // disk. Passes over the files in `busy`. Returns the last key; nothing at the end.
     Result<std::optional<int64_t>> fold(int64_t after, int count, const std::set<int64_t>& busy);

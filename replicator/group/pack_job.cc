@@ -98,7 +98,7 @@ Status PackJob::keep(Pack& pack, uint32_t pgno, const Bytes& image) {
 // True: this has taken a step, and more may be left.
 Result<bool> PackJob::tidy(Pack& pack) {
     if (is_tidy_) return false;
-    if (TANIST_TRY(pack.tidy(file_.id))) return true;
+    if (TANIST_TRY(pack.tidy(file_.id)) != 0) return true;
     is_tidy_ = true;
     file_.merging = false;
     return false;

@@ -306,9 +306,15 @@ std::set<int64_t> Packer::files_with_job() const {
     return ids;
 }
 
+// Small files share a step. Otherwise programs could delete them faster than the pack does.
 Status Packer::tidy() {
-    const int64_t id = *untidy_.begin();
-    if (files_with_job().contains(id) || !TANIST_TRY(pack_->tidy(id))) untidy_.erase(id);
+    const std::set<int64_t> busy = files_with_job();
+    for (int64_t bytes = 0; bytes < Pack::kTidyBytes && !untidy_.empty();) {
+        const int64_t id = *untidy_.begin();
+        const int64_t done = busy.contains(id) ? 0 : TANIST_TRY(pack_->tidy(id));
+        if (done == 0) untidy_.erase(id);
+        bytes += done;
+    }
     return ok_status();
 }
 

@@ -15,3 +15,14 @@ def a_restore_in_place_is_recognised_after_lost_events(lab):
     pathlib.Path('a/x.db').write_bytes(pathlib.Path('other').read_bytes())
     shows('b/x.db', 7)
     assert [1, 2] in removed('b')
+
+
+@case
+def deleted_databases_leave_the_pack_in_few_records(lab):
+    paths = [f'a/{number}.db' for number in range(100)]
+    [create(path) for path in paths], lab.cluster()
+    before = lab.must('status', 'a')['log']['end']
+    [os.remove(path) for path in paths]
+    with stock('a/.group', 'ro') as pack:
+        eventually(lambda: not pack.execute('SELECT id FROM files').fetchall())
+    assert lab.must('status', 'a')['log']['end'] - before < len(paths)
