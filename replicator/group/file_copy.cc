@@ -18,6 +18,7 @@ namespace {
 // Without a sync a checkpoint is cheap, and thousands of long WALs are not. Each file adds up to
 // as many again, so that files with the same load do not all checkpoint at once.
 constexpr uint32_t kWriteBackFrames = 16;
+constexpr const char* kUnfinished = "-tanist-new";
 constexpr uint64_t kWalKeptBytesMax = 4u << 20;
 constexpr size_t kExtractBytes = 1u << 20;
 constexpr uint64_t kClosedWriteBytesMax = 256u << 10;  // new readers wait meanwhile
@@ -129,7 +130,7 @@ Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& f
 }  // namespace
 
 std::string unfinished_path(const std::string& path) {
-    return std::string(path).insert(path.rfind('/') + 1, ".") + "-tanist-new";
+    return std::string(path).insert(path.rfind('/') + 1, ".") + kUnfinished;
 }
 
 Status write_new_file(const std::string& path, bool synced,
@@ -201,6 +202,17 @@ Status delete_removed(const Layout& layout, Nanos keep) {
         }
     }
     return ok_status();
+}
+
+// A file that stays only takes room, and the next start tries again.
+void delete_unfinished_copies(const Layout& layout) {
+    for (const std::string& folder : {layout.removed(), layout.diverged_files()}) {
+        const Result<std::vector<std::string>> files = list_directory(folder);
+        for (const std::string& file : files ? *files : std::vector<std::string>()) {
+            if (file.starts_with('.') && file.ends_with(kUnfinished))
+                static_cast<void>(remove_path(folder + "/" + file));
+        }
+    }
 }
 
 FileCopy::FileCopy(const SqliteApi& api, const Layout& layout, const std::string& name,

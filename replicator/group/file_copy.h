@@ -29,6 +29,8 @@ std::string flat_name(std::string name);  // as it ends such a path: % for each 
 // Deletes the copies in Layout::removed() that are older than `keep`.
 Status delete_removed(const Layout& layout, Nanos keep);
 constexpr Nanos kDeleteRemovedEvery = std::chrono::seconds(10);
+// Deletes the halves of saved copies that a kill has left. Requires: nobody writes such a copy.
+void delete_unfinished_copies(const Layout& layout);
 
 class FileCopy {
   public:

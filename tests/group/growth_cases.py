@@ -26,3 +26,13 @@ def deleted_databases_leave_the_pack_in_few_records(lab):
     with stock('a/.group', 'ro') as pack:
         eventually(lambda: not pack.execute('SELECT id FROM files').fetchall())
     assert lab.must('status', 'a')['log']['end'] - before < len(paths)
+
+
+@case
+def half_a_saved_copy_does_not_outlast_the_next_start(lab):
+    create('a/x.db', 1), create('other', 7), os.symlink('-x.db-tanist-new', 'STOPS')
+    with lab.failing_disk(SYNCS_STOP='STOPS'):
+        lab.cluster()
+    os.rename('other', 'a/x.db'), os.waitpid(lab.nodes['b'].pid, os.WUNTRACED)
+    lab.kill('b'), lab.start('b'), shows('b/x.db', 7)
+    assert not glob.glob('b/.group-tanist/removed/.*') and [1] in removed('b')
