@@ -36,6 +36,7 @@ Errc code_of(int rc) {
 }
 
 Error error_of(int rc, const std::string& what) {
+    if (rc == SQLITE_FULL) return {Errc::no_space, what + ": the disk is full; make room there"};
     return Error{code_of(rc), what + " (SQLite code " + std::to_string(rc) + ")"};
 }
 

@@ -352,6 +352,23 @@ void add_diverged(Json& json, const Layout& layout, Role role) {
                                            ": apply them, or drop them?";
 }
 
+void add_notice(Json& json, const std::string& sentence) {
+    if (sentence.empty()) return;
+    const std::string before = text(json, "notice");
+    json["notice"] = before.empty() ? sentence : before + "; also, " + sentence;
+}
+
+// The folder is hidden, so an operator would not find it. "": the disk has room.
+std::string describe_removed(const Layout& layout) {
+    constexpr uint64_t kNearlyFullBytes = 64u << 20;
+    const Result<uint64_t> room = free_bytes(layout.directory);
+    if (!room || *room >= kNearlyFullBytes) return "";
+    const Result<std::vector<std::string>> copies = list_directory(layout.removed());
+    if (!copies || copies->empty()) return "";
+    return "the disk is nearly full, and " + layout.removed() +
+           " keeps deleted databases; remove those that you do not need, or lower keep_removed";
+}
+
 void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
     constexpr size_t kProblemsShown = 20;
     constexpr double kFileLagSeconds = 2;
@@ -370,6 +387,7 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
         json["notice"] = "a database is behind on " + peer["endpoint"].get<std::string>() +
                          ", and `applied` waits for it; see the status there";
     }
+    add_notice(json, describe_removed(layout));
     json["databases"] = {{"count", group.databases.load()},
                          {"pending", group.pending.load()},
                          {"with_problem", group.problems.load()},
@@ -518,8 +536,7 @@ Json status_document(const Layout& layout) {
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
     if (!listed) add_problem(json, "members", listed.error().message);
     add_diverged(json, layout, node->role);
-    if (const std::string move = describe_interrupted_move(layout); !move.empty())
-        json["notice"] = json["notice"] == "" ? move : text(json, "notice") + "; also, " + move;
+    add_notice(json, describe_interrupted_move(layout));
     json.erase("operators");  // the status may be open to strangers
     return json;
 }

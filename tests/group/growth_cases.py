@@ -36,3 +36,11 @@ def half_a_saved_copy_does_not_outlast_the_next_start(lab):
     os.rename('other', 'a/x.db'), os.waitpid(lab.nodes['b'].pid, os.WUNTRACED)
     lab.kill('b'), lab.start('b'), shows('b/x.db', 7)
     assert not glob.glob('b/.group-tanist/removed/.*') and [1] in removed('b')
+
+
+@case
+def a_full_replica_names_the_deleted_databases_that_it_keeps(lab):
+    lab.small_disk('b'), create('a/x.db', 1), lab.cluster()
+    os.remove('a/x.db'), eventually(lambda: removed('b'))
+    with full_disk('b'):
+        assert 'lower keep_removed' in lab.must('status', 'b')['notice']
