@@ -314,6 +314,7 @@ Result<bool> run_restore(const Layout& layout, const Settings& settings,
 void write_engine_log(const Layout& layout, const std::string& sentence) {
     Result<File> log = File::open(layout.engine_log(), File::Mode::append);
     if (!log) return;
+    bound_engine_log(log->fd());
     const time_t now = ::time(nullptr);
     tm parts{};
     ::gmtime_r(&now, &parts);

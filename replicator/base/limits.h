@@ -17,6 +17,7 @@ constexpr bool is_page_size(uint32_t bytes) {
 
 // Log.
 constexpr uint64_t kSegmentBytes = 16u << 20;
+constexpr uint64_t kEngineLogBytesMax = 4u << 20;  // engine.log is emptied beyond this
 constexpr uint64_t kLogBytesMax = 1u << 30;        // bound of retention unless set otherwise
 constexpr uint64_t kRecordPagesMax = 0xfffffffeu;  // a WAL generation cannot hold more
 constexpr size_t kWriteBufferBytes = 1u << 20;     // log writer: buffered bytes

@@ -22,6 +22,11 @@ inline const char* to_string(NoteLevel level) { return name_in(kNoteLevelNames, 
 // Prefix of the extension's messages in the engine's log, after time and level.
 constexpr const char* kSaidByApplication = "application: ";
 
+// Empties the engine's log at `fd` if it exceeds limits::kEngineLogBytesMax.
+void bound_engine_log(int fd);
+// Stderr is the engine's log from now on, so the default sink bounds it before each line.
+void bound_stderr();
+
 void set_note_sink(NoteSink sink);
 // Discards notes below `least` from now on, in every thread. The default is info.
 void set_note_level(NoteLevel least);

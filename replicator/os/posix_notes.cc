@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "replicator/base/ids.h"
+#include "replicator/base/limits.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/base/text/utc_time.h"
 #include "replicator/os/clock.h"
@@ -14,6 +15,8 @@
 
 namespace tanist {
 namespace {
+
+std::atomic<bool> stderr_is_bounded{false};
 
 // A pipe that nobody reads must not stop replication. So only the first line waits for it.
 bool stderr_has_room(bool was_full) {
@@ -32,6 +35,7 @@ void write_to_stderr(NoteLevel level, const std::string& line) {
     std::string whole = to_string(now) + " " + to_string(level) + " " + printable(line);
     if (dropped != 0) whole += " lines_dropped=" + std::to_string(std::exchange(dropped, 0));
     whole += "\n";
+    if (stderr_is_bounded.load()) bound_engine_log(STDERR_FILENO);
     // There is no place to report a failure of this write.
     [[maybe_unused]] ssize_t written = ::write(STDERR_FILENO, whole.data(), whole.size());
 }
@@ -62,6 +66,13 @@ void append_fact(std::string& line, std::string_view text) {
 }
 
 }  // namespace
+
+void bound_engine_log(int fd) {
+    if (std::cmp_less_equal(::lseek(fd, 0, SEEK_END), limits::kEngineLogBytesMax)) return;
+    [[maybe_unused]] const int failed = ::ftruncate(fd, 0);  // the next line tries again
+}
+
+void bound_stderr() { stderr_is_bounded.store(true); }
 
 void set_note_sink(NoteSink sink) {
     current_sink.store(sink != nullptr ? sink : &write_to_stderr, std::memory_order_release);

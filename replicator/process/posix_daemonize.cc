@@ -12,22 +12,19 @@
 #include <string_view>
 
 #include "replicator/os/file.h"
+#include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
 #include "replicator/process/daemonize.h"
 
 namespace tanist {
 namespace {
 
-constexpr uint64_t kLogBytesMax = 4 << 20;
-
 Error system_error(const std::string& what) {
     return {Errc::io, what + ": " + std::strerror(errno)};
 }
 
 Result<int> open_log(const std::string& path) {
-    File file = TANIST_TRY(File::open(path, File::Mode::append));
-    if (const auto found = file.stat(); found && found->bytes > kLogBytesMax)
-        TANIST_TRY(file.truncate(0));
+    const File file = TANIST_TRY(File::open(path, File::Mode::append));
     return ::fcntl(file.fd(), F_DUPFD, STDERR_FILENO + 1);
 }
 
@@ -47,6 +44,7 @@ Status leave_caller(const std::string& log_path, int kept) {
         return system_error("cannot redirect the standard streams");
     }
     if (!close_all_but(kept)) return system_error("cannot close inherited descriptors");
+    bound_stderr();
     ::umask(077);
     ::prctl(PR_SET_NAME, program_invocation_short_name);  // "exe" after run_instead()
     if (::chdir("/") != 0) return system_error("cannot change the working directory to /");

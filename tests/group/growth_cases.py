@@ -44,3 +44,13 @@ def a_full_replica_names_the_deleted_databases_that_it_keeps(lab):
     os.remove('a/x.db'), eventually(lambda: removed('b'))
     with full_disk('b'):
         assert 'lower keep_removed' in lab.must('status', 'b')['notice']
+
+
+@case
+def a_running_engine_bounds_its_log(lab):
+    create('a/x.db'), lab.cluster(), lab.stop('a')
+    with unittest.mock.patch.dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd'):
+        lab.program('a/x.db', 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
+    os.truncate(log := 'a/.group-tanist/engine.log', 5 << 20)
+    create('a/y.db', 1), shows('b/y.db', 1)
+    assert os.path.getsize(log) < 1 << 20 and 'y.db' in open(log).read()
