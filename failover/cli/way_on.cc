@@ -98,7 +98,7 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
         const bool heard_more =
             !node.said.whole && node.said.epoch >= best.said.epoch &&
             std::max(node.said.primary_end, node.said.applied) > best.said.log_end.lsn;
-        return heard_more || node.said.log_end > best.said.log_end;
+        return heard_more || std::max(node.said.log_end, node.said.watermark) > best.said.log_end;
     });
     const bool safe = is_longest && (answering.size() + authority_elects) * 2 > all &&
                       data >= data_needed && knows_members(best, answering) &&

@@ -292,6 +292,7 @@ NodeView Node::view() const {
     view.leader = leader_.phase();
     view.candidate = candidate_.phase();
     view.policy = leader_.active() ? leader_.policy() : voter_.hard_state().policy;
+    if (is_witness()) view.watermark = voter_.hard_state().commit_hint;
     view.lease_until = leader_.lease_until();
     view.promise_until = voter_.promise_until();
     view.withholds_until = voter_.withholds_until();

@@ -90,7 +90,8 @@ struct NodeView {
     Gate gate;
     LeaderPhase leader = LeaderPhase::none;
     CandidatePhase candidate = CandidatePhase::idle;
-    Policy policy;  // leader: in force; else the newest stored
+    Policy policy;       // leader: in force; else the newest stored
+    Position watermark;  // of a witness: the newest commit that it has heard of
     Instant lease_until{0};
     Instant promise_until{0};
     Instant withholds_until{0};

@@ -73,7 +73,9 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask) const {
     if (now_ < free) return {RefuseReason::lease, free - now_};
 
     // G6  The candidate's log goes at least as far as any log end that this voter has or heard of.
-    if (log_forbids(terms.base)) return {RefuseReason::log};
+    // A witness has no log that an operator could promote instead.
+    const bool is_given_up = is_witness() && terms.kind == VoteKind::accept_loss;
+    if (!is_given_up && log_forbids(terms.base)) return {RefuseReason::log};
 
     if (terms.kind == VoteKind::lossy) {
         const uint64_t end = leader_end_.lsn.value, base = terms.base.position.lsn.value;

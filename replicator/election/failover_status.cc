@@ -216,6 +216,7 @@ std::string failover_status(const FailoverFacts& facts) {
           {"configured_k", config.sync_k},
           {"level", "durable"},  // found_voters() makes no other
           {"paused", view.policy.paused}}},
+        {"watermark", to_string(view.watermark)},
         {"suspect", view.suspect},
         {"lost_ballot", view.lost_hard_state},
         {"eligible", why_not.empty()},

@@ -59,6 +59,9 @@ void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bo
         plan.unsafe.push_back(answer.endpoint + " has more of the history, up to " +
                               to_string(answer.log_end) +
                               (answer.whole ? "; promote that one" : ", and needs a sync itself"));
+    } else if (answer.watermark > end) {
+        plan.unsafe.push_back(answer.endpoint + " has heard of commits up to " +
+                              to_string(answer.watermark) + "; they would be lost");
     } else if (answer.suspect && counts_alone) {
         plan.unsafe.push_back(answer.endpoint + " has lost records that it may have confirmed");
     }

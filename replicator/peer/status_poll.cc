@@ -168,6 +168,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.open = into.open && text(failover, "gate") == "open";
     into.data_needed = number(failover, "data_needed");
     into.suspect = flag(failover, "suspect");
+    if (const auto at = parse_position(text(failover, "watermark"))) into.watermark = *at;
     into.leaderless = flag(failover, "leaderless");
     into.lost_hard_state = flag(failover, "lost_ballot");
     const double seconds = real(failover, "withholds_seconds").value_or(0);

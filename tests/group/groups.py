@@ -1,4 +1,4 @@
-"""What the tests of groups share. A node is a directory with a short name: a, b, c."""
+"""What the tests of groups share. A node is a directory with a short name: a, b, c; witnesses are u, v, w."""
 import concurrent.futures
 import contextlib
 import ctypes
@@ -170,6 +170,10 @@ def is_read_only(path):
             failure(db, 'DELETE FROM t') == sqlite3.SQLITE_READONLY
 
 
+def role_of(node):
+    return ['--witness'] * (node in ('u', 'v', 'w'))
+
+
 class Groups(Lab):
     def __enter__(self):
         super().__enter__()
@@ -280,7 +284,7 @@ class Groups(Lab):
         self.nodes[node] = process
 
     def start(self, node, *options):
-        self.serve(node, '--db', node + '/', *self.options, *options)
+        self.serve(node, '--db', node + '/', *role_of(node), *self.options, *options)
 
     def refusal(self, *words):
         done = subprocess.run([self.build + '/tanistd', *words], capture_output=True, text=True,
@@ -302,7 +306,7 @@ class Groups(Lab):
             file.writelines(f'{name} = "{value}"\n' for name, value in settings.items())
 
     def add(self, primary, node):
-        self.must('members', 'add', primary, self.endpoint(node), '--name', node)
+        self.must('members', 'add', primary, self.endpoint(node), '--name', node, *role_of(node))
 
     def cluster(self, nodes='ab', *options, **settings):
         """The first node is the primary, and has the settings."""
@@ -314,7 +318,7 @@ class Groups(Lab):
             self.start(node)
             self.add(nodes[0], node)
         self.start(nodes[0])
-        self.streams(nodes[0], len(nodes) - 1)
+        self.streams(nodes[0], sum(not role_of(node) for node in nodes[1:]))
 
     def streams(self, primary, count=1):
         def all_have_all():

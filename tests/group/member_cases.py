@@ -8,17 +8,17 @@ from groups import *
 OWN = '/.group-tanist/'
 
 
-def keyed_cluster(lab, nodes='abc', *options):
+def keyed_cluster(lab, nodes='abc', *options, **settings):
     ports = {}
-    for node in 'abcd':  # each has an address of its own, so no outgoing connection takes its port
+    for node in 'abcdw':  # each has an address of its own, so no outgoing connection takes its port
         with socket.create_server((f'127.0.0.{ord(node)}', 0)) as probe:
             ports[node] = 'tcp://%s:%d' % probe.getsockname()
 
     def add(primary, node):
         address = next(filter(None, (re.search(r'tanist://\S+invite=[\w-]+', line) for line in lab.nodes[node].stdout)))
-        lab.must('members', 'add', primary, address[0], '--name', node)
+        lab.must('members', 'add', primary, address[0], '--name', node, *role_of(node))
     lab.endpoint, lab.add = ports.get, add
-    create('a/x.db'), lab.cluster(nodes, '--curve', 'true', *options)
+    create('a/x.db'), lab.cluster(nodes, '--curve', 'true', *options, **settings)
 
 
 def key(lab, node):

@@ -234,7 +234,7 @@ def a_first_start_with_an_empty_archive_takes_only_the_configured_patterns(lab):
 
 @case
 def doctor_misses_no_database_on_a_witness(lab):
-    lab.start('w', '--witness'), lab.serve('v', '--db', 'v.db', '--witness')
+    lab.start('w'), lab.serve('v', '--db', 'v.db', '--witness')
     assert lab.must('doctor', 'w')['fail'] == lab.must('doctor', 'v.db')['fail'] == 0
 
 

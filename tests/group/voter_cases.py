@@ -6,8 +6,8 @@ def voters(lab, node):
     return len((lab.must('status', node)['failover'] or {}).get('voters', ()))
 
 
-def elect(lab, nodes, ack):
-    create('a/x.db'), lab.cluster(nodes, *AUTOMATIC, ack=ack)
+def elect(lab, nodes, ack, **settings):
+    create('a/x.db'), lab.cluster(nodes, *AUTOMATIC, ack=ack, **settings)
     eventually(lambda: all(voters(lab, node) == len(nodes) for node in nodes)), lab.leader()
 
 

@@ -1,0 +1,46 @@
+"""Witnesses, degrades and new keys meet a change of the voters, or a forced promotion."""
+from groups import *
+from member_cases import key, keyed_cluster
+from voter_cases import commit_in, elect, remove, voters
+
+DEGRADES = dict(ack='durable:1', ack_timeout='1s', on_timeout='degrade')
+
+
+def failover(lab, node):
+    return lab.must('status', node)['failover'] or {}
+
+
+def takes_writes(lab, node):
+    eventually(lambda: failover(lab, node).get('gate') == 'open' and not commit_in(lab, node, '5s'))
+
+
+def follow_advice(lab, node):
+    command = lambda: (lab.must('status', node)['way_on'] or {}).get('command', '')
+    eventually(lambda: '--force' in command())
+    lab.must(*command().split()[1:], '--yes'), takes_writes(lab, node)
+
+
+def notices(lab, node, words):
+    eventually(lambda: words in lab.must('status', node)['notice'])
+
+
+def misses(lab, node, lost):
+    eventually(lambda: any(one['name'] == lost and (one['heard_seconds_ago'] or 0) > 3 for one in failover(lab, node)['voters']))
+
+
+def promote_behind_the_witness(lab, **settings):
+    elect(lab, 'abw', **settings), lab.kill('b'), takes_writes(lab, 'a')
+    eventually(lambda: failover(lab, 'w')['watermark'] == lab.must('status', 'a')['position'])
+    lab.kill('a'), lab.start('b')
+    assert 'has heard of commits' in str(lab.tanist('promote', 'b', '--yes'))
+    follow_advice(lab, 'b')
+
+
+@case
+def a_witness_lets_only_force_drop_degraded_commits(lab):
+    promote_behind_the_witness(lab, **DEGRADES)
+
+
+@case
+def a_witness_lets_only_force_drop_asynchronous_commits(lab):
+    promote_behind_the_witness(lab, ack='async')
