@@ -43,6 +43,31 @@ Json member_json(const Member& member, const PolledStatus& answer) {
     return json;
 }
 
+// A new member has no vote yet. A witness may have a later list of voters, which no node takes from
+// it.
+bool may_grant(const failover::Config& config, const Member& member, const PolledStatus& answer) {
+    if (config.manual()) return true;
+    const bool is_ahead =
+        answer.voters > std::pair<Epoch, uint64_t>(config.id.epoch, config.id.version);
+    return (config.votes(member.key) || config.votes(member.old_key)) &&
+           !(member.witness && is_ahead);
+}
+
+// `all` and `reached` include this node.
+void count_votes(PromotionPlan& plan, const failover::Config& config, size_t all, size_t reached,
+                 size_t suspects) {
+    plan.needed = config.manual() ? std::min(all, all - config.sync_k + suspects) : all / 2 + 1;
+    plan.json["reached"] = reached;
+    plan.json["voters"] = all;
+    plan.json["needed"] = plan.needed;
+    plan.can_open = reached * 2 > all;
+    if (reached >= plan.needed) return;
+    plan.unsafe.push_back("only " + std::to_string(reached) + " of " + std::to_string(all) +
+                          " data members can be asked, which is " +
+                          (plan.can_open ? "too few" : "no majority") +
+                          ": the primary may live, and others may have more of the history");
+}
+
 // Witnesses make a majority, but they confirm nothing.
 void count_replicas(PromotionPlan& plan, const failover::Config& config) {
     const auto replicas = std::ranges::count(plan.answering, false, &Member::witness);
@@ -123,6 +148,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     const std::vector<PolledStatus> answers = survey(members, end, plan.json);
     const failover::Config& config = host->list().config;
     Epoch highest = std::max(role_.file().epoch, host->view().promised);
+    size_t granting = 1;
     PolledStatus own;
     read_status(status_json(site_.layout), Epoch{}, own);
     for (size_t i = 0; i < answers.size(); ++i) {
@@ -142,6 +168,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
                 answer.role + " of an earlier version, without a vote";
         } else {
             plan.answering.push_back(members[i]);
+            granting += may_grant(config, members[i], answer);
         }
         if (config.manual() && answer.list > own.list && answer.members != own.members) {
             plan.unsafe.push_back(
@@ -164,20 +191,9 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         plan.impossible =
             "another node writes to the authority, so it lives; stop its daemon first";
     }
-    const size_t all = members.size() + 1 + authority.has_value();  // with this node
-    const size_t reached = plan.answering.size() + 1 + (authority && authority->would_elect);
-    const size_t suspects = std::ranges::count_if(answers, &PolledStatus::suspect);
-    plan.needed = config.manual() ? std::min(all, all - config.sync_k + suspects) : all / 2 + 1;
-    plan.json["reached"] = reached;
-    plan.json["voters"] = all;
-    plan.json["needed"] = plan.needed;
-    plan.can_open = reached * 2 > all;
-    if (reached < plan.needed) {
-        plan.unsafe.push_back("only " + std::to_string(reached) + " of " + std::to_string(all) +
-                              " data members can be asked, which is " +
-                              (reached * 2 > all ? "too few" : "no majority") +
-                              ": the primary may live, and others may have more of the history");
-    }
+    const size_t all = config.manual() ? members.size() + 1 : config.members.size();
+    count_votes(plan, config, all, granting + (authority && authority->would_elect),
+                std::ranges::count_if(answers, &PolledStatus::suspect));
     return highest;
 }
 

@@ -169,6 +169,9 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.data_needed = number(failover, "data_needed");
     into.suspect = flag(failover, "suspect");
     if (const auto at = parse_position(text(failover, "watermark"))) into.watermark = *at;
+    std::string config = text(failover, "config");
+    std::ranges::replace(config, '.', ':');
+    if (const auto id = parse_position(config)) into.voters = {id->epoch, id->lsn.value};
     into.leaderless = flag(failover, "leaderless");
     into.lost_hard_state = flag(failover, "lost_ballot");
     const double seconds = real(failover, "withholds_seconds").value_or(0);

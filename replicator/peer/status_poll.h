@@ -49,7 +49,8 @@ struct PolledStatus {
     Nanos withholds{0};      // how long the node will grant no vote (Voter::withholds_until)
     bool leads = false;      // the node holds an epoch
     size_t data_needed = 0;  // data members for a promotion that loses nothing
-    Position watermark;      // see failover::NodeView
+    std::pair<Epoch, uint64_t> voters;  // epoch and version of its list of voters
+    Position watermark;                 // see failover::NodeView
     bool lost_hard_state = false;
     bool leaderless = false;
 };

@@ -44,3 +44,16 @@ def a_witness_lets_only_force_drop_degraded_commits(lab):
 @case
 def a_witness_lets_only_force_drop_asynchronous_commits(lab):
     promote_behind_the_witness(lab, ack='async')
+
+
+@case
+def a_witness_with_a_later_list_blocks_no_forced_promotion(lab):
+    keyed_cluster(lab, 'abw', *AUTOMATIC, **DEGRADES), eventually(lambda: voters(lab, 'b') == 3), takes_writes(lab, 'a')
+    lab.kill('b'), lab.start('c'), lab.add('a', 'c'), eventually(lambda: voters(lab, 'w') == 4)
+    lab.kill('a', 'c'), lab.start('b'), follow_advice(lab, 'b')
+
+
+@case
+def a_member_without_a_vote_makes_no_majority_in_place_of_a_witness(lab):
+    elect(lab, 'abw', **DEGRADES), lab.kill('b', 'w'), misses(lab, 'a', 'w')
+    remove(lab, 'a', 'b'), lab.start('c'), lab.add('a', 'c'), follow_advice(lab, 'a')
