@@ -17,6 +17,10 @@ constexpr Nanos kFreshAnswer = 1500ms;
 constexpr Nanos kHoldPatience = 1s;  // writers wait at most this long for a change
 constexpr Nanos kVoterChangePoll = 1ms;
 
+bool degrades(const failover::Config& list) {
+    return list.on_unavailable == failover::OnUnavailable::degrade;
+}
+
 }  // namespace
 
 void Elections::publish_outcome(const std::string& problem, const Status& done) {
@@ -186,9 +190,10 @@ void Elections::change_voters_when_due() {
     const failover::Config now = voters_.config;
     auto next = next_voters(now);
     const size_t voters = (next && *next ? **next : now).members.size();
-    // A leader that has lost its replicas opens only with a new one.
+    // A leader that has lost its replicas opens only with a new one. If it may degrade, it must
+    // open first: only then a majority of the present list knows of an earlier degrade.
     if (phase == failover::LeaderPhase::starting &&
-        (voters <= now.members.size() || !lacks_replicas(now)))
+        (degrades(now) || voters <= now.members.size() || !lacks_replicas(now)))
         return;
     if (!next || !*next) {
         auto other =

@@ -57,3 +57,12 @@ def a_witness_with_a_later_list_blocks_no_forced_promotion(lab):
 def a_member_without_a_vote_makes_no_majority_in_place_of_a_witness(lab):
     elect(lab, 'abw', **DEGRADES), lab.kill('b', 'w'), misses(lab, 'a', 'w')
     remove(lab, 'a', 'b'), lab.start('c'), lab.add('a', 'c'), follow_advice(lab, 'a')
+
+
+@case
+def a_second_new_witness_waits_until_the_first_knows_of_the_degrade(lab):
+    elect(lab, 'abw', **dict(DEGRADES, ack_timeout='6s')), lab.kill('b'), takes_writes(lab, 'a')
+    for node in 'uv':
+        lab.start(node), lab.add('a', node)
+    eventually(lambda: voters(lab, 'u') == voters(lab, 'v') == 5), lab.kill('a')
+    assert any(failover(lab, node)['watermark'] != '0:0' for node in 'uv')
