@@ -116,9 +116,14 @@ void Elections::found_voters_when_due() {
 Result<std::optional<failover::Config>> Elections::next_voters(const failover::Config& now) {
     std::vector<Member> missing = other_members();
     auto rotated = rotated_voters(list_, now, role_.engine()->members_kept());
-    if (rotated && *rotated) return rotated;
+    if (rotated && *rotated) {
+        const Status possible = check_change(now, **rotated);
+        if (possible) return rotated;
+        rotated = possible.error();
+    }
     std::erase_if(missing,
                   [&](const Member& m) { return now.votes(m.key) || now.votes(m.old_key); });
+    std::ranges::stable_sort(missing, {}, &Member::witness);  // commits may wait for a replica
     seeks_voters_.store(!missing.empty());
     for (const failover::Member& voter : now.members) {
         if (voter.node == self_ || failover::is_authority(voter.node)) continue;
@@ -215,12 +220,20 @@ void Elections::change_voters_when_due() {
 // Each list begins with an election. If that fails, nobody takes writes. Operators often stop a
 // node just when they change the members, so this waits for the next renewals.
 bool Elections::will_elect(const failover::Config& now, const failover::Config& next) const {
+    // Under a new key this node is not the one that has degraded: see VoteKind::again.
+    failover::Config judged = next;
+    if (!next.votes(self_)) judged.sync_k = std::min(next.sync_k, host_->view().policy.k);
     const auto can_elect = [&](Instant since) {
         std::vector<NodeKey> present = host_->present_voters(since);
         for (const NodeKey& voter : next.voters()) {
-            if (!now.votes(voter)) present.push_back(voter);  // it has just answered
+            if (now.votes(voter)) continue;
+            const Member* member = list_.node_of(voter);
+            const bool rotates = member != nullptr && now.votes(member->old_key);
+            // A new voter has just answered.
+            if (!rotates || std::ranges::count(present, member->old_key) != 0)
+                present.push_back(voter);
         }
-        return failover::can_elect(next, present);
+        return failover::can_elect(judged, present);
     };
     // After half a lease both sets are the same.
     for (const Instant began = boot_now(); can_elect(Instant()); pause_for(kVoterChangePoll)) {
@@ -229,19 +242,29 @@ bool Elections::will_elect(const failover::Config& now, const failover::Config& 
     return false;
 }
 
+// An error: the next step towards `wanted` would leave the group without a primary that writes.
+Status Elections::check_change(const failover::Config& now, const failover::Config& wanted) const {
+    TANIST_TRY(failover::check(wanted));
+    if (!will_elect(now, step_towards(wanted, now, role_.file().epoch, own_))) {
+        return Error{Errc::busy,
+                     "too few voters answer for an election; start the others, or stop all daemons "
+                     "and run `tanist members forget-voters` on each node"};
+    }
+    // An operator's degrade does not count for the barrier.
+    if (degrades(now) || !lacks_replicas(now) || failover::k_max(wanted) > failover::k_max(now))
+        return ok_status();
+    return Error{Errc::busy, "too few replicas follow to confirm an election; start or add one"};
+}
+
 Status Elections::change_voters(const failover::Config& now, const failover::Config& wanted) {
+    TANIST_TRY(check_change(now, wanted));
     const failover::Config next = step_towards(wanted, now, role_.file().epoch, own_);
-    TANIST_TRY(failover::check(next));
     const std::vector<NodeKey> present = host_->present_voters(Instant());
     failover::Config staying = next;
     for (const NodeKey& voter : next.voters()) {
         if (std::ranges::count(present, voter) == 0 || list_.node_of(voter) == nullptr)
             staying = with_voter(staying, voter, {});
     }
-    if (!will_elect(now, next))
-        return Error{Errc::busy,
-                     "too few voters answer for an election; start the others, or stop all daemons "
-                     "and run `tanist members forget-voters` on each node"};
     auto hold = TANIST_TRY(site_.hold_writers(kHoldPatience));
     const bool removes = next.members.size() < now.members.size();
     const bool relies_on_more = next.sync_k > now.sync_k;

@@ -66,3 +66,19 @@ def a_second_new_witness_waits_until_the_first_knows_of_the_degrade(lab):
         lab.start(node), lab.add('a', node)
     eventually(lambda: voters(lab, 'u') == voters(lab, 'v') == 5), lab.kill('a')
     assert any(failover(lab, node)['watermark'] != '0:0' for node in 'uv')
+
+
+@case
+def a_new_witness_stops_no_primary_that_an_operator_has_degraded(lab):
+    elect(lab, 'abw', 'durable:1'), lab.kill('b'), misses(lab, 'a', 'b'), lab.must('degrade', 'a')
+    lab.start('v'), lab.add('a', 'v'), notices(lab, 'a', 'too few replicas'), takes_writes(lab, 'a')
+    lab.start('c'), lab.add('a', 'c'), eventually(lambda: voters(lab, 'a') == 5), takes_writes(lab, 'a')
+
+
+@case
+def a_degraded_primary_with_a_witness_takes_its_new_key_when_it_has_a_replica(lab):
+    keyed_cluster(lab, 'abw', *AUTOMATIC, **DEGRADES), takes_writes(lab, 'a'), lab.kill('b'), takes_writes(lab, 'a')
+    old = key(lab, 'a')
+    lab.must('keys', 'rotate', 'a'), remove(lab, 'a', 'b'), misses(lab, 'a', 'b'), takes_writes(lab, 'a')
+    lab.start('c'), lab.add('a', 'c')
+    eventually(lambda: key(lab, 'a') != old and voters(lab, 'a') == 3), takes_writes(lab, lab.leader())
