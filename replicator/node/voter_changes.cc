@@ -90,6 +90,10 @@ Status Elections::found() {
     const std::vector<Member> members = other_members();
     if (members.empty()) return refused("there is no other member yet");
     for (const Member& member : members) TANIST_TRY(check_answer(member));
+    for (const Member& member : members) {
+        if (answers_.at(member.endpoint).facts.node != member.key)
+            return Error{Errc::busy, member.name + " does not use its new key yet"};
+    }
     const auto config = TANIST_TRY(found_voters(list_, role_.file().group, site_.settings));
     if (!config.votes(self_))
         return Error{Errc::busy, "the member list lacks this node's address or key"};
@@ -147,8 +151,13 @@ Result<std::optional<failover::Config>> Elections::next_voters(const failover::C
     // Neither a silent member nor a pending key rotation may block other changes.
     for (const Member& member : missing) {
         const Status answered = check_answer(member);
-        if (answered) return std::optional(with_voter(now, {}, voter_of(member, list_)));
-        rotated = answered.error();
+        if (!answered) {
+            rotated = answered.error();
+            continue;
+        }
+        failover::Member voter = voter_of(member, list_);
+        voter.node = answers_.at(member.endpoint).facts.node;  // its old key, during a rotation
+        return std::optional(with_voter(now, {}, voter));
     }
     // Writers wait during a change, so try it only if it can succeed.
     const auto raised = with_k_again(now, site_.settings.commit.rule);

@@ -82,3 +82,12 @@ def a_degraded_primary_with_a_witness_takes_its_new_key_when_it_has_a_replica(la
     lab.must('keys', 'rotate', 'a'), remove(lab, 'a', 'b'), misses(lab, 'a', 'b'), takes_writes(lab, 'a')
     lab.start('c'), lab.add('a', 'c')
     eventually(lambda: key(lab, 'a') != old and voters(lab, 'a') == 3), takes_writes(lab, lab.leader())
+
+
+@case
+def a_member_gets_its_vote_while_its_rotation_waits_for_a_witness(lab):
+    keyed_cluster(lab, 'abw', *AUTOMATIC, ack='durable:1'), takes_writes(lab, 'a'), lab.kill('w'), lab.must('pause', 'a')
+    lab.start('c'), lab.add('a', 'c'), lab.streams('a', 2), (old := key(lab, 'c')), lab.must('keys', 'rotate', 'c')
+    eventually(lambda: old not in str(lab.must('status', 'a')['members'])), lab.must('resume', 'a')
+    eventually(lambda: voters(lab, 'c') == 4), takes_writes(lab, 'a')
+    lab.start('w'), eventually(lambda: key(lab, 'c') != old), takes_writes(lab, lab.leader())
