@@ -1,5 +1,6 @@
 #include "replicator/peer/membership.h"
 
+#include "replicator/base/text/json_text.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/members/node_address.h"
@@ -26,6 +27,28 @@ Status check_voters_can_elect(const MemberList& rest, const Member& removed) {
                  "an earlier member still has its vote, and without both no election "
                  "would succeed; see the notice in `tanist status`, and try again (--force for a "
                  "leaked key)"};
+}
+
+// Without a lease the primary could not even give a new member its vote.
+Status check_lease_stays(const Layout& layout, const MemberList& rest, const Member& removed) {
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    const Result<failover::Config> config = config_of(rest);
+    if (!control || !config) return ok_status();
+    const Json elections = parse_json(control->failover());
+    size_t staying = config->authority() ? 1 : 0;
+    bool supports_lease = false;
+    for (const Json& voter : at(elections, "voters")) {
+        const Instant heard{static_cast<int64_t>(number(voter, "heard_ns"))};
+        if (!flag(voter, "self") && boot_now() - heard > config->timing.lease) continue;
+        if (text(voter, "name") == removed.name)
+            supports_lease = true;
+        else
+            ++staying;
+    }
+    if (!supports_lease || staying * 2 >= config->members.size()) return ok_status();
+    return Error{Errc::busy, "without " + removed.name +
+                                 " too few voters answer, and writes would stop; first start the "
+                                 "others or add a member (--force for a leaked key)"};
 }
 
 // The voters lower k only by an election whose first record k replicas confirm.
@@ -138,6 +161,7 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
     std::erase(list.nodes, removed);
     if (command.force) return ok_status();
     TANIST_TRY(check_voters_can_elect(list, removed));
+    TANIST_TRY(check_lease_stays(layout, list, removed));
     const bool has_data = !removed.witness && !is_operator(removed.rights);
     return has_data ? check_majority_can_shrink(layout, list, self) : ok_status();
 }

@@ -91,3 +91,10 @@ def a_member_gets_its_vote_while_its_rotation_waits_for_a_witness(lab):
     eventually(lambda: old not in str(lab.must('status', 'a')['members'])), lab.must('resume', 'a')
     eventually(lambda: voters(lab, 'c') == 4), takes_writes(lab, 'a')
     lab.start('w'), eventually(lambda: key(lab, 'c') != old), takes_writes(lab, lab.leader())
+
+
+@case
+def a_witness_that_the_lease_needs_is_not_removed(lab):
+    elect(lab, 'abw', **DEGRADES), lab.kill('b'), misses(lab, 'a', 'b')
+    assert 'writes would stop' in str(lab.tanist('members', 'remove', 'a', 'w'))
+    takes_writes(lab, 'a')
