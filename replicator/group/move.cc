@@ -17,7 +17,7 @@ constexpr Nanos kQuickRound = 20ms;
 constexpr Nanos kWritersWaitLongest = 3s;
 constexpr Nanos kPassiveCheckpointGivesUp = 2ms;
 constexpr Nanos kReplicasFollowWithin = 1h;
-constexpr Nanos kReplicasStallAfter = 30s;
+constexpr Nanos kStalledAfter = 30s;
 
 using Chore = std::function<Status()>;
 
@@ -85,11 +85,14 @@ uint64_t records_stored(const AckPoints& acks, Lsn end) {
 }
 
 // A full disk would stop all databases of the group. The file, the pack and the log take room.
-Status check_room(const GroupFile& file, uint64_t bytes) {
+Status check_room(const GroupFile& file, const FileView& view) {
+    constexpr uint64_t kSpareBytes = 64u << 20;  // for the pack's WAL and two segments
+    // A page of the pack holds only one page of 2 KiB.
+    const uint64_t packed = view.bytes() + view.bytes() / (view.page_bytes() <= 2048 ? 1 : 7);
     const std::pair<std::string, uint64_t> parts[] = {
-        {directory_of(file.group.path_of(file.name)), bytes},
-        {file.group.root(), bytes},
-        {file.group.directory, std::min(bytes, limits::kLogBytesMax)}};
+        {directory_of(file.group.path_of(file.name)), view.bytes()},
+        {file.group.root(), packed},
+        {file.group.directory, std::min(packed, limits::kLogBytesMax) + kSpareBytes}};
     std::map<uint64_t, uint64_t> needed;  // by device
     for (const auto& [directory, more] : parts)
         needed[TANIST_TRY(stat_path(directory)).device] += more;
@@ -169,7 +172,7 @@ struct MoveSide {
         uint64_t last_stored = 0;
         const Instant began = boot_now();
         for (Instant progress_at = began;
-             boot_now() < std::min(began + patience, progress_at + kReplicasStallAfter);
+             boot_now() < std::min(began + patience, progress_at + kStalledAfter);
              pause_for(500us)) {
             if (!lsn) lsn = question.answer(control);
             if (!lsn) TANIST_TRY(refuse_problem(file.group, control, file.name, began));
@@ -180,7 +183,8 @@ struct MoveSide {
             TANIST_TRY(has_replicas());
             TANIST_TRY(meanwhile());
             const uint64_t stored = lsn ? records_stored(acks, *lsn) : 0;
-            if (!lsn || std::exchange(last_stored, stored) != stored) progress_at = boot_now();
+            if (std::exchange(last_stored, stored) != stored) progress_at = boot_now();
+            if (!lsn) progress_at = std::max(began, Instant{control->group.beat_ns.load()});
         }
         return Error{Errc::busy, path + " was not replicated in time; see: tanist status"};
     }
@@ -340,7 +344,7 @@ Status Move::create() {
     TANIST_TRY(copy_newest(refuse_moved));
     copied = {};
     TANIST_TRY(refuse_taken());
-    TANIST_TRY(check_room(to.file, view.bytes()));
+    TANIST_TRY(check_room(to.file, view));
     const std::string unfinished = unfinished_path(to.path);
     Status done = fill_and_lock(unfinished);
     if (done) done = refuse_taken();

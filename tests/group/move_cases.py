@@ -213,7 +213,7 @@ def a_move_that_is_killed_while_it_copies_is_reported(lab):
 
 @case
 def a_move_does_not_fill_the_disk_of_the_new_group(lab):
-    lab.small_disk('c'), create('a/big.db', megabytes=40), two_groups(lab)
+    lab.small_disk('c'), create('a/big.db', megabytes=25, page=2048), two_groups(lab)
     assert 'the move needs' in str(lab.tanist('move', 'a/big.db', '--to', 'c'))
     assert not glob.glob('c/*big*', include_hidden=True) and not lab.problems('c')
 
