@@ -183,13 +183,13 @@ Exit run_move(const Options& options) {
         old.db + " is " + next.db + " now; writes paused for " + say_seconds(seconds);
     if (moved.ack != moved.ack_before)
         said += "\n  Its commits follow ack=" + moved.ack + " now, not " + moved.ack_before + ".";
-    if (moved.archiving_ends) said += "\n  It is no longer archived: the new group has no archive.";
+    if (!moved.warning.empty()) said += "\nwarning: " + moved.warning;
     return print_done({{"database", next.db},
                        {"from", old.db},
                        {"pause_seconds", seconds},
                        {"ack_before", moved.ack_before},
                        {"ack", moved.ack},
-                       {"archiving_ends", moved.archiving_ends}},
+                       {"warning", moved.warning}},
                       said, options.json);
 }
 

@@ -18,6 +18,7 @@ constexpr Nanos kWritersWaitLongest = 3s;
 constexpr Nanos kPassiveCheckpointGivesUp = 2ms;
 constexpr Nanos kReplicasFollowWithin = 1h;
 constexpr Nanos kStalledAfter = 30s;
+constexpr Nanos kArchiveFailsAfter = 10s;
 
 using Chore = std::function<Status()>;
 
@@ -189,17 +190,18 @@ struct MoveSide {
         return Error{Errc::busy, path + " was not replicated in time; see: tanist status"};
     }
     bool archives() const { return control.archive(ArchiveKind::store).has_value(); }
-    // Waits until the archive can restore the file.
-    Status await_archive(const Chore& meanwhile) const {
-        const Lsn lsn = TANIST_TRY(await(kReplicasFollowWithin, meanwhile));
-        for (const Instant end = boot_now() + kReplicasFollowWithin; boot_now() < end;
-             pause_for(1ms)) {
+    // Waits until the archive can restore the file. One failed attempt does not end the wait.
+    Status await_archive(Nanos patience, const Chore& meanwhile = ok_status) const {
+        const Lsn lsn = TANIST_TRY(await(patience, meanwhile));
+        const Instant began = boot_now();
+        for (Instant worked_at = began; boot_now() < began + patience; pause_for(1ms)) {
             TANIST_TRY(check());
             const ArchiveReport report =
                 control.archive(ArchiveKind::store).value_or(ArchiveReport());
-            if (!report.failing.empty())
-                return refused("the archive of " + file.group.root() + " fails: " + report.failing);
             if (report.base != Lsn() && report.through >= lsn) return ok_status();
+            if (report.failing.empty()) worked_at = boot_now();
+            if (boot_now() - worked_at >= kArchiveFailsAfter)
+                return refused("the archive of " + file.group.root() + " fails: " + report.failing);
             control->group.archive_wanted_lsn.store(lsn.value);
             TANIST_TRY(meanwhile());
         }
@@ -231,9 +233,7 @@ struct Move {
     Status copy_changes();
     Status make_way_for_checkpoint();
     Status catch_up_and_hold();
-    Moved result(Nanos pause) const {
-        return {pause, from.ack, to.ack, from.archives() && !to.archives()};
-    }
+    Moved complete(Nanos pause);
 };
 
 Status Move::copy_newest(const std::function<Status(PageList)>& write) {
@@ -424,8 +424,12 @@ Status Move::make_way_for_checkpoint() {
 Status Move::catch_up_and_hold() {
     const auto make_way = [&] { return make_way_for_checkpoint(); };
     TANIST_TRY(sync_directory(directory_of(to.path)));
-    // The newest state of the old archive is about to lose the database.
-    if (from.archives() && to.archives()) TANIST_TRY(to.await_archive(make_way));
+    // The newest state of the old archive is about to lose the database. The second round takes the
+    // commits from the time of the first.
+    for (int rounds = 0; rounds < 2 && from.archives() && to.archives(); ++rounds) {
+        TANIST_TRY(copy_changes());
+        TANIST_TRY(to.await_archive(kReplicasFollowWithin, make_way));
+    }
     for (int rounds = 0; rounds < kMoveRoundsMax; ++rounds) {
         const Instant began = boot_now();
         TANIST_TRY(copy_changes());
@@ -438,6 +442,18 @@ Status Move::catch_up_and_hold() {
     TANIST_TRY(copy_changes());
     TANIST_TRY(to.await(kWritersWaitLongest));
     return from.check();
+}
+
+// Writers do not wait for the archive, so it gets their last commits after the move.
+Moved Move::complete(Nanos pause) {
+    const auto archive = [&]() -> Status {
+        if (!to.archives()) return refused("the new group has no archive");
+        to.first = TANIST_TRY(stamp_of(to.path));
+        return to.await_archive(kStalledAfter);
+    };
+    const Status archived = from.archives() ? archive() : ok_status();
+    return {pause, from.ack, to.ack,
+            archived ? "" : "a restore may lack commits: " + archived.error().message};
 }
 
 }  // namespace
@@ -455,7 +471,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     std::vector<File> locks;
     for (const std::string& path : std::set{from.group.move_lock(), to.group.move_lock()})
         locks.push_back(TANIST_TRY(take_move_lock(path)));
-    if (TANIST_TRY(move.finish_interrupted())) return move.result({});
+    if (TANIST_TRY(move.finish_interrupted())) return move.complete({});
     TANIST_TRY(move.create());
     if (const Status ready = move.catch_up_and_hold(); !ready) {
         const Error error = move.abandon(ready.error());
@@ -478,7 +494,7 @@ Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const G
     move.target.reset();
     if (const auto last = SqliteHandle::open(api, move.to.path, {})) (*last)->leave_no_wal();
     static_cast<void>(move.record(false));
-    return move.result(pause);
+    return move.complete(pause);
 }
 
 }  // namespace tanist

@@ -69,7 +69,7 @@ struct Moved {
     Nanos pause;  // neither file took writes
     std::string ack_before;
     std::string ack;
-    bool archiving_ends;  // only the old group has an archive
+    std::string warning;  // why the database is no longer archived; "": it is, or never was
 };
 Result<Moved> move_database(const SqliteApi& api, const GroupFile& from, const GroupFile& to,
                             const std::atomic<bool>& cancelled);

@@ -155,7 +155,7 @@ def a_moved_database_is_restored_only_from_before_its_move(lab):
     lab.cluster('a', archive=lab.folder + '/archive', archive_every='1s'), lab.cluster('c')
     lab.wait_archived('a')
     before = lab.must('status', 'a')['position']
-    assert lab.must('move', 'a/x.db', '--to', 'c')['archiving_ends']
+    assert 'has no archive' in lab.must('move', 'a/x.db', '--to', 'c')['warning']
     lab.wait_archived('a')
     assert 'moved to another group' in str(lab.tanist('restore', 'archive', 'one', '--database', 'x.db'))
     lab.must('restore', 'archive', 'one', '--database', 'x.db', '--to-position', before)
@@ -229,10 +229,11 @@ def a_move_gives_up_on_a_replica_that_stores_nothing(lab):
 @case
 def a_moved_database_is_in_the_new_archive_before_it_leaves_the_old_one(lab):
     create('a/x.db', 1)
-    lab.cluster('a', archive=lab.folder + '/old'), lab.cluster('c', archive=lab.folder + '/new', archive_every='1h')
-    lab.wait_archived('c'), lab.must('move', 'a/x.db', '--to', 'c'), lab.kill('c')
-    lab.must('restore', 'new', 'one', '--database', 'x.db')
-    assert values('one') == [1]
+    lab.cluster('a', archive=lab.folder + '/old'), lab.cluster('cd', archive=lab.folder + '/new', archive_every='1h')
+    with waiting_move(lab):
+        run('a/x.db', 'INSERT INTO t VALUES(2)')
+    lab.kill('c'), lab.must('restore', 'new', 'one', '--database', 'x.db')
+    assert values('one') == [1, 2]
 
 
 @case
