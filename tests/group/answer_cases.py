@@ -63,3 +63,21 @@ def a_backup_warns_if_its_replica_does_not_follow(lab):
     assert not lab.must('backup', A, '1')['warning'] and not lab.must('backup', B, '2')['warning']
     lab.kill('a'), eventually(lambda: lab.must('status', B)['link'] == 'waiting')
     assert 'may be old' in lab.must('backup', B, '3')['warning']
+
+
+@case
+def a_backup_of_one_database_warns_of_its_file_and_of_its_group(lab):
+    create(A), lab.cluster()
+    assert not lab.must('backup', B, '1')['warning']
+    with lab.write_lock(B):
+        run(A, 'INSERT INTO t VALUES(1)'), eventually(lambda: lab.databases('b')['problems'])
+        assert 'may be old' in lab.must('backup', B, '2')['warning']
+    lab.must('hold', 'b')
+    assert 'is held' in lab.must('backup', B, '3')['warning']
+
+
+@case
+def a_backup_of_a_replaced_primary_warns(lab):
+    create(A), lab.cluster('abc', *AUTOMATIC), eventually(lambda: all(lab.must('status', node)['failover'] for node in 'bc'))
+    lab.kill(old := lab.leader()), lab.leader()
+    assert 'has no lease' in lab.must('backup', old + '/x.db', '1')['warning']

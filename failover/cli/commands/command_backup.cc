@@ -1,8 +1,10 @@
 #include "failover/cli/groups.h"
 #include "failover/cli/which_database.h"
 #include "replicator/config/patterns.h"
+#include "replicator/members/member_list.h"
 #include "replicator/os/owner.h"
 #include "replicator/peer/local/backup.h"
+#include "replicator/shm/pack_request.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -15,18 +17,36 @@ Status choose_user(const Options& options) {
     return from == to ? become_owner_of(options.target) : ok_status();
 }
 
+// "": nothing says that the node lacks commits.
+std::string why_behind(const Layout& node, const Json& status) {
+    const std::string role = text(status, "role");
+    const bool answers = flag(at(status, "engine"), "answers");
+    if (role == "fenced") return "is fenced";
+    if (role != "replica") {
+        const Result<MemberList> list = read_member_list(node);
+        const bool elects = list && !list->voters.empty();
+        return elects && real(status, "lease").value_or(0) <= 0 ? "has no lease" : "";
+    }
+    if (flag(at(status, "late"), "held")) return "is held";
+    const bool follows = answers && at(status, "lag").is_object() &&
+                         text(status, "data") == "whole" &&
+                         !at(status, "problems").contains("stalled");
+    return follows ? "" : "does not follow its primary";
+}
+
 // A nightly backup of a replica that has stopped following would succeed for ever. "": no doubt.
 std::string warning_of(const Layout& layout) {
     const ActingAsOwner owner(layout.db);
-    const Json status = status_document(layout);
-    const bool is_replica = text(status, "role") == "replica";
-    const bool follows = at(status, "lag").is_object() && text(status, "data") == "whole" &&
-                         flag(at(status, "engine"), "answers") &&
-                         !at(status, "problems").contains("stalled");
-    if (is_replica ? !follows : text(status, "role") == "fenced") {
-        return std::string("the copy may be old, because this node ") +
-               (is_replica ? "does not follow its primary" : "is fenced") +
-               "; see: tanist status " + layout.named();
+    const std::optional<GroupFile> file = find_group(layout);
+    const Layout& node = file ? file->group : layout;
+    const Json status = status_document(node);
+    if (const std::string why = why_behind(node, status); !why.empty())
+        return "the copy may be old, because this node " + why + "; see: tanist status " +
+               node.named();
+    if (file && text(status, "role") == "replica") {
+        for (const auto& [name, sentence] : read_group_problems(node)) {
+            if (name == file->name || name == ".") return "the copy may be old: " + sentence;
+        }
     }
     return text(at(status, "problems"), "differs");
 }
