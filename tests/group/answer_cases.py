@@ -51,6 +51,7 @@ def a_hanging_ship_thread_is_a_problem_and_counts_for_max_lag(lab):
 @case
 def hanging_threads_of_replicas_are_a_problem_and_a_hold_is_none(lab):
     create(A), lab.cluster('abcd'), lab.must('hold', 'd')
+    lab.stop('b'), lab.set('b', apply_delay='1s'), lab.start('b'), eventually(lambda: lab.must('status', 'b')['lag'])
     with lab.hanging_thread('b', 'apply'), lab.hanging_thread('c', 'store'):
         run(A, 'INSERT INTO ballast VALUES(randomblob(200000))')
         eventually(lambda: 'applied nothing' in lab.problems('b') and 'stored nothing' in lab.problems('c'))
