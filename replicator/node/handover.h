@@ -73,6 +73,7 @@ class Handover {
     std::vector<PolledStatus> survey(const std::vector<Member>& members, Position end, Json& plan);
     PromotionPlan plan_promotion();
     Epoch ask_members(PromotionPlan& plan);
+    void look_for_renewals(PromotionPlan& plan);
     Status audit_begun(const PendingCommand& begun, const std::string& how) const;
     bool is_done() const;
     void give_up();

@@ -18,7 +18,8 @@ struct PromotionPlan {
     bool behind = false;              // one of `unsafe`: an answering node has more of the history
     bool can_open = false;            // the answering members can elect it and confirm its barrier
     std::vector<Member> answering;
-    size_t needed = 0;  // data members that must answer, this node included
+    std::vector<Member> promising;  // those whose promise to another node has not run out
+    size_t needed = 0;              // data members that must answer, this node included
     Epoch next;
 };
 
@@ -169,6 +170,8 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         } else {
             plan.answering.push_back(members[i]);
             granting += may_grant(config, members[i], answer);
+            if (answer.promise_seconds > 0 && answer.holder != own.key)
+                plan.promising.push_back(members[i]);
         }
         if (config.manual() && answer.list > own.list && answer.members != own.members) {
             plan.unsafe.push_back(
@@ -197,6 +200,21 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     return highest;
 }
 
+// A forced list takes its voters away from their leader, so their promises protect nobody. A
+// promise that is still renewed proves that this leader lives.
+void Handover::look_for_renewals(PromotionPlan& plan) {
+    if (plan.can_open || plan.promising.empty() || !plan.impossible.empty()) return;
+    const failover::Timing& timing = elections_.host()->list().config.timing;
+    const Nanos watched = timing.heartbeat * 2;
+    pause_for(watched);
+    for (const PolledStatus& said :
+         poll_status(site_.layout, site_.settings, plan.promising, kPollPatience)) {
+        if (std::chrono::duration<double>(said.promise_seconds) > timing.promise - watched)
+            plan.impossible =
+                said.endpoint + " still hears a primary, so that one lives; stop its daemon first";
+    }
+}
+
 PromotionPlan Handover::plan_promotion() {
     PromotionPlan plan;
     const FailoverHost* host = elections_.host();
@@ -208,7 +226,10 @@ PromotionPlan Handover::plan_promotion() {
     const std::string differs =
         role_.replica() ? why_node_differs(site_.layout, Role::replica) : "";
     if (!differs.empty()) plan.unsafe.push_back(differs);
-    if (!host->manual()) count_replicas(plan, host->list().config);
+    if (!host->manual()) {
+        count_replicas(plan, host->list().config);
+        look_for_renewals(plan);
+    }
     const uint64_t lost = plan.json["lost_commits_at_least"];
     if (lost > 0) {
         plan.unsafe.push_back("the primary had " + std::to_string(lost) +

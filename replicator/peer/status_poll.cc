@@ -172,6 +172,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     std::string config = text(failover, "config");
     std::ranges::replace(config, '.', ':');
     if (const auto id = parse_position(config)) into.voters = {id->epoch, id->lsn.value};
+    into.promise_seconds = real(failover, "promise_seconds").value_or(0);
     into.leaderless = flag(failover, "leaderless");
     into.lost_hard_state = flag(failover, "lost_ballot");
     const double seconds = real(failover, "withholds_seconds").value_or(0);

@@ -44,11 +44,12 @@ struct PolledStatus {
     uint32_t needed = 0;              // replicas, by the connections of the last primary
     // Set only if the node votes.
     bool votes = false;
-    Epoch elected;           // epoch of the newest token that the node knows
-    std::string holder;      // key of that token's holder, hex
-    Nanos withholds{0};      // how long the node will grant no vote (Voter::withholds_until)
-    bool leads = false;      // the node holds an epoch
-    size_t data_needed = 0;  // data members for a promotion that loses nothing
+    Epoch elected;               // epoch of the newest token that the node knows
+    std::string holder;          // key of that token's holder, hex
+    Nanos withholds{0};          // how long the node will grant no vote (Voter::withholds_until)
+    double promise_seconds = 0;  // left of its promise to a leader
+    bool leads = false;          // the node holds an epoch
+    size_t data_needed = 0;      // data members for a promotion that loses nothing
     std::pair<Epoch, uint64_t> voters;  // epoch and version of its list of voters
     Position watermark;                 // see failover::NodeView
     bool lost_hard_state = false;

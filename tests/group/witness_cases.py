@@ -98,3 +98,12 @@ def a_witness_that_the_lease_needs_is_not_removed(lab):
     elect(lab, 'abw', **DEGRADES), lab.kill('b'), misses(lab, 'a', 'b')
     assert 'writes would stop' in str(lab.tanist('members', 'remove', 'a', 'w'))
     takes_writes(lab, 'a')
+
+
+@case
+def no_force_takes_a_witness_from_a_primary_that_it_hears(lab):
+    elect(lab, 'abcdw', 'durable:1'), takes_writes(lab, 'a'), eventually(lambda: failover(lab, 'w')['watermark'] != '0:0')
+    [os.remove(node + '.sock') for node in 'acd']  # only new connections fail
+    force = 'promote', 'b', '--force', '--accept-loss', '--assert-fenced', 'a', '--yes'
+    assert 'still hears a primary' in str(lab.tanist(*force))
+    lab.kill(*'acd'), lab.must(*force)
