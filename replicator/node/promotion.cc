@@ -15,7 +15,7 @@ struct PromotionPlan {
     Json json;                        // for the operator
     std::string impossible;           // why it cannot be done at all; "": it can
     std::vector<std::string> unsafe;  // reasons against it that only an operator can override
-    bool behind = false;              // one of `unsafe`: an answering node has more of the history
+    bool behind = false;              // an answering node has more; `unsafe` begins with that
     bool can_open = false;            // the answering members can elect it and confirm its barrier
     std::vector<Member> answering;
     std::vector<Member> promising;  // those whose promise to another node has not run out
@@ -82,9 +82,10 @@ void count_replicas(PromotionPlan& plan, const failover::Config& config) {
 void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bool counts_alone) {
     if (answer.log_end > end) {
         plan.behind = true;
-        plan.unsafe.push_back(answer.endpoint + " has more of the history, up to " +
-                              to_string(answer.log_end) +
-                              (answer.whole ? "; promote that one" : ", and needs a sync itself"));
+        plan.unsafe.insert(plan.unsafe.begin(),
+                           answer.endpoint + " has more of the history, up to " +
+                               to_string(answer.log_end) +
+                               (answer.whole ? "; promote that one" : ", and needs a sync itself"));
     } else if (answer.watermark > end) {
         plan.unsafe.push_back(answer.endpoint + " has heard of commits up to " +
                               to_string(answer.watermark) + "; they would be lost");
