@@ -18,6 +18,7 @@ struct Asked {
     std::string name;
     bool may_lead = true;
     PolledStatus said;
+    bool has_vote = true;
 };
 
 // Paths and names come from other nodes, and an operator pastes them into a shell.
@@ -71,7 +72,7 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     std::vector<const Asked*> without_ballot;
     for (const Asked& node : answering) {
         if (node.said.open) return {};
-        data += node.said.role != "witness" && !node.said.suspect;
+        data += node.has_vote && node.said.role != "witness" && !node.said.suspect;
         data_needed = std::max(data_needed, node.said.votes ? node.said.data_needed : all - 1);
         if (node.said.lost_hard_state) without_ballot.push_back(&node);
     }
@@ -100,8 +101,9 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
             std::max(node.said.primary_end, node.said.applied) > best.said.log_end.lsn;
         return heard_more || std::max(node.said.log_end, node.said.watermark) > best.said.log_end;
     });
-    const bool safe = is_longest && (answering.size() + authority_elects) * 2 > all &&
-                      data >= data_needed && knows_members(best, answering) &&
+    const size_t votes = std::ranges::count_if(answering, &Asked::has_vote);
+    const bool safe = is_longest && (votes + authority_elects) * 2 > all && data >= data_needed &&
+                      knows_members(best, answering) &&
                       best.said.primary_end <= best.said.log_end.lsn;
     // Behind some NATs a node cannot reach its own address. So that address is named only if
     // nothing else explains why the voters do not elect.
@@ -145,6 +147,13 @@ Json way_of_copy(const Asked& self) {
         "the members hear another node with this key; if that lasts, this one is a copy: "
         "stop it, or begin a new cluster with its data",
         self, "backup", " new.db");
+}
+
+// A plain member that has lost its disk has its name, but not its vote.
+bool has_vote(const Json& failover, const PolledStatus& node) {
+    const auto is_it = [&](const Json& voter) { return voter["key"] == node.key; };
+    return !failover.is_object() || node.votes ||
+           std::ranges::any_of(at(failover, "voters"), is_it);
 }
 
 // The voter has sent a message lately, so it runs.
@@ -217,7 +226,9 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
             continue;
         }
         const bool may_lead = keys.may_lead(member.key);
-        if (reached) answering.push_back({member.name, may_lead, answers[i]});
+        if (reached)
+            answering.push_back(
+                {member.name, may_lead, answers[i], has_vote(failover, answers[i])});
         if (!reached) missing.push_back(member.name);
         if (!reached && is_heard(failover, member.name)) moved = &member;
     }

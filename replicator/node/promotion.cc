@@ -44,6 +44,12 @@ Json member_json(const Member& member, const PolledStatus& answer) {
     return json;
 }
 
+// A plain member that has lost its disk answers with a new key.
+bool has_listed_key(const Member& member, const PolledStatus& answer) {
+    return answer.key.empty() || answer.key == to_string(member.key) ||
+           answer.key == to_string(member.old_key);
+}
+
 // A new member has no vote yet. A witness may have a later list of voters, which no node takes from
 // it.
 bool may_grant(const failover::Config& config, const Member& member, const PolledStatus& answer) {
@@ -168,7 +174,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         if (config.manual() && answer.key.empty()) {
             plan.json["members"][i]["role"] =
                 answer.role + " of an earlier version, without a vote";
-        } else {
+        } else if (config.manual() || has_listed_key(members[i], answer)) {
             plan.answering.push_back(members[i]);
             granting += may_grant(config, members[i], answer);
             if (answer.promise_seconds > 0 && answer.holder != own.key)

@@ -1,4 +1,6 @@
 """Witnesses, degrades and new keys meet a change of the voters, or a forced promotion."""
+import shutil
+
 from groups import *
 from member_cases import key, keyed_cluster
 from voter_cases import commit_in, elect, remove, voters
@@ -107,3 +109,11 @@ def no_force_takes_a_witness_from_a_primary_that_it_hears(lab):
     force = 'promote', 'b', '--force', '--accept-loss', '--assert-fenced', 'a', '--yes'
     assert 'still hears a primary' in str(lab.tanist(*force))
     lab.kill(*'acd'), lab.must(*force)
+
+
+@case
+def a_replica_and_a_witness_that_return_empty_count_for_no_majority(lab):
+    elect(lab, 'abw', **DEGRADES), takes_writes(lab, 'a'), lab.kill('b', 'w')
+    for node in 'bw':
+        shutil.rmtree(node), lab.start(node)
+    follow_advice(lab, 'a'), eventually(lambda: voters(lab, 'b') == 3)
