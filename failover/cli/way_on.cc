@@ -85,7 +85,9 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     if (!without_ballot.empty()) {
         if (missing.empty() && has_authority == authority_elects && without_ballot.size() * 2 < all)
             return {};
-        return way(why, *without_ballot.front(), "recover", " --accept-suspect");
+        // The voter may have forgotten a degrade.
+        return way(why + ", at the risk of losing commits", *without_ballot.front(), "recover",
+                   " --accept-suspect");
     }
     const Asked& best = *best_of(answering);
     if (best.said.role == "witness")
