@@ -200,7 +200,9 @@ Status forget_voters(const Layout& layout) {
     const ShipLock stopped = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     TANIST_TRY(convert_member_list(layout));
     TANIST_TRY(replace_file(layout.forgot_voters(), {}));
-    TANIST_TRY(change_own_copy(layout, [](MemberList& list, const NodeKey&) {
+    TANIST_TRY(change_own_copy(layout, [](MemberList& list, const NodeKey& self) {
+        // Each member signs its own copy here. A rotation waits until all have the primary's again.
+        if (list.author == self && !list.voters.empty()) ++list.version;
         list.voters.clear();
         return ok_status();
     }));

@@ -117,3 +117,12 @@ def a_replica_and_a_witness_that_return_empty_count_for_no_majority(lab):
     for node in 'bw':
         shutil.rmtree(node), lab.start(node)
     follow_advice(lab, 'a'), eventually(lambda: voters(lab, 'b') == 3)
+
+
+@case
+def voters_with_a_witness_are_founded_anew_during_a_rotation(lab):
+    keyed_cluster(lab, 'abw', *AUTOMATIC, ack='durable:1'), takes_writes(lab, 'a'), lab.kill('w'), (old := key(lab, 'b'))
+    lab.must('keys', 'rotate', 'b'), eventually(lambda: old not in str(lab.must('status', 'b')['members'])), lab.kill('a', 'b')
+    for node in 'wba':
+        lab.must('members', 'forget-voters', node), lab.start(node)
+    eventually(lambda: key(lab, 'b') != old and voters(lab, 'b') == 3), takes_writes(lab, 'a')
