@@ -35,7 +35,7 @@ Status check_lease_stays(const Layout& layout, const MemberList& rest, const Mem
     const Result<failover::Config> config = config_of(rest);
     if (!control || !config) return ok_status();
     const Json elections = parse_json(control->failover());
-    size_t staying = config->authority() ? 1 : 0;
+    size_t staying = config->authority() && !flag(at(elections, "authority"), "fails") ? 1 : 0;
     bool supports_lease = false;
     for (const Json& voter : at(elections, "voters")) {
         const Instant heard{static_cast<int64_t>(number(voter, "heard_ns"))};
@@ -45,7 +45,7 @@ Status check_lease_stays(const Layout& layout, const MemberList& rest, const Mem
         else
             ++staying;
     }
-    if (!supports_lease || staying * 2 >= config->members.size()) return ok_status();
+    if (!supports_lease || staying * 2 > config->members.size()) return ok_status();
     return Error{Errc::busy, "without " + removed.name +
                                  " too few voters answer, and writes would stop; first start the "
                                  "others or add a member (--force for a leaked key)"};

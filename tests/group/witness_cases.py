@@ -97,7 +97,7 @@ def a_member_gets_its_vote_while_its_rotation_waits_for_a_witness(lab):
 
 @case
 def a_witness_that_the_lease_needs_is_not_removed(lab):
-    elect(lab, 'abw', **DEGRADES), lab.kill('b'), misses(lab, 'a', 'b')
+    elect(lab, 'abvw', **DEGRADES), lab.kill('b'), misses(lab, 'a', 'b')
     assert 'writes would stop' in str(lab.tanist('members', 'remove', 'a', 'w'))
     takes_writes(lab, 'a')
 
