@@ -198,16 +198,18 @@ void Elections::change_voters_when_due() {
     // Only a lease proves that a majority has stored the present list: a voter grants its vote
     // before that. Without this proof, the list before and the next one could both elect.
     const failover::NodeView view = host_->view();
-    if (view.lease_until <= boot_now()) return;
+    if (!view.token || view.lease_until <= boot_now()) return;
     const failover::LeaderPhase phase = view.leader;
     if (phase != failover::LeaderPhase::open && phase != failover::LeaderPhase::starting) return;
     const failover::Config now = voters_.config;
     auto next = next_voters(now);
     const size_t voters = (next && *next ? **next : now).members.size();
-    // A leader that has lost its replicas opens only with a new one. If it may degrade, it must
-    // open first: only then a majority of the present list knows of an earlier degrade.
+    // A leader that has lost its replicas opens only with a new one. After a degrade it must open
+    // first: only then a majority of the present list knows of that degrade.
+    const bool was_degraded =
+        degrades(now) && failover::newest_policy(*view.token, now).k < now.sync_k;
     if (phase == failover::LeaderPhase::starting &&
-        (degrades(now) || voters <= now.members.size() || !lacks_replicas(now)))
+        (was_degraded || voters <= now.members.size() || !lacks_replicas(now)))
         return;
     if (!next || !*next) {
         auto other =
@@ -259,9 +261,16 @@ Status Elections::check_change(const failover::Config& now, const failover::Conf
                      "too few voters answer for an election; start the others, or stop all daemons "
                      "and run `tanist members forget-voters` on each node"};
     }
-    // An operator's degrade does not count for the barrier.
-    if (degrades(now) || !lacks_replicas(now) || failover::k_max(wanted) > failover::k_max(now))
-        return ok_status();
+    if (degrades(now) || !lacks_replicas(now)) return ok_status();
+    // An operator's degrade does not count for the barrier. So that primary goes on until it has
+    // enough new replicas.
+    const auto streams = [&](const Member& member) {
+        const auto report = site_.control.peer_at(member.endpoint);
+        return report && report->state == PeerState::streaming;
+    };
+    const bool would_stop = site_.control->order.load().given != 0 &&
+                            std::ranges::count_if(list_.others(self_), streams) < now.sync_k;
+    if (!would_stop && failover::k_max(wanted) > failover::k_max(now)) return ok_status();
     return Error{Errc::busy, "too few replicas follow to confirm an election; start or add one"};
 }
 

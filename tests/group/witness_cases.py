@@ -26,8 +26,8 @@ def notices(lab, node, words):
     eventually(lambda: words in lab.must('status', node)['notice'])
 
 
-def misses(lab, node, lost):
-    eventually(lambda: any(one['name'] == lost and (one['heard_seconds_ago'] or 0) > 3 for one in failover(lab, node)['voters']))
+def misses(lab, node, lost, seconds=3):
+    eventually(lambda: any(one['name'] == lost and (one['heard_seconds_ago'] or 0) > seconds for one in failover(lab, node)['voters']))
 
 
 def promote_behind_the_witness(lab, **settings):
@@ -81,7 +81,7 @@ def a_new_witness_stops_no_primary_that_an_operator_has_degraded(lab):
 def a_degraded_primary_with_a_witness_takes_its_new_key_when_it_has_a_replica(lab):
     keyed_cluster(lab, 'abw', *AUTOMATIC, **DEGRADES), takes_writes(lab, 'a'), lab.kill('b'), takes_writes(lab, 'a')
     old = key(lab, 'a')
-    lab.must('keys', 'rotate', 'a'), remove(lab, 'a', 'b'), misses(lab, 'a', 'b'), takes_writes(lab, 'a')
+    lab.must('keys', 'rotate', 'a'), remove(lab, 'a', 'b'), misses(lab, 'a', 'b', 10), takes_writes(lab, 'a')
     lab.start('c'), lab.add('a', 'c')
     eventually(lambda: key(lab, 'a') != old and voters(lab, 'a') == 3), takes_writes(lab, lab.leader())
 
