@@ -11,6 +11,7 @@ namespace {
 // In rounds. A vote and the barrier after it take longer than the step from pre-vote to vote.
 constexpr int kGrantPatienceRounds = 10;
 constexpr int kEncouragedRounds = 2;
+constexpr Nanos kKeepWatermarkEvery = std::chrono::seconds(1);
 constexpr Nanos kRemainingMax = std::chrono::hours(1);  // a manual leader's promise never ends
 
 }  // namespace
@@ -73,12 +74,13 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask) const {
     if (now_ < free) return {RefuseReason::lease, free - now_};
 
     // G6  The candidate's log goes at least as far as any log end that this voter has or heard of.
-    // A witness has no log that an operator could promote instead.
-    const bool is_given_up = is_witness() && terms.kind == VoteKind::accept_loss;
-    if (!is_given_up && log_forbids(terms.base)) return {RefuseReason::log};
+    if (log_forbids(terms)) return {RefuseReason::log};
 
     if (terms.kind == VoteKind::lossy) {
-        const uint64_t end = leader_end_.lsn.value, base = terms.base.position.lsn.value;
+        const bool has_hint = is_witness() && terms.base.position < hard_state_.commit_hint;
+        const Position known =
+            std::max(leader_end_, has_hint ? hard_state_.commit_hint : Position{});
+        const uint64_t end = known.lsn.value, base = terms.base.position.lsn.value;
         const uint64_t loss = end > base ? end - base : 0;
         if (loss > config_.lag_max_on_failover) return {RefuseReason::lag};
     }
@@ -109,9 +111,12 @@ Instant Voter::promise_ends_for(const NodeKey& from, const ReleaseCert* shown) c
     return ends;
 }
 
-bool Voter::log_forbids(const LogPoint& base) const {
+bool Voter::log_forbids(const GrantTerms& terms) const {
     if (mutant(Mutation::no_log_check)) return false;
-    if (is_witness()) return base.position < hard_state_.commit_hint;
+    // A witness has no log that an operator could promote instead.
+    if (is_witness())
+        return terms.kind != VoteKind::accept_loss && !reaches(terms, hard_state_.commit_hint);
+    const LogPoint& base = terms.base;
     if (mutant(Mutation::lsn_only)) return base.position.lsn < log_.end.position.lsn;
     return base.position < log_.end.position;  // epoch first, then LSN
 }
@@ -258,8 +263,20 @@ void Voter::on_renew(const NodeKey& from, const Renew& renew) {
     heard_leader_ = now_;
     end_turn_of(from);  // from here on the promise protects the leader
     leader_end_ = renew.end;
-    if (is_witness()) hard_state_.commit_hint = std::max(hard_state_.commit_hint, renew.committed);
+    if (is_witness()) keep_watermark(renew);
     reply(promised_serial_, from, RenewAck{renew.epoch, renew.sent, hard_state_.promised});
+}
+
+// If commits wait for no replica, only the watermark bounds a loss, so it must outlast a restart.
+// No reply waits for that write.
+void Voter::keep_watermark(const Renew& renew) {
+    hard_state_.commit_hint = std::max(hard_state_.commit_hint, renew.committed);
+    if (renew.policy.k > 0 || hard_state_.commit_hint == kept_hint_ || now_ < keep_hint_after_ ||
+        !durable(hard_state_.serial))
+        return;
+    kept_hint_ = hard_state_.commit_hint;
+    keep_hint_after_ = now_ + kKeepWatermarkEvery;
+    persist();
 }
 
 void Voter::on_policy_store(const NodeKey& from, const PolicyStore& store) {

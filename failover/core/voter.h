@@ -121,7 +121,7 @@ class Voter : NodePart {
     Verdict judge(const NodeKey& from, const VoteAsk& ask) const;
     Instant promise_ends_for(const NodeKey& from, const ReleaseCert* shown) const;
     bool pause_excludes(const NodeKey& candidate) const;
-    bool log_forbids(const LogPoint& base) const;
+    bool log_forbids(const GrantTerms& terms) const;
     void refuse(const NodeKey& to, Refuse refuse, const Verdict& verdict);
     bool knows_leader(Epoch epoch, const NodeKey& leader) const;
     bool same_epoch(const NodeKey& from, Epoch epoch);
@@ -134,6 +134,7 @@ class Voter : NodePart {
     bool is_in_turn(const VoteAsk& ask) const;
     CandidateRank rank_in(const VoteAsk& ask) const;
     void encourage(const VoteAsk& ask);
+    void keep_watermark(const Renew& renew);
     void promise_epoch(Epoch epoch);
     bool counts_as_data() const;
     bool has_learned() const;
@@ -159,6 +160,8 @@ class Voter : NodePart {
     Instant released_at_{0};
     Instant heard_leader_{0};
     Position leader_end_;
+    Position kept_hint_;  // by keep_watermark()
+    Instant keep_hint_after_{0};
     Position wanted_end_;              // suspect: end of the leader's log, told after this start
     std::map<NodeKey, bool> answers_;  // lost hard state: who answered; true: it lost its own, too
     uint64_t ask_nonce_ = 0;

@@ -30,10 +30,15 @@ def misses(lab, node, lost, seconds=3):
     eventually(lambda: any(one['name'] == lost and (one['heard_seconds_ago'] or 0) > seconds for one in failover(lab, node)['voters']))
 
 
+def fall_behind_the_witness(lab, commits=1, **settings):
+    elect(lab, 'abw', **settings), lab.streams('a'), lab.kill('b')
+    for _ in range(commits):
+        takes_writes(lab, 'a'), lab.streams('a', 0)
+        eventually(lambda: failover(lab, 'w')['watermark'] == lab.must('status', 'a')['position'])
+
+
 def promote_behind_the_witness(lab, **settings):
-    elect(lab, 'abw', **settings), lab.kill('b'), takes_writes(lab, 'a')
-    eventually(lambda: failover(lab, 'w')['watermark'] == lab.must('status', 'a')['position'])
-    lab.kill('a'), lab.start('b')
+    fall_behind_the_witness(lab, **settings), lab.kill('a'), lab.start('b')
     assert 'has heard of commits' in str(lab.tanist('promote', 'b', '--yes'))
     follow_advice(lab, 'b')
 
@@ -45,7 +50,19 @@ def a_witness_lets_only_force_drop_degraded_commits(lab):
 
 @case
 def a_witness_lets_only_force_drop_asynchronous_commits(lab):
-    promote_behind_the_witness(lab, ack='async')
+    promote_behind_the_witness(lab, ack='async', max_lag_on_failover='off')
+
+
+@case
+def a_witness_elects_an_asynchronous_replica_that_is_a_little_behind(lab):
+    fall_behind_the_witness(lab, ack='async'), lab.kill('a'), lab.start('b'), takes_writes(lab, 'b')
+
+
+@case
+def a_witness_remembers_the_lag_after_a_kill(lab):
+    fall_behind_the_witness(lab, 3, ack='async', max_lag_on_failover=1), misses(lab, 'a', 'b', 4)
+    lab.kill('a', 'w'), lab.start('w'), lab.start('b')
+    eventually(lambda: any('behind' in one['reason'] for one in failover(lab, 'b').get('refusals', ())))
 
 
 @case
