@@ -76,6 +76,8 @@ void AuthorityVoter::on_message(const Message& message) {
     }
     if (const auto* ask = std::get_if<VoteAsk>(&message)) {
         ask_ = *ask;
+        if (series_ && ask->order)
+            series_->counts_from = std::min(series_->counts_from, series_->began + series_wait());
         if (is_fresh()) answer_from_memory(*ask);
     }
 }
@@ -259,6 +261,7 @@ void AuthorityVoter::on_written(Request request) {
         if (!is_lost()) newest_ = *record_;
     } else {
         series_ = Series{};
+        series_->began = now_;
         series_->counts_from = mutant(Mutation::series_no_wait) ? now_ : now_ + series_wait();
     }
     if (has_lease(now_) && sent_ >= foreign_at_ + timing_.promise) series_->counts_from = sent_;
