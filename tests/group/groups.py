@@ -303,7 +303,7 @@ class Groups(Lab):
 
     def set(self, node, **settings):
         with open(node + '/.group-tanist/tanist.toml', 'a') as file:
-            file.writelines(f'{name} = {json.dumps(value)}\n' for name, value in settings.items())
+            file.writelines(f'{name} = "{value}"\n' for name, value in settings.items())
 
     def add(self, primary, node):
         self.must('members', 'add', primary, self.endpoint(node), '--name', node, *role_of(node))

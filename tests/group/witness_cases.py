@@ -60,7 +60,7 @@ def a_witness_elects_an_asynchronous_replica_that_is_a_little_behind(lab):
 
 @case
 def a_witness_remembers_the_lag_after_a_kill(lab):
-    fall_behind_the_witness(lab, 3, ack='async', max_lag_on_failover=1), misses(lab, 'a', 'b', 4)
+    fall_behind_the_witness(lab, 3, ack='async', max_lag_on_failover='1 commits'), misses(lab, 'a', 'b', 4)
     lab.kill('a', 'w'), lab.start('w'), lab.start('b')
     eventually(lambda: any('too much' in one['reason'] for one in failover(lab, 'b').get('refusals', ())))
 
