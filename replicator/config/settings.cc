@@ -143,7 +143,8 @@ Result<uint64_t> parse_lag_on_failover(const std::string& text) {
     const LagBound bound = TANIST_TRY(parse_lag_bound(text));
     if (bound.unit == LagBound::Unit::none || bound.unit == LagBound::Unit::commits)
         return bound.amount;
-    return invalid(text + ": what an election may lose is a number of commits, or \"off\"");
+    return invalid(text +
+                   ": what an election may lose is written like \"1000 commits\", or \"off\"");
 }
 
 Result<uint16_t> parse_priority(const std::string& text) {
