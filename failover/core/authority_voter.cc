@@ -5,11 +5,7 @@
 namespace tanist::failover {
 namespace {
 
-// While all is well, the data members together read once in this time.
-constexpr Nanos kGroupReadsEvery = std::chrono::seconds(5);
 constexpr Nanos kTroubleReadEvery = std::chrono::seconds(2);
-
-Nanos idle_interval(const Config& config) { return kGroupReadsEvery * (k_max(config) + 1); }
 
 bool is_older(const AuthorityRecord& a, const AuthorityRecord& b) {
     return std::pair(a.promised, a.policy.id) < std::pair(b.promised, b.policy.id);
@@ -76,8 +72,6 @@ void AuthorityVoter::on_message(const Message& message) {
     }
     if (const auto* ask = std::get_if<VoteAsk>(&message)) {
         ask_ = *ask;
-        if (series_ && ask->order)
-            series_->counts_from = std::min(series_->counts_from, series_->began + series_wait());
         if (is_fresh()) answer_from_memory(*ask);
     }
 }
@@ -152,7 +146,7 @@ Nanos AuthorityVoter::read_interval(bool watches) const {
     if (!current_ && failures_ <= 1) return timing_.round / 2;
     if (watches) return current_ ? timing_.lease / 3 : timing_.heartbeat;
     if (!current_ || is_lost()) return kTroubleReadEvery;
-    return idle_interval(config_);
+    return idle_read_interval(config_);
 }
 
 void AuthorityVoter::on_tick() {
@@ -247,11 +241,9 @@ void AuthorityVoter::on_read(const std::optional<AuthorityRecord>& read) {
     }
 }
 
-// Rule 6. A living leader reads the record in this time, and its correction breaks the series.
+// Rules 3 and 6. An order shortens nothing, because an operator may give it to a copy, too.
 Nanos AuthorityVoter::series_wait() const {
-    const bool may_be_copy =
-        voter_.heard_leader() == Instant{0} && !leads() && !(ask_ && ask_->order);
-    return timing_.promise + (may_be_copy ? idle_interval(config_) * 5 / 4 : Nanos(0));
+    return timing_.promise + (leads() ? Nanos(0) : candidate_.wait_as_copy());
 }
 
 // Rules 3 and 4.
@@ -261,7 +253,6 @@ void AuthorityVoter::on_written(Request request) {
         if (!is_lost()) newest_ = *record_;
     } else {
         series_ = Series{};
-        series_->began = now_;
         series_->counts_from = mutant(Mutation::series_no_wait) ? now_ : now_ + series_wait();
     }
     if (has_lease(now_) && sent_ >= foreign_at_ + timing_.promise) series_->counts_from = sent_;

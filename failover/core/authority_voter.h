@@ -51,8 +51,7 @@ class AuthorityVoter : NodePart {
     };
     struct Series {
         Instant counts_from{0};  // writes that are sent from then on give the authority's vote
-        Instant began{0};
-        Instant last_sent{0};  // of the last write that succeeded
+        Instant last_sent{0};    // of the last write that succeeded
         uint64_t last_serial = 0;
         std::vector<Message> unconfirmed;  // the replies that the last write grants
     };

@@ -257,10 +257,16 @@ void Candidate::take_over() {
     begin_vote();
 }
 
+// A living leader reads the record in this time, and its correction breaks the copy's series.
+Nanos Candidate::wait_as_copy() const {
+    const bool may_be_copy = config_.authority() && voter_.heard_leader() == Instant{0};
+    return may_be_copy ? idle_read_interval(config_) * 5 / 4 : Nanos(0);
+}
+
 void Candidate::campaign_with(const OperatorCert& order) {
     ask_ = VoteAsk{};
     ask_.order = order;
-    order_until_ = now_ + timing_.promise + timing_.lease;
+    order_until_ = now_ + order_patience();
     const bool asks_first = config_.manual() && order.kind != VoteKind::forced;
     asks_first ? begin_round() : begin_vote();
 }
@@ -275,7 +281,9 @@ void Candidate::rest() {
     phase_ = CandidatePhase::resting;
     const Nanos round = timing_.round;
     const Nanos spread = dice_.between(round / 2, 2 * round);
-    next_ = now_ + rank_delay() + spread * (1 << std::min(failures_ - 1, kRestDoublings));
+    // A long rest would end the series that the order waits for.
+    const int doublings = ask_.order && config_.authority() ? 0 : kRestDoublings;
+    next_ = now_ + rank_delay() + spread * (1 << std::min(failures_ - 1, doublings));
 }
 
 void Candidate::stop() {

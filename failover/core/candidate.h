@@ -49,6 +49,10 @@ class Candidate : NodePart {
     // They outlast the campaign, so that the answer to an operator's order can name them.
     std::map<NodeKey, RefuseReason> refusals() const;
     Instant deadline() const;
+    // How much longer this node waits for an authority's vote: rule 6 of decision 17.
+    Nanos wait_as_copy() const;
+    // How long an operator's order is tried.
+    Nanos order_patience() const { return timing_.promise + timing_.lease + wait_as_copy(); }
 
   private:
     Epoch newest_epoch() const;

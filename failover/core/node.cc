@@ -295,6 +295,7 @@ NodeView Node::view() const {
     if (is_witness()) view.watermark = voter_.hard_state().commit_hint;
     view.lease_until = leader_.lease_until();
     view.promise_until = voter_.promise_until();
+    view.order_patience = candidate_.order_patience();
     view.withholds_until = voter_.withholds_until();
     view.suspect = voter_.hard_state().suspect;
     view.lost_hard_state = voter_.hard_state().lost;

@@ -313,8 +313,7 @@ Status Handover::begin_promotion(PendingCommand& begun) {
     order.target = begun.node = elections_.host()->self();
     order.signed_unix_ns = unix_now_ns();
     order.nonce = random_u64() << 16 | failover::parts_of(plan.next).forced_nonce;
-    const failover::Timing& timing = elections_.host()->list().config.timing;
-    begun.give_up = boot_now() + timing.promise + timing.lease + kElectionSlack;
+    begun.give_up = boot_now() + elections_.host()->view().order_patience + kElectionSlack;
     elections_.host()->post(failover::event::Promote{elections_.host()->sign(order)});
     return ok_status();
 }

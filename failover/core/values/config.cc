@@ -141,6 +141,11 @@ bool can_elect(const Config& config, NodeSet nodes) {
            (config.lag_max_on_failover > 0 || meets_every_ack_set(config, nodes, config.sync_k));
 }
 
+Nanos idle_read_interval(const Config& config) {
+    constexpr Nanos kGroupReadsEvery = 5s;
+    return kGroupReadsEvery * (k_max(config) + 1);
+}
+
 uint8_t k_max(const Config& config) {
     const size_t syncing = std::ranges::count_if(config.members, &Member::syncs);
     return static_cast<uint8_t>(std::clamp<size_t>(syncing, 1, kMembersMax) - 1);

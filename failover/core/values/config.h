@@ -109,5 +109,7 @@ bool meets_every_ack_set(const Config& config, NodeSet data_nodes, uint8_t k);
 bool can_elect(const Config& config, NodeSet nodes);
 // The largest k with which commits are possible: sync members besides the primary.
 uint8_t k_max(const Config& config);
+// While all is well, each data member reads the authority's record once in this time.
+Nanos idle_read_interval(const Config& config);
 
 }  // namespace tanist::failover
