@@ -55,7 +55,7 @@ std::optional<RefuseReason> AuthorityVoter::judge(const VoteAsk& ask) const {
     const bool paused = record.policy.paused && record.policy.id > voter_.hard_state().policy.id;
     if (unasked && paused && !holds) return RefuseReason::paused;
     const Position base = terms.base.position;
-    if (!reaches(terms, record.base)) return RefuseReason::log;
+    if (base < record.base) return RefuseReason::log;
     const uint64_t lag = record.end.value - std::min(record.end, base.lsn).value;
     if (terms.kind == VoteKind::lossy && lag > config_.lag_max_on_failover) {
         return RefuseReason::lag;

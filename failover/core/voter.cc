@@ -77,10 +77,7 @@ Voter::Verdict Voter::judge(const NodeKey& from, const VoteAsk& ask) const {
     if (log_forbids(terms)) return {RefuseReason::log};
 
     if (terms.kind == VoteKind::lossy) {
-        const bool has_hint = is_witness() && terms.base.position < hard_state_.commit_hint;
-        const Position known =
-            std::max(leader_end_, has_hint ? hard_state_.commit_hint : Position{});
-        const uint64_t end = known.lsn.value, base = terms.base.position.lsn.value;
+        const uint64_t end = leader_end_.lsn.value, base = terms.base.position.lsn.value;
         const uint64_t loss = end > base ? end - base : 0;
         if (loss > config_.lag_max_on_failover) return {RefuseReason::lag};
     }
@@ -115,7 +112,7 @@ bool Voter::log_forbids(const GrantTerms& terms) const {
     if (mutant(Mutation::no_log_check)) return false;
     // A witness has no log that an operator could promote instead.
     if (is_witness())
-        return terms.kind != VoteKind::accept_loss && !reaches(terms, hard_state_.commit_hint);
+        return terms.kind != VoteKind::accept_loss && terms.base.position < hard_state_.commit_hint;
     const LogPoint& base = terms.base;
     if (mutant(Mutation::lsn_only)) return base.position.lsn < log_.end.position.lsn;
     return base.position < log_.end.position;  // epoch first, then LSN

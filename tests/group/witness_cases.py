@@ -30,11 +30,9 @@ def misses(lab, node, lost, seconds=3):
     eventually(lambda: any(one['name'] == lost and (one['heard_seconds_ago'] or 0) > seconds for one in failover(lab, node)['voters']))
 
 
-def fall_behind_the_witness(lab, commits=1, **settings):
-    elect(lab, 'abw', **settings), lab.streams('a'), lab.kill('b')
-    for _ in range(commits):
-        takes_writes(lab, 'a'), lab.streams('a', 0)
-        eventually(lambda: failover(lab, 'w')['watermark'] == lab.must('status', 'a')['position'])
+def fall_behind_the_witness(lab, **settings):
+    elect(lab, 'abw', **settings), lab.streams('a'), lab.kill('b'), takes_writes(lab, 'a'), lab.streams('a', 0)
+    eventually(lambda: failover(lab, 'w')['watermark'] == lab.must('status', 'a')['position'])
 
 
 def promote_behind_the_witness(lab, **settings):
@@ -50,19 +48,13 @@ def a_witness_lets_only_force_drop_degraded_commits(lab):
 
 @case
 def a_witness_lets_only_force_drop_asynchronous_commits(lab):
-    promote_behind_the_witness(lab, ack='async', max_lag_on_failover='off')
+    promote_behind_the_witness(lab, ack='async')
 
 
 @case
-def a_witness_elects_an_asynchronous_replica_that_is_a_little_behind(lab):
-    fall_behind_the_witness(lab, ack='async'), lab.kill('a'), lab.start('b'), takes_writes(lab, 'b')
-
-
-@case
-def a_witness_remembers_the_lag_after_a_kill(lab):
-    fall_behind_the_witness(lab, 3, ack='async', max_lag_on_failover='1 commits'), misses(lab, 'a', 'b', 4)
-    lab.kill('a', 'w'), lab.start('w'), lab.start('b')
-    eventually(lambda: any('too much' in one['reason'] for one in failover(lab, 'b').get('refusals', ())))
+def a_witness_remembers_what_a_replica_lacks_after_a_kill(lab):
+    fall_behind_the_witness(lab, ack='async'), misses(lab, 'a', 'b', 4), lab.kill('a', 'w'), lab.start('w'), lab.start('b')
+    eventually(lambda: any('goes further' in one['reason'] for one in failover(lab, 'b').get('refusals', ())))
 
 
 @case

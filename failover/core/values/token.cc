@@ -37,11 +37,6 @@ bool is_covered(const ReleaseCert& cert, const GrantTerms& terms) {
     return cert.epoch < terms.epoch && terms.base.position >= cert.final.position;
 }
 
-bool reaches(const GrantTerms& terms, Position watermark) {
-    const Position base = terms.base.position;
-    return base >= watermark || (terms.kind == VoteKind::lossy && base.epoch == watermark.epoch);
-}
-
 bool has_quorum(const Token& token, const Config& config) {
     if (token.terms.kind == VoteKind::forced) return true;
     // Without leases the successor only continues its leader's generation, as that leader could.

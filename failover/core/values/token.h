@@ -135,9 +135,6 @@ struct Token {
 // released epoch. Every granting voter had promised nothing newer. So a handover needs no data
 // grants.
 bool is_covered(const ReleaseCert& cert, const GrantTerms& terms);
-// Rule G6 of a voter without a log. Within one epoch, a lossy election has the rule of the lag
-// instead.
-bool reaches(const GrantTerms& terms, Position watermark);
 // The newest policy among the grants. The data rule uses its k.
 Policy newest_policy(const Token& token, const Config& config);
 // The quorum rule alone, without signatures: distinct voters, a majority, and N - k data grants
