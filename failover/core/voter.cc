@@ -11,7 +11,7 @@ namespace {
 // In rounds. A vote and the barrier after it take longer than the step from pre-vote to vote.
 constexpr int kGrantPatienceRounds = 10;
 constexpr int kEncouragedRounds = 2;
-constexpr Nanos kKeepWatermarkEvery = std::chrono::seconds(1);
+constexpr Nanos kKeepWatermarkWithin = std::chrono::seconds(1);
 constexpr Nanos kRemainingMax = std::chrono::hours(1);  // a manual leader's promise never ends
 
 }  // namespace
@@ -267,13 +267,9 @@ void Voter::on_renew(const NodeKey& from, const Renew& renew) {
 // If commits wait for no replica, only the watermark bounds a loss, so it must outlast a restart.
 // No reply waits for that write.
 void Voter::keep_watermark(const Renew& renew) {
-    hard_state_.commit_hint = std::max(hard_state_.commit_hint, renew.committed);
-    if (renew.policy.k > 0 || hard_state_.commit_hint == kept_hint_ || now_ < keep_hint_after_ ||
-        !durable(hard_state_.serial))
-        return;
-    kept_hint_ = hard_state_.commit_hint;
-    keep_hint_after_ = now_ + kKeepWatermarkEvery;
-    persist();
+    if (renew.committed <= hard_state_.commit_hint) return;
+    hard_state_.commit_hint = renew.committed;
+    if (renew.policy.k == 0) persist_at_ = std::min(persist_at_, now_ + kKeepWatermarkWithin);
 }
 
 void Voter::on_policy_store(const NodeKey& from, const PolicyStore& store) {

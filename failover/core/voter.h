@@ -160,8 +160,7 @@ class Voter : NodePart {
     Instant released_at_{0};
     Instant heard_leader_{0};
     Position leader_end_;
-    Position kept_hint_;  // by keep_watermark()
-    Instant keep_hint_after_{0};
+    Instant persist_at_{INT64_MAX};    // for a watermark that is not stored yet
     Position wanted_end_;              // suspect: end of the leader's log, told after this start
     std::map<NodeKey, bool> answers_;  // lost hard state: who answered; true: it lost its own, too
     uint64_t ask_nonce_ = 0;

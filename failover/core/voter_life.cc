@@ -53,6 +53,7 @@ Voter::Voter(NodeContext& context, VoterStart start, uint64_t seed)
 
 uint64_t Voter::persist(std::optional<Token> token) {
     ++hard_state_.serial;
+    persist_at_ = Instant{INT64_MAX};
     hard_state_.config = config_;
     hard_state_.commit_hint = std::max(hard_state_.commit_hint, log_.committed);
     act(action::Persist{hard_state_, std::move(token)});
@@ -72,6 +73,7 @@ void Voter::on_persisted(uint64_t serial) {
 // ---- a lost hard state
 
 void Voter::on_tick() {
+    if (now_ >= persist_at_) persist();
     if (hard_state_.suspect && !hard_state_.lost) return ask_for_end();
     if (!hard_state_.lost || now_ < ask_again_) return;
     ask_again_ = now_ + kAskEvery;
@@ -214,7 +216,8 @@ Instant Voter::withholds_until() const {
 }
 
 Instant Voter::deadline() const {
-    return hard_state_.lost || hard_state_.suspect ? ask_again_ : Instant{INT64_MAX};
+    return hard_state_.lost || hard_state_.suspect ? std::min(ask_again_, persist_at_)
+                                                   : persist_at_;
 }
 
 }  // namespace tanist::failover

@@ -393,6 +393,21 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: a paused group grants nobody who was not
     CHECK(granted());
 }
 
+TEST_CASE_FIXTURE(VoterFixture, "voter: a witness stores the last watermark of a dead leader") {
+    config.members[0].witness = true;
+    restart();
+    adopt(1, 1);
+    Renew last;
+    last.epoch = Epoch(1);
+    last.committed = {Epoch(1), Lsn(20)};
+    voter->on_renew(key_of(1), last);
+    actions.clear();
+    now = std::min(voter->deadline(), now + 1h);
+    voter->on_tick();
+    REQUIRE(find_action<action::Persist>(actions) != nullptr);
+    CHECK(find_action<action::Persist>(actions)->hard_state.commit_hint == last.committed);
+}
+
 TEST_CASE_FIXTURE(VoterFixture, "voter: lossy, not beyond the lag that the config allows") {
     config = config_of(3, 0, 0);
     config.lag_max_on_failover = 5;
