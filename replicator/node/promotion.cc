@@ -19,6 +19,7 @@ struct PromotionPlan {
     bool can_open = false;            // the answering members can elect it and confirm its barrier
     std::vector<Member> answering;
     std::vector<Member> promising;  // those whose promise to another node has not run out
+    bool promises_itself = false;   // the same for this node
     size_t needed = 0;              // data members that must answer, this node included
     Epoch next;
 };
@@ -159,9 +160,14 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     size_t granting = 1;
     PolledStatus own;
     read_status(status_json(site_.layout), Epoch{}, own);
+    const auto follows_another = [&](const PolledStatus& said) {
+        return said.promise_seconds > 0 && said.holder != own.key;
+    };
+    plan.promises_itself = follows_another(own);
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
         if (!answer.reached) continue;
+        if (follows_another(answer)) plan.promising.push_back(members[i]);
         // Such a voter grants no vote, and nobody could be promoted instead.
         if (!config.manual() && answer.log_end > end && !answer.leads &&
             !(answer.whole && elections_.list().may_lead(members[i].key))) {
@@ -177,8 +183,6 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         } else if (config.manual() || has_listed_key(members[i], answer)) {
             plan.answering.push_back(members[i]);
             granting += may_grant(config, members[i], answer);
-            if (answer.promise_seconds > 0 && answer.holder != own.key)
-                plan.promising.push_back(members[i]);
         }
         if (config.manual() && answer.list > own.list && answer.members != own.members) {
             plan.unsafe.push_back(
@@ -210,15 +214,21 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
 // A forced list takes its voters away from their leader, so their promises protect nobody. A
 // promise that is still renewed proves that this leader lives.
 void Handover::look_for_renewals(PromotionPlan& plan) {
-    if (plan.can_open || plan.promising.empty() || !plan.impossible.empty()) return;
+    if (plan.can_open || !plan.impossible.empty()) return;
+    if (plan.promising.empty() && !plan.promises_itself) return;
     const failover::Timing& timing = elections_.host()->list().config.timing;
     const Nanos watched = timing.heartbeat * 2;
     pause_for(watched);
+    const auto judge = [&](const std::string& voter, std::chrono::duration<double> promise_left) {
+        if (promise_left > timing.promise - watched)
+            plan.impossible =
+                voter + " still hears a primary, so that one lives; stop its daemon first";
+    };
+    if (plan.promises_itself)
+        judge("this node", elections_.host()->view().promise_until - boot_now());
     for (const PolledStatus& said :
          poll_status(site_.layout, site_.settings, plan.promising, kPollPatience)) {
-        if (std::chrono::duration<double>(said.promise_seconds) > timing.promise - watched)
-            plan.impossible =
-                said.endpoint + " still hears a primary, so that one lives; stop its daemon first";
+        judge(said.endpoint, std::chrono::duration<double>(said.promise_seconds));
     }
 }
 

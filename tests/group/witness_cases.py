@@ -30,6 +30,12 @@ def misses(lab, node, lost, seconds=3):
     eventually(lambda: any(one['name'] == lost and (one['heard_seconds_ago'] or 0) > seconds for one in failover(lab, node)['voters']))
 
 
+def take_no_new_connections(*nodes):
+    """A daemon would make a missing socket again."""
+    for node in nodes:
+        pathlib.Path('other').touch(), os.replace('other', node + '.sock')
+
+
 def fall_behind_the_witness(lab, **settings):
     elect(lab, 'abw', **settings), lab.streams('a'), lab.kill('b'), takes_writes(lab, 'a'), lab.streams('a', 0)
     eventually(lambda: failover(lab, 'w')['watermark'] == lab.must('status', 'a')['position'])
@@ -114,10 +120,17 @@ def a_witness_that_the_lease_needs_is_not_removed(lab):
 @case
 def no_force_takes_a_witness_from_a_primary_that_it_hears(lab):
     elect(lab, 'abcdw', 'durable:1'), takes_writes(lab, 'a'), eventually(lambda: failover(lab, 'w')['watermark'] != '0:0')
-    [os.remove(node + '.sock') for node in 'acd']  # only new connections fail
+    take_no_new_connections(*'acd')
     force = 'promote', 'b', '--force', '--accept-loss', '--assert-fenced', 'a', '--yes'
     assert 'still hears a primary' in str(lab.tanist(*force))
     lab.kill(*'acd'), lab.must(*force)
+
+
+@case
+def no_force_promotes_a_replica_that_hears_its_primary(lab):
+    elect(lab, 'abc', 'durable:1'), takes_writes(lab, 'a')
+    take_no_new_connections(*'ac')
+    assert 'this node still hears' in str(lab.tanist('promote', 'b', '--force', '--accept-loss', '--assert-fenced', 'a', '--yes'))
 
 
 @case
