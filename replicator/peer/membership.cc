@@ -48,7 +48,8 @@ Status check_lease_stays(const Layout& layout, const MemberList& rest, const Mem
     if (!supports_lease || staying * 2 > config->members.size()) return ok_status();
     return Error{Errc::busy, "without " + removed.name +
                                  " too few voters answer, and writes would stop; first start the "
-                                 "others or add a member (--force for a leaked key)"};
+                                 "others or add a member; a lone node needs `tanist members "
+                                 "forget-voters` (--force for a leaked key)"};
 }
 
 // The voters lower k only by an election whose first record k replicas confirm.
