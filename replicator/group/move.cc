@@ -2,6 +2,7 @@
 // it. Writers pause only for the last few pages. The old file is the database until one
 // commit empties it. After an interruption, only the next run can tell whether that commit counts.
 #include "replicator/apply/wal_writer.h"
+#include "replicator/base/text/json_text.h"
 #include "replicator/config/state/moves.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/whole_group.h"
@@ -106,6 +107,18 @@ Status check_room(const GroupFile& file, const FileView& view) {
     return ok_status();
 }
 
+// Under async, any majority of the voters can elect a primary. So each majority with a candidate
+// must include a node that has the move. Witnesses enlarge a majority, and store nothing.
+size_t replicas_for_async(const Control& control) {
+    if (control->lease_deadline_ns.load() == 0) return 1;
+    const size_t replicas = control->peers.load();
+    const Json elections = parse_json(control.failover());
+    const size_t voters =
+        at(elections, "voters").size() + flag(at(elections, "authority"), "votes");
+    const size_t of_voters = voters == 0 ? replicas : std::min(replicas, (voters - 1) / 2);
+    return std::max((replicas + 1) / 2, of_voters);
+}
+
 // One of the two files, and its group.
 struct MoveSide {
     GroupFile file;
@@ -128,9 +141,7 @@ struct MoveSide {
         return ok_status();
     }
     void make_durable() {
-        // Under async, any majority can elect a primary. So a majority must have the move.
-        if (!rule.waits()) rule.majority = control->lease_deadline_ns.load() != 0;
-        if (!rule.waits() && !rule.majority) rule.replicas = 1;
+        if (!rule.waits()) rule.replicas = static_cast<uint16_t>(replicas_for_async(control));
         rule.level = AckLevel::durable;
     }
     Status check_file() const {

@@ -150,6 +150,15 @@ def a_group_that_elects_takes_a_database_only_with_a_majority(lab):
 
 
 @case
+def a_move_waits_for_a_replica_that_two_witnesses_could_elect(lab):
+    create('a/x.db', 1)
+    lab.cluster('ab'), lab.cluster('cdeuv', *AUTOMATIC)
+    eventually(lambda: (lab.must('status', 'c')['failover'] or {}).get('gate') == 'open'), lab.kill('e')
+    assert 'too few replicas' in str(lab.tanist('move', 'a/x.db', '--to', 'c'))
+    lab.start('e'), lab.streams('c', 2), lab.must('move', 'a/x.db', '--to', 'c')
+
+
+@case
 def a_moved_database_is_restored_only_from_before_its_move(lab):
     create('a/x.db', 1)
     lab.cluster('a', archive=lab.folder + '/archive', archive_every='1s'), lab.cluster('c')
