@@ -233,6 +233,9 @@ void define_log(Definition& app, Options& o) {
         .runs(run_log_verify,
               "  tanist log verify app.db-tanist/log\n  tanist log verify app.db\n");
     command("stat", "Size and positions").runs(run_log_stat, "  tanist log stat app.db --json\n");
+    log.command("make-key", "Create a key for the setting encrypt_at_rest_key")
+        .argument("file", o.out, "the file to write; must not exist")
+        .runs(run_log_make_key, "  tanist log make-key /etc/tanist/log.key\n", {Enter::nothing});
 }
 
 void define_roles(Definition& app, Options& o) {

@@ -65,6 +65,7 @@ Exit run_degrade(const Options& options);
 Exit run_log_dump(const Options& options);
 Exit run_log_verify(const Options& options);
 Exit run_log_stat(const Options& options);
+Exit run_log_make_key(const Options& options);
 Exit run_fence(const Options& options);
 Exit run_unfence(const Options& options);
 Exit run_pause(const Options& options);

@@ -243,7 +243,7 @@ const Row kRows[] = {
      "# itself stays as SQLite writes it.",
      "false", store<parse_flag, &Settings::encrypt_at_rest>},
     {"encrypt_at_rest_key", Role::unknown, false,
-     "The key's file, made when it is absent: an absolute path on another disk; by default\n"
+     "The file from `tanist log make-key`: an absolute path on another disk; by default\n"
      "# log.key beside the log, which protects copies of the log only.",
      "\"\"", store<parse_key_path, &Settings::encrypt_at_rest_key>},
     {"on_promote", Role::unknown, false,

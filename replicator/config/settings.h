@@ -64,6 +64,8 @@ struct FailoverSettings {
     std::string authority;
 };
 
+class LogCipher;
+
 struct Settings {
     std::vector<std::string> replicas;  // endpoints, in addition to the members file
     ShipHost ship = ShipHost::automatic;
@@ -90,6 +92,8 @@ struct Settings {
     std::chrono::milliseconds keep_removed = std::chrono::hours(1);
     // What tanist.toml had when it was read; null: it was not read. It may have changed since.
     std::shared_ptr<const Settings> in_file;
+    // The key as a daemon has read it at its start. Its file may have changed since.
+    std::shared_ptr<const LogCipher> log_key;
 };
 
 // An absent file gives the defaults. A setting without meaning in `role` is refused; Role::unknown

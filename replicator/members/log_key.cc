@@ -14,7 +14,10 @@ std::string path_of(const Layout& layout, const Settings& settings) {
     return settings.encrypt_at_rest_key.empty() ? layout.log_key() : settings.encrypt_at_rest_key;
 }
 
+}  // namespace
+
 Status make_log_key(const std::string& path) {
+    if (TANIST_TRY(stat_if_there(path)).inode != 0) return refused(path + " is there already");
     LogKey key;
     random_bytes(key.bytes.data(), key.bytes.size());
     // The key must be durable before the first record that it encrypts.
@@ -23,8 +26,6 @@ Status make_log_key(const std::string& path) {
     if (!written.ok()) return Error(written.error()).in("the log's key cannot be made");
     return make_private(path);
 }
-
-}  // namespace
 
 Result<std::shared_ptr<const LogCipher>> load_log_key(const std::string& path) {
     LogKey key;
@@ -47,9 +48,17 @@ Result<std::shared_ptr<const LogCipher>> find_log_cipher(const Layout& layout,
 
 Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout,
                                                     const Settings& settings) {
-    const std::string path = path_of(layout, settings);
-    if (settings.encrypt_at_rest && !path_exists(path)) TANIST_TRY(make_log_key(path));
-    return find_log_cipher(layout, settings);
+    if (settings.log_key) return settings.log_key;
+    const auto found = TANIST_TRY(find_log_cipher(layout, settings));
+    if (found || !settings.encrypt_at_rest) return found;
+    // A secret may not be mounted yet. It would hide a key that was made in its place.
+    if (!settings.encrypt_at_rest_key.empty()) {
+        return refused("the key " + settings.encrypt_at_rest_key +
+                       " is missing; put it there, or for a first key run: tanist log make-key " +
+                       settings.encrypt_at_rest_key);
+    }
+    TANIST_TRY(make_log_key(layout.log_key()));
+    return load_log_key(layout.log_key());
 }
 
 Result<std::shared_ptr<const LogCipher>> log_cipher_of(const std::string& directory,

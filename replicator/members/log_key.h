@@ -14,11 +14,13 @@ namespace tanist {
 
 // Errors: not_found; corrupt; refused: other users can read the file.
 Result<std::shared_ptr<const LogCipher>> load_log_key(const std::string& path);
-// Returns the cipher for this node's log. Without a key: creates one if the settings ask for it,
-// else returns null. A key may exist without `encrypt_at_rest`: the log may still have encrypted
-// records.
+// refused: the file exists.
+Status make_log_key(const std::string& path);
+// Returns the cipher for this node's log: Settings::log_key, else that of the file. If there is
+// none, `encrypt_at_rest` creates the default file; a named file is refused. Without that setting
+// the result may be null. A key may exist then, too: the log may still have encrypted records.
 Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout, const Settings& settings);
-// The same for code that only reads the log: creates no key.
+// Returns the cipher of the file, or null. Creates no key.
 Result<std::shared_ptr<const LogCipher>> find_log_cipher(const Layout& layout,
                                                          const Settings& settings);
 // The same for a log directory in some <db>-tanist/, or anywhere. A `key_file` goes first.

@@ -3,8 +3,10 @@
 #include <future>
 
 #include "failover/core/values/message.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/config/host_name.h"
 #include "replicator/members/identity.h"
+#include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
 #include "replicator/node/copy_commands.h"
 #include "replicator/node/role/own_voters.h"
@@ -55,6 +57,7 @@ Status Node::open() {
     TANIST_TRY(finish_key_change(layout_));
     auto key = TANIST_TRY(load_or_create_identity(layout_.identity()));
     control_ = TANIST_TRY(Control::open(layout_.control(), true, false));
+    TANIST_TRY(open_log_key());
     // libzmq starts its threads with the first socket. They inherit the priority of the thread that
     // creates the socket.
     Status listening = ok_status();
@@ -68,6 +71,26 @@ Status Node::open() {
     const CommitPolicy& commit = options_.settings.commit;
     control_->ack_as_primary = commit.on_timeout == OnTimeout::degrade ? 0 : pack(commit.rule);
     return elections_.open(key);
+}
+
+// Every later role uses this key, so log and archive never get different ones.
+Status Node::open_log_key() {
+    if (role_.file().role == Role::witness) return ok_status();
+    options_.settings.log_key = TANIST_TRY(log_cipher(layout_, options_.settings));
+    check_log_key();
+    // `tanist` finds the key by this file. A primary's engine writes it, and reports a failure.
+    if (role_.file().role == Role::replica)
+        static_cast<void>(keep_archive_rule(layout_, options_.settings));
+    return ok_status();
+}
+
+void Node::check_log_key() {
+    const Settings& settings = options_.settings;
+    if (!settings.encrypt_at_rest) return control_->log_seal.store(LogSeal::plain);
+    if (!settings.log_key) return;  // a witness
+    const auto file = find_log_cipher(layout_, settings);
+    const bool is_kept = file && *file && (*file)->id() == settings.log_key->id();
+    control_->log_seal.store(is_kept ? LogSeal::sealed : LogSeal::key_is_gone);
 }
 
 Status Node::bind() {
@@ -226,6 +249,7 @@ void Node::wait_finished(int wake_fd) {
     std::string reason;
     while (!wait_readable(wake_fd, 500ms)) {
         if (finished(&reason)) return;
+        check_log_key();  // here, because the disk of a secret must not hold up an election
     }
 }
 

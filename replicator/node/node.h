@@ -51,6 +51,8 @@ class Node final : RoleHost {
     Node(const SqliteApi& api, NodeOptions options)
         : options_(std::move(options)), site_{api, layout_, options_, control_, *this} {}
     Status open();
+    Status open_log_key();
+    void check_log_key();
     Status bind();
     Status start_threads();
     void run();
@@ -83,7 +85,7 @@ class Node final : RoleHost {
     Status suspect_log() override { return elections_.suspect_log(); }
     void diverged(const Divergence& found) override { orders_.put(found); }
 
-    const NodeOptions options_;
+    NodeOptions options_;  // constant once a thread runs
     const Layout layout_{options_.db_path};
     ShipLock ship_lock_;
     Control control_;

@@ -184,6 +184,7 @@ Status Engine::State::open(const SqliteApi& api) {
     control->hears_wake_pipe.store(0);
     auto log_wanted = TANIST_TRY(log_options(layout, options.settings));
     log_wanted.sync_later = true;
+    control->log_seal.store(log_wanted.seal ? LogSeal::sealed : LogSeal::plain);
     log = std::move(options.log);
     if (!log || !log->pass_to_primary()) {
         log = TANIST_TRY(Log::open(layout.log(), node.group, log_wanted));

@@ -197,6 +197,9 @@ struct ControlGroup {
 // The subject of a problem or notice, for code that withdraws only its own.
 enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2, capture = 3, rule = 4 };
 
+// How new records are stored. key_is_gone: sealed with a key that its file no longer has.
+enum class LogSeal : uint32_t { unknown = 0, plain = 1, sealed = 2, key_is_gone = 3 };
+
 struct ControlOutdated {  // see outdated_schemas.h
     static constexpr uint64_t kSeveral = UINT64_MAX;
     std::atomic<uint64_t> inode;
@@ -398,6 +401,7 @@ struct ControlBlock {
     std::atomic<int64_t> expects_until_ns;    // engine, boot clock; see prepare_slot.h
     std::atomic<uint32_t> file_changes;  // a replica adds 1 if its database may be another file
     std::atomic<uint32_t> installs;      // a replica adds 1 before a sync may take commits back
+    std::atomic<LogSeal> log_seal;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -161,6 +161,22 @@ std::string why_rule_is_old(const Control& control, const Layout& layout, Role r
            std::to_string(control->engine_pid.load());
 }
 
+// "" if the log is encrypted as the settings ask, and could be read after a restart.
+std::string why_unsealed(const Control& control, const Layout& layout, Role role) {
+    const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
+    const LogSeal seal = runs && role != Role::witness ? control->log_seal.load() : LogSeal{};
+    if (seal == LogSeal::key_is_gone) {
+        return "the key's file is gone, unreadable or another one; put it back, because a restart "
+               "and a restore need it";
+    }
+    if (seal != LogSeal::plain) return "";
+    const Result<Settings> wanted = read_settings_with_rule(layout);
+    if (!wanted || !wanted->encrypt_at_rest) return "";
+    return "nothing is encrypted, because the daemon began before encrypt_at_rest was set; restart "
+           "process " +
+           std::to_string(control->engine_pid.load());
+}
+
 // The rule that commits should wait for and do not; null: there is none. With manual failover a
 // writer gives the rule up. With automatic failover the voters store a smaller k.
 Json degraded_rule(const Control& control) {
@@ -420,6 +436,7 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     }
     add_problem(json, "archive", why_unarchived(control, layout, role));
     add_problem(json, "settings", why_rule_is_old(control, layout, role));
+    add_problem(json, "encryption", why_unsealed(control, layout, role));
     add_problem(json, "failover", text(elections, "problem"));
     if (role == Role::primary) add_problem(json, "commits", why_commits_fail(json));
 }

@@ -110,4 +110,12 @@ Exit run_log_stat(const Options& options) {
                       options.json);
 }
 
+Exit run_log_make_key(const Options& options) {
+    TANIST_TRY(make_log_key(options.out));
+    return print_done(
+        {{"file", options.out}},
+        options.out + ": a new key. The daemon's user must own it. Keep a copy on another machine.",
+        options.json);
+}
+
 }  // namespace tanist

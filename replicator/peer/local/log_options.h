@@ -7,7 +7,7 @@
 
 namespace tanist {
 
-// If encryption is on and there is no key, creates the key. Errors: as load_log_key().
+// May create the key. Errors: as log_cipher().
 Result<LogOptions> log_options(const Layout& layout, const Settings& settings);
 
 }  // namespace tanist

@@ -61,6 +61,10 @@ struct Archived {
         REQUIRE_MESSAGE(engine.ready(), engine.said());
         wait_archived();
     }
+    void start_encrypted() {
+        REQUIRE(tanist("log make-key key").code == 0);
+        start({"--encrypt-at-rest", "true", "--encrypt-at-rest-key", dir.path("key")});
+    }
     void wait_archived() const {
         const bool done = eventually([&] {
             Json now = status();
@@ -258,7 +262,7 @@ TEST_CASE_FIXTURE(Archived,
 }
 
 TEST_CASE_FIXTURE(Archived, "restore: an encrypted archive shows nothing and needs its key") {
-    start({"--encrypt-at-rest", "true", "--encrypt-at-rest-key", dir.path("key")});
+    start_encrypted();
     archive_commit();
     lose_machine();
     const std::string zstd_frame = "\x28\xb5\x2f\xfd";
@@ -272,7 +276,7 @@ TEST_CASE_FIXTURE(Archived, "archive: after a change of the key, the new key alo
     start();
     archive_commit();
     engine.stop();
-    start({"--encrypt-at-rest", "true", "--encrypt-at-rest-key", dir.path("key")});
+    start_encrypted();
     CHECK(restore().code == 3);
     CHECK(rows("--key-file key") == "1");
 }
@@ -429,7 +433,7 @@ TEST_CASE_FIXTURE(Archived, "restore_if_missing: it is refused where more may be
 }
 
 TEST_CASE_FIXTURE(Archived, "archive: an encrypted one never goes on in plain text") {
-    start({"--encrypt-at-rest", "true", "--encrypt-at-rest-key", dir.path("key")});
+    start_encrypted();
     engine.stop();
     for (int machine = 0; machine < 2; ++machine, lose_machine()) {
         engine =

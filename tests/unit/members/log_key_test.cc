@@ -37,11 +37,14 @@ TEST_CASE_FIXTURE(Keys, "log key: made once, private, and the same afterwards") 
     CHECK((*log_cipher(layout, settings))->id() == id);
 }
 
-TEST_CASE_FIXTURE(Keys, "log key: in the place that the settings name") {
+TEST_CASE_FIXTURE(Keys,
+                  "log key: a file that the settings name is made only on request, and once") {
     settings.encrypt_at_rest = true;
     settings.encrypt_at_rest_key = dir.path("elsewhere.key");
+    CHECK(log_cipher(layout, settings).error().code == Errc::refused);
+    REQUIRE(make_log_key(settings.encrypt_at_rest_key).ok());
+    CHECK(!make_log_key(settings.encrypt_at_rest_key).ok());
     CHECK(*log_cipher(layout, settings) != nullptr);
-    CHECK(path_exists(settings.encrypt_at_rest_key));
     CHECK(!path_exists(layout.log_key()));
 }
 

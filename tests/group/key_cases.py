@@ -1,0 +1,36 @@
+"""The key of encrypt_at_rest is late, gone or replaced."""
+import shutil
+
+from groups import *
+from sync_cases import A, B
+
+
+def sealed(node):
+    return '--db', node + '/x.db', '--encrypt-at-rest', 'true', '--encrypt-at-rest-key', os.path.abspath(node + '.key')
+
+
+def sealed_pair(lab, *options, megabytes=0):
+    create(A, 1, megabytes=megabytes), os.makedirs('b', exist_ok=True), lab.must('init', A)
+    lab.must('log', 'make-key', 'a.key'), shutil.copy('a.key', 'b.key')
+    lab.serve('b', *sealed('b'), *options), lab.add(A, 'b'), lab.serve('a', *sealed('a'), *options), become_equal('a', 'b')
+
+
+def replace_key(lab, node):
+    os.remove(node + '.key'), lab.must('log', 'make-key', node + '.key')
+
+
+@case
+def no_key_is_made_in_the_place_of_a_late_secret(lab):
+    assert 'is missing' in lab.refusal(*sealed('a'), '--listen', lab.endpoint('a')) and not os.path.exists('a.key')
+
+
+@case
+def a_promotion_archives_with_the_key_of_its_start_and_reports_another_secret(lab):
+    sealed_pair(lab, '--archive', lab.folder + '/archive', '--archive-every', '20ms'), replace_key(lab, 'b')
+    lab.fail_over(new=B), insert(lab.connect(B), 2), lab.wait_archived(B), eventually(lambda: "key's file" in lab.problems(B))
+    lab.must('restore', 'archive', 'out.db', '--key-file', 'a.key'), shows('out.db', 1, 2)
+
+
+@case
+def the_tools_find_the_secret_of_a_replica(lab):
+    sealed_pair(lab), insert(lab.waiting(A), 2), lab.must('log', 'verify', B)
