@@ -235,7 +235,7 @@ Result<Settings> apply_given(Result<Settings> settings, Arguments& arguments) {
 }
 
 // Precedence: the files beside the database < --config < environment < options. Only `archive =
-// "off"` ends archiving; omitting the setting does not.
+// "off"` ends archiving; omitting the setting does not. The same holds for encryption.
 Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arguments) {
     const Result<Settings> given = apply_given(Settings(), arguments);
     if (given && given->archive.location)
@@ -245,7 +245,11 @@ Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arg
     Result<Settings> kept = apply_given(read_settings_with_rule(layout, role), arguments);
     if (arguments.engine) return kept;
     Result<Settings> own = apply_given(read_settings(layout.settings(), role), arguments);
-    if (!own || own->archive.location || !kept || !kept->archive.location) return own;
+    if (!own || !kept) return own;
+    if (kept->encrypt_at_rest && !std::exchange(own->encrypt_at_rest, true))
+        note(NoteLevel::info, "encrypts as before; --encrypt-at-rest false ends that");
+    if (own->encrypt_at_rest_key.empty()) own->encrypt_at_rest_key = kept->encrypt_at_rest_key;
+    if (own->archive.location || !kept->archive.location) return own;
     for (const char* name : kArchiveSettings)
         TANIST_TRY(apply_setting(*own, name, setting_text(*kept, name)));
     note(NoteLevel::info, "archives as before; --archive off ends that",

@@ -34,3 +34,12 @@ def a_promotion_archives_with_the_key_of_its_start_and_reports_another_secret(la
 @case
 def the_tools_find_the_secret_of_a_replica(lab):
     sealed_pair(lab), insert(lab.waiting(A), 2), lab.must('log', 'verify', B)
+
+
+@case
+def a_service_keeps_secret_what_its_application_asks_for(lab):
+    create(A), lab.must('init', A), lab.serve('a', '--db', A)
+    with unittest.mock.patch.dict(os.environ, TANIST_ENCRYPT_AT_REST='true'):
+        lab.program(A, 'INSERT INTO t VALUES(1)')
+    eventually(lambda: 'nothing is encrypted' in lab.problems(A)), lab.stop('a'), lab.serve('a', '--db', A)
+    assert not lab.problems(A) and os.path.exists(A + '-tanist/log.key')

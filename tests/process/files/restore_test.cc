@@ -436,8 +436,8 @@ TEST_CASE_FIXTURE(Archived, "archive: an encrypted one never goes on in plain te
     start_encrypted();
     engine.stop();
     for (int machine = 0; machine < 2; ++machine, lose_machine()) {
-        engine =
-            serve(db, {"--restore-if-missing", "true", "--encrypt-at-rest-key", dir.path("key")});
+        engine = serve(db, {"--restore-if-missing", "true", "--encrypt-at-rest", "false",
+                            "--encrypt-at-rest-key", dir.path("key")});
         CHECK(has_problem("would write plain text"));
     }
 }
