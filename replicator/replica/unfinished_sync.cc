@@ -11,12 +11,15 @@
 namespace tanist {
 namespace {
 
-Status finish_database(const SqliteApi& api, const Layout& layout, const Settings& settings,
-                       GroupId group, const std::string& log_directory, IntentFile& intent) {
-    const LogOptions options = TANIST_TRY(log_options(layout, settings));
-    auto log = TANIST_TRY(Log::open(log_directory, group, options));
-    const StagedForm form = options.seal ? StagedForm(options.cipher) : StagedForm();
-    const std::unique_ptr<LogReader> reader = log->reader();
+// The setting may have changed since the pages were staged.
+StagedForm form_of_staged(const Layout& layout, const LogOptions& options, uint32_t page_bytes) {
+    const StagedForm sealed(options.cipher);
+    return Staging(layout.base(), layout.db, sealed).is_whole(page_bytes) ? sealed : StagedForm();
+}
+
+Status finish_database(const SqliteApi& api, const Layout& layout, const StagedForm& form, Log& log,
+                       IntentFile& intent) {
+    const std::unique_ptr<LogReader> reader = log.reader();
     const auto outdate = [&] { return outdate_schemas(layout, layout.db, false); };
     return SyncSink(api, layout.db, layout.base(), form, outdate).finish_install(*reader, intent);
 }
@@ -46,7 +49,11 @@ Result<bool> settle_unfinished_sync(const SqliteApi& api, const Layout& layout,
     const bool there = last && !last->syncing && last->done == plan->end;
     if (!there && !(last && last->syncing)) return drop();  // the install had not begun
     if (!there) {
-        Status done = finish_database(api, layout, settings, group, files.path(), intent);
+        const LogOptions options = TANIST_TRY(log_options(layout, settings));
+        const auto log = Log::open(files.path(), group, options);
+        if (!log && log.error().code == Errc::refused) return log.error();  // its key may come back
+        const StagedForm form = form_of_staged(layout, options, plan->page_bytes);
+        Status done = log ? finish_database(api, layout, form, **log, intent) : log.error();
         // If an fsync of an earlier try has failed, the WAL may stay unreadable.
         if (!done && may_pass(done.error().code) && !last->fsync_failed) {
             return Error(done.error()).in("a sync is half installed, and cannot be finished now");

@@ -43,3 +43,13 @@ def a_service_keeps_secret_what_its_application_asks_for(lab):
         lab.program(A, 'INSERT INTO t VALUES(1)')
     eventually(lambda: 'nothing is encrypted' in lab.problems(A)), lab.stop('a'), lab.serve('a', '--db', A)
     assert not lab.problems(A) and os.path.exists(A + '-tanist/log.key')
+
+
+@case
+def a_half_install_outlasts_a_start_with_the_wrong_secret(lab):
+    lab.small_disk('b'), sealed_pair(lab, megabytes=34), lab.stop('a')
+    run(A, 'UPDATE ballast SET b = randomblob(1000000); INSERT INTO t VALUES(2)'), lab.serve('a', *sealed('a'))
+    eventually(lambda: os.path.exists(B + '-tanist/base/install') and lab.must('status', B)['problem'])
+    lab.kill('a', 'b'), subprocess.run('mount -o remount,size=300m b'.split(), check=True), replace_key(lab, 'b')
+    assert 'put its file back' in lab.refusal(*sealed('b'), '--listen', lab.endpoint('b'))
+    shutil.copy('a.key', 'b.key'), lab.serve('b', '--db', B, '--encrypt-at-rest', 'false'), shows(B, 1, 2)
