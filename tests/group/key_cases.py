@@ -53,3 +53,10 @@ def a_half_install_outlasts_a_start_with_the_wrong_secret(lab):
     lab.kill('a', 'b'), subprocess.run('mount -o remount,size=300m b'.split(), check=True), replace_key(lab, 'b')
     assert 'put its file back' in lab.refusal(*sealed('b'), '--listen', lab.endpoint('b'))
     shutil.copy('a.key', 'b.key'), lab.serve('b', '--db', B, '--encrypt-at-rest', 'false'), shows(B, 1, 2)
+
+
+@case
+def doctor_takes_a_wrong_secret_for_no_damage_and_for_no_way_to_restore(lab):
+    sealed_pair(lab, '--archive', lab.folder + '/archive'), lab.wait_archived(A), replace_key(lab, 'a')
+    said = str(lab.tanist('doctor', A))
+    assert 'keep the log' in said and 'does not open' in said, said

@@ -81,7 +81,13 @@ Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, 
     const std::unique_ptr<Store> store = open_store(location, -1);
     const HistoryFolder history(*store, location, group, key ? ArchiveKeys{key} : ArchiveKeys{});
     const Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
-    return catalog ? plan_restore(history, catalog->complete(), Latest{}) : catalog.error();
+    RestorePlan plan = TANIST_TRY(catalog ? plan_restore(history, catalog->complete(), Latest{})
+                                          : catalog.error());
+    const auto opens = [&](const ArchivedFile& file) {
+        return file.key == 0 || file.key == history.key();
+    };
+    if (opens(plan.base) && std::ranges::all_of(plan.logs, opens)) return plan;
+    return refused("this node's key file does not open the newest state of the archive");
 }
 
 // Asks the archive itself, so it needs no engine. This user may lack the daemon's credentials.
@@ -186,11 +192,9 @@ void find_replicas(const Layout& layout, const Json& status, Findings& findings)
 void find_log(const Layout& layout, Findings& findings) {
     if (!path_exists(layout.log())) return findings.passes("log", "not begun yet");
     auto cipher = log_cipher_of(layout.log());
-    if (!cipher) {
-        return findings.fails("log", cipher.error().message,
-                              "put the key file back; see encrypt_at_rest_key");
-    }
-    Result<LogWalk> walk = walk_log(layout.log(), *cipher, true, {});
+    Result<LogWalk> walk = cipher ? walk_log(layout.log(), *cipher, true, {}) : cipher.error();
+    if (!cipher || (!walk && walk.error().code == Errc::refused))
+        return findings.fails("log", walk.error().message, "keep the log: no damage was found");
     if (!walk) {
         return findings.fails("log", walk.error().message,
                               "stop the engine, move " + layout.log() +
