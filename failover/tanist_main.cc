@@ -300,11 +300,13 @@ void define_diverged(Definition& app, Options& o) {
     diverged.command("show", "List the commits of one saved set")
         .argument("database", o.target, "the node's database")
         .argument("name", o.name, "as list shows it")
+        .option("--key-file", o.key_file, "an earlier key of encrypt_at_rest")
         .runs(run_diverged_show, "  tanist diverged show app.db 1-104512\n", kRules);
     diverged.command("export", "Export one saved set as a SQLite database")
         .argument("database", o.target, "the node's database")
         .argument("name", o.name, "as list shows it")
         .argument("out", o.out, "the database to write; must not exist")
+        .option("--key-file", o.key_file, "an earlier key of encrypt_at_rest")
         .runs(run_diverged_export, "  tanist diverged export app.db 1-104512 lost.db\n", kRules);
     diverged.command("drop", "Delete all that is saved here, and so answer the primary's question")
         .argument("database", o.target, "the node's database")

@@ -36,7 +36,7 @@ struct Options : OperatorCommand {
     // restore. An empty value is an error, as from a script's unset variable.
     std::string to_time, to_position;
     std::vector<std::string> key_files;  // restore
-    std::string key_file;                // log; "": as its settings say
+    std::string key_file;                // log, diverged; "": as its settings say
 
     bool is_here() const { return target.find("://") == std::string::npos; }
 };

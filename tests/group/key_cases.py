@@ -60,3 +60,12 @@ def doctor_takes_a_wrong_secret_for_no_damage_and_for_no_way_to_restore(lab):
     sealed_pair(lab, '--archive', lab.folder + '/archive'), lab.wait_archived(A), replace_key(lab, 'a')
     said = str(lab.tanist('doctor', A))
     assert 'keep the log' in said and 'does not open' in said, said
+
+
+@case
+def diverged_commits_are_exported_with_an_earlier_secret(lab):
+    sealed_pair(lab), insert(db := lab.waiting(A), 2), lab.kill('b'), db.execute('PRAGMA tanist_ack=async'), insert(db, 3), db.close()
+    lab.stop('a'), lab.serve('b', *sealed('b')), lab.fail_over(new=B), lab.serve('a', *sealed('a')), shows(A, 1, 2), replace_key(lab, 'a')
+    export = 'diverged', 'export', A, *os.listdir(A + '-tanist/diverged'), 'out.db'
+    assert 'put its file back' in str(lab.tanist(*export))
+    eventually(lambda: 'error' not in lab.tanist(*export, '--key-file', 'b.key'))

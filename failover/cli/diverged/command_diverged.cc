@@ -130,7 +130,7 @@ Exit run_diverged_show(const Options& options) {
     Json commits = Json::array();
     std::vector<std::vector<std::string>> rows = {{"POSITION", "PAGES", "WRITTEN"}};
     const std::string log = tail_of(options) + "/log";
-    auto cipher = TANIST_TRY(log_cipher_of(log));
+    auto cipher = TANIST_TRY(log_cipher_of(log, options.key_file));
     Result<LogWalk> walk =
         walk_log(log, cipher, false, [&](const std::string&, uint64_t, const RecordHeader& record) {
             if (record.kind == RecordKind::abort && !commits.empty()) {
@@ -175,7 +175,8 @@ Exit run_diverged_export(const Options& options) {
     Json facts = TANIST_TRY(find(options));
     if (path_exists(options.out))
         return invalid(options.out + " exists already; name another file");
-    TANIST_TRY(export_diverged(Layout(options.target), tail_of(options), options.out));
+    TANIST_TRY(
+        export_diverged(Layout(options.target), tail_of(options), options.key_file, options.out));
     facts["out"] = options.out;
     return print_done(
         facts,

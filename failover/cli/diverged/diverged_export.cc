@@ -63,9 +63,9 @@ struct SavedPages {
     std::unique_ptr<LogReader> reader;
     LastImages last;
 
-    Status open(const std::string& directory) {
+    Status open(const std::string& directory, const std::string& key_file) {
         LogOptions options;
-        options.cipher = TANIST_TRY(log_cipher_of(directory));
+        options.cipher = TANIST_TRY(log_cipher_of(directory, key_file));
         log = TANIST_TRY(Log::open(directory, GroupId{}, options));
         reader = log->reader();
         return ok_status();
@@ -80,9 +80,9 @@ struct SavedPages {
 };
 
 // A context that cannot be read is empty, and the rows are doubted.
-SavedPages read_context(const std::string& directory) {
+SavedPages read_context(const std::string& directory, const std::string& key_file) {
     SavedPages context;
-    if (!context.open(directory)) return {};
+    if (!context.open(directory, key_file)) return {};
     const Result<RecordHeader> record = context.reader->header_of(context.log->end().position.lsn);
     if (!record || !context.reader->check_payload(*record) ||
         !record_pages(*context.reader, *record, context.last))
@@ -268,9 +268,9 @@ Status refuse_before_sync(const Layout& layout, Log& tail) {
 }  // namespace
 
 Status export_diverged(const Layout& layout, const std::string& directory,
-                       const std::string& path) {
+                       const std::string& key_file, const std::string& path) {
     SavedPages tail;
-    TANIST_TRY(tail.open(directory + "/log"));
+    TANIST_TRY(tail.open(directory + "/log", key_file));
     TANIST_TRY(refuse_before_sync(layout, *tail.log));
     std::unique_ptr<SqliteHandle> database =
         TANIST_TRY(SqliteHandle::open(linked_sqlite(), layout.db, {}));
@@ -286,7 +286,7 @@ Status export_diverged(const Layout& layout, const std::string& directory,
     TANIST_TRY(out->run(kSchema));
     TANIST_TRY(out->run("BEGIN"));
     TANIST_TRY(write_commits(*out, *tail.log, tail.last));
-    const TwoHistories pages(tail, read_context(directory + "/context"), present);
+    const TwoHistories pages(tail, read_context(directory + "/context", key_file), present);
     std::set<uint32_t> understood;
     TANIST_TRY(write_rows(*out, pages, tail.last, understood));
     TANIST_TRY(write_pages(*out, pages, tail.last, understood));

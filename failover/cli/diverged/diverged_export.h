@@ -9,7 +9,8 @@
 namespace tanist {
 
 // Writes the commits of the tail in `directory` and their page images into a new database, beside
-// the present content of those pages.
-Status export_diverged(const Layout& layout, const std::string& directory, const std::string& path);
+// the present content of those pages. An empty `key_file` means the node's own key.
+Status export_diverged(const Layout& layout, const std::string& directory,
+                       const std::string& key_file, const std::string& path);
 
 }  // namespace tanist
