@@ -6,8 +6,8 @@
 #include "replicator/members/setup.h"
 #include "replicator/peer/call.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/wire/address/endpoint_probe.h"
 #include "replicator/wire/admin_endpoint.h"
-#include "replicator/wire/endpoint_probe.h"
 
 namespace tanist {
 namespace {

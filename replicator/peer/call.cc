@@ -1,10 +1,13 @@
 #include "replicator/peer/call.h"
 
+#include "replicator/wire/address/resolver.h"
+
 namespace tanist {
 
 Result<Call> Call::open(const std::string& endpoint, const Identity* self, const NodeKey& key) {
     Call call;
     call.endpoint_ = endpoint;
+    await_lookups({endpoint});
     call.link_ = TANIST_TRY(Link::create());
     Link& link = *call.link_;
     const std::optional<CurveKey> server = curve_key_of(key);
@@ -29,7 +32,8 @@ Result<Body> Call::wait(Nanos patience, const std::string& silent) {
             return Error{Errc::refused, endpoint_ + ": " + refused->text};
         }
     }
-    return Error{Errc::unreachable, silent};
+    const std::string unresolved = resolve(endpoint_).failure;
+    return Error{Errc::unreachable, unresolved.empty() ? silent : unresolved};
 }
 
 }  // namespace tanist

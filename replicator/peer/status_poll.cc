@@ -5,7 +5,8 @@
 
 #include "replicator/base/text/json_text.h"
 #include "replicator/peer/peer_auth.h"
-#include "replicator/wire/endpoint_probe.h"
+#include "replicator/wire/address/endpoint_probe.h"
+#include "replicator/wire/address/resolver.h"
 #include "replicator/wire/message.h"
 
 namespace tanist {
@@ -190,6 +191,9 @@ std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& sett
         for (PolledStatus& answer : answers) answer.asked = opened;
         return answers;
     }
+    std::vector<std::string> endpoints;
+    for (const Member& member : members) endpoints.push_back(member.endpoint);
+    await_lookups(endpoints);
     Poll poll(peer_auth.link(), boot_now());
     for (size_t i = 0; i < members.size(); ++i)
         poll.ask(peer_auth, members[i], patience, answers[i]);

@@ -4,7 +4,7 @@
 
 #include "replicator/base/text/host_port.h"
 #include "replicator/base/text/number.h"
-#include "replicator/wire/endpoint_probe.h"
+#include "replicator/wire/address/endpoint_probe.h"
 
 namespace tanist {
 namespace {

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <deque>
 #include <map>
 #include <zmq.hpp>
 
@@ -15,12 +14,14 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/this_process/limits.h"
+#include "replicator/wire/address/resolver.h"
 #include "replicator/wire/limits/connection_limiter.h"
 #include "replicator/wire/limits/heap_guard.h"
 #include "replicator/wire/link.h"
 #include "replicator/wire/loopback.h"
 #include "replicator/wire/message.h"
 #include "replicator/wire/unix_socket.h"
+#include "replicator/wire/zmq_connector.h"
 #include "replicator/wire/zmq_peers.h"
 #include "replicator/wire/zmq_socket.h"
 #include "replicator/wire/zmq_unread.h"
@@ -30,23 +31,11 @@ namespace tanist {
 
 namespace {
 
-constexpr size_t kPendingMessagesMax = 64;
-constexpr size_t kPendingBytesMax = 1u << 20;
 constexpr Nanos kBindAgain = std::chrono::milliseconds(5);
 constexpr Nanos kLimiterPollEvery = std::chrono::milliseconds(50);
 // After this many messages receive() returns nothing until the next wait(). So a peer that floods
 // this node delays its other work by some milliseconds at most.
 constexpr int kReceivedAtOnce = 512;
-
-// Cached readiness of a socket. The descriptor of a ZeroMQ socket signals that its events changed
-// since they were last queried. Any operation on the socket may consume that signal
-// (zmq_getsockopt(3), ZMQ_FD). After such an operation the events are queried before the next wait.
-// A read that finds no message counts as a query. A query costs two system calls; a needless
-// zmq_poll() costs four.
-struct News {
-    bool may_hold = true;  // there may be a message to read
-    bool taken = true;     // a send or bind may have consumed the signal
-};
 
 // The peers that can reach an endpoint.
 enum class Guard {
@@ -65,20 +54,6 @@ struct Binder {
         limiter;  // secured TCP endpoints only; libzmq uses its socket
     bool bound = true;
     int tries = 0;  // attempts to bind again
-    News news;
-};
-
-struct Connector {
-    zmq::socket_t socket;
-    Caller server;
-    std::string endpoint;
-    std::optional<LoopbackSearch> search;  // loopback endpoints only, until connected
-    UnreadBytes unread = nothing_unread();
-    std::deque<Outgoing> pending;
-    size_t pending_bytes = 0;
-    // True after the socket took a message. If it then takes none, the connection is lost: without
-    // high-water marks there is no other reason.
-    bool connected = false;
     News news;
 };
 
@@ -218,8 +193,10 @@ class ZmqLink final : public Link {
 
     std::string obstacle(LinkId link) const override {
         auto found = connectors_.find(link);
-        const bool searches = found != connectors_.end() && found->second.search;
-        return searches ? found->second.search->obstacle() : "";
+        if (found == connectors_.end()) return "";
+        const Connector& connector = found->second;
+        if (connector.search) return connector.search->obstacle();
+        return connector.name ? connector.name->failure : "";
     }
 
     uint64_t wait(const std::vector<int>& wake, Nanos timeout) override {
@@ -320,21 +297,11 @@ class ZmqLink final : public Link {
         }
     }
 
-    // Returns the time until the next lookup. Until the socket has taken a message, another process
-    // may have become the server of a loopback endpoint.
+    // Returns the time until the next lookup.
     Nanos find_server(Connector& connector) {
-        if (connector.connected || !connector.search) return Nanos::max();
-        const Instant now = boot_now();
-        const std::optional<CurveKey> server = connector.search->poll(now);
-        if (!server) return std::max(connector.search->next_poll() - now, Nanos(0));
-        try {
-            connector.socket = make_connector(context_, connector.endpoint);
-            set_curve_client(connector.socket, loopback_.pair(), *server);
-            connector.socket.connect(connector.endpoint);
-        } catch (const zmq::error_t&) {  // the next lookup tries again
-        }
-        connector.news = {};
-        return connector.search->next_poll() - now;
+        if (connector.connected) return Nanos::max();
+        if (connector.search) return follow_port(connector, context_, loopback_.pair());
+        return connector.name ? follow_name(connector, context_, own_) : Nanos::max();
     }
 
     // Returns how long wait() may block.
@@ -374,43 +341,6 @@ class ZmqLink final : public Link {
         news_.push_back(&news);
     }
 
-    static bool send_now(zmq::socket_t& socket, Outgoing& message) {
-        bool has_body = message.body.size() != 0;
-        if (!put_frame(socket, message.envelope, has_body)) return false;
-        return !has_body || put_frame(socket, message.body, false);
-    }
-
-    static bool send_or_hold(Connector& connector, Outgoing message) {
-        connector.news.taken = true;
-        if (!flush(connector)) return false;
-        if (connector.pending.empty() && send_now(connector.socket, message)) {
-            connector.connected = true;
-            return true;
-        }
-        if (connector.connected || connector.pending.size() >= kPendingMessagesMax ||
-            connector.pending_bytes + message.bytes() > kPendingBytesMax) {
-            return false;
-        }
-        connector.pending_bytes += message.bytes();
-        connector.pending.push_back(std::move(message));
-        return true;
-    }
-
-    // False: the connection is lost with the queued messages.
-    static bool flush(Connector& connector) {
-        while (!connector.pending.empty()) {
-            connector.news.taken = true;
-            size_t bytes = connector.pending.front().bytes();
-            if (!send_now(connector.socket, connector.pending.front())) {
-                return !connector.connected;
-            }
-            connector.connected = true;
-            connector.pending_bytes -= bytes;
-            connector.pending.pop_front();
-        }
-        return true;
-    }
-
     zmq::socket_t make_binder(const Binder& binder) {
         zmq::socket_t socket(context_, zmq::socket_type::router);
         set_common(socket);
@@ -439,7 +369,13 @@ class ZmqLink final : public Link {
                 connector.server.kind = Caller::Kind::member;
                 connector.server.curve = *server;
             }
-            connector.socket.connect(endpoint);
+            if (resolve(endpoint).is_final) {
+                connector.socket.connect(endpoint);
+            } else {
+                connector.endpoint = endpoint;
+                connector.name.emplace();
+                find_server(connector);
+            }
             connectors_.emplace(++last_id_, std::move(connector));
             return last_id_;
         } catch (const zmq::error_t& error) {

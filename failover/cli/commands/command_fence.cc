@@ -5,8 +5,8 @@
 #include "replicator/config/state/hold.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/rules_in_force.h"
+#include "replicator/wire/address/endpoint_probe.h"
 #include "replicator/wire/admin_endpoint.h"
-#include "replicator/wire/endpoint_probe.h"
 
 namespace tanist {
 namespace {

@@ -1,4 +1,4 @@
-#include "replicator/wire/endpoint_probe.h"
+#include "replicator/wire/address/endpoint_probe.h"
 
 #include <doctest/doctest.h>
 #include <poll.h>

@@ -9,7 +9,8 @@
 #include <optional>
 
 #include "replicator/base/text/host_port.h"
-#include "replicator/wire/endpoint_probe.h"
+#include "replicator/wire/address/endpoint_probe.h"
+#include "replicator/wire/address/resolver.h"
 
 namespace tanist {
 namespace {
@@ -52,7 +53,9 @@ std::optional<ProbeAddress> address_of(const std::string& endpoint) {
 }  // namespace
 
 EndpointProbe::EndpointProbe(const std::string& endpoint) {
-    const std::optional<ProbeAddress> to = address_of(endpoint);
+    const Resolved known = resolve(endpoint);
+    if (known.endpoints.empty()) return;
+    const std::optional<ProbeAddress> to = address_of(known.endpoints.front());
     if (!to) return;
     fd_ = OwnedFd(::socket(to->bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!fd_) return;

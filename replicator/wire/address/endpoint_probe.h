@@ -9,8 +9,8 @@ namespace tanist {
 
 // A connection attempt in the background. Destroying the object ends the attempt. A secured
 // endpoint accepts no silent connection, so the probe sends the first byte of ZeroMQ's greeting.
-// `greeted` comes after two round trips. Host names are not looked up: for them poll() always
-// returns `nothing`.
+// `greeted` comes after two round trips. If resolve() knows no address of a host name yet,
+// poll() always returns `nothing`.
 class EndpointProbe {
   public:
     enum class Seen {

@@ -1,0 +1,27 @@
+// This folder finds the address behind an endpoint, and whether a process listens there.
+//
+// Looks host names up in the background. libzmq must never get a name: it would look it up on its
+// only I/O thread, so one silent name server would stop every connection of the link.
+//
+// The process remembers the last addresses of each name, also if later lookups fail. An outdated
+// address does no harm, because a peer is known by its key. Any thread.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace tanist {
+
+struct Resolved {
+    std::vector<std::string> endpoints;  // with IPv4 addresses, best first; empty: none is known
+    std::string failure;                 // why none is known; "": the first lookup still runs
+    bool is_final = false;               // the endpoint has no host name
+};
+
+// Never waits. Begins a lookup if the last one has ended a while ago. An endpoint without a host
+// name is returned as it is.
+Resolved resolve(const std::string& endpoint);
+// Waits for those lookups: some seconds for a name's first one, and a moment for a later one.
+void await_lookups(const std::vector<std::string>& endpoints);
+
+}  // namespace tanist

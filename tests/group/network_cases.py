@@ -1,0 +1,61 @@
+"""Name servers that are silent, and links that are slow, long or cut."""
+import asyncio
+import random
+import socket
+import threading
+
+from groups import *
+from member_cases import keyed_cluster
+from voter_cases import voters
+from witness_cases import misses, take_no_new_connections, takes_writes
+
+
+def in_background(work):
+    threading.Thread(target=work, daemon=True).start()
+
+
+@contextlib.contextmanager
+def name_server():
+    """Yields the address of each node's name. A missing node gets no answer, and '' an empty one."""
+    addresses = {node: f'127.0.0.{ord(node)}' for node in 'abc'}
+    pathlib.Path('resolv.conf').write_text(f'nameserver {(own := "127.53.%d.%d" % (*random.randbytes(2),))}\n')
+    if not MAY_MOUNT or LIBC.mount(b'resolv.conf', b'/etc/resolv.conf', None, MS_BIND, None) != 0:
+        raise Skipped('it must mount a file')
+    (server := socket.socket(type=socket.SOCK_DGRAM)).bind((own, 53))
+
+    def serve():
+        for query, asker in iter(lambda: server.recvfrom(512), None):
+            if (address := addresses.get(chr(query[13]))) is not None:
+                record = b'\xc0\x0c\0\1\0\1\0\0\0\0\0\4' + socket.inet_aton(address) if address else b''
+                head = query[:2] + b'\x81\x80\0\1\0' + bytes([bool(record)]) + bytes(4)
+                server.sendto(head + query[12:query.index(0, 12) + 5] + record, asker)
+    in_background(serve)
+    try:
+        yield addresses
+    finally:
+        LIBC.umount2(b'/etc/resolv.conf', MNT_DETACH)
+
+
+def named_cluster(lab, nodes, *options, **settings):
+    def start(node):
+        with unittest.mock.patch.dict(os.environ, TANIST_ADVERTISE=f'tcp://{node}.test:' + lab.endpoint(node).split(':')[2]):
+            Groups.start(lab, node)
+    lab.start = start
+    keyed_cluster(lab, nodes, *options, **settings)
+
+
+@case
+def a_silent_lookup_of_a_dead_primary_stops_no_election_on_the_network(lab):
+    with name_server() as addresses:
+        named_cluster(lab, 'abc', *AUTOMATIC, ack='durable:1'), eventually(lambda: voters(lab, 'b') == voters(lab, 'c') == 3)
+        takes_writes(lab, 'a'), addresses.clear(), lab.kill('a')
+        eventually(lambda: any(not failure(lab.connect(node + '/x.db'), 'INSERT INTO t VALUES(1)') for node in 'bc'))
+
+
+@case
+def a_name_without_an_address_is_reported_and_a_new_one_is_followed_on_the_network(lab):
+    with name_server() as addresses:
+        named_cluster(lab, 'ab'), lab.kill('a'), (right := addresses['b']), addresses.update(b=''), lab.start('a')
+        says = lambda words: eventually(lambda: words in str(lab.must('status', 'a')['replicas']))
+        says('no IPv4 address was found for b.test'), addresses.update(b='127.0.0.2')
+        says('does not answer'), addresses.update(b=right), lab.streams('a')
