@@ -59,3 +59,29 @@ def a_name_without_an_address_is_reported_and_a_new_one_is_followed_on_the_netwo
         says = lambda words: eventually(lambda: words in str(lab.must('status', 'a')['replicas']))
         says('no IPv4 address was found for b.test'), addresses.update(b='127.0.0.2')
         says('does not answer'), addresses.update(b=right), lab.streams('a')
+
+
+def relay(lab, node, delay=0, bytes_a_second=1e9):
+    """The node is reached through a relay from now on. `delay` is that of one way."""
+    async def carry(reader, writer):
+        while data := await reader.read(4096):
+            asyncio.get_running_loop().call_later(delay, writer.write, data)
+            await asyncio.sleep(len(data) / bytes_a_second)
+        asyncio.get_running_loop().call_later(delay, writer.close)
+
+    async def connect(reader, writer):
+        with contextlib.suppress(OSError), contextlib.closing(writer):
+            answers, questions = await asyncio.open_unix_connection(real)
+            await asyncio.gather(carry(reader, questions), carry(answers, writer))
+
+    async def serve():
+        await (await asyncio.start_unix_server(connect, sock=listener)).serve_forever()
+    (listener := socket.socket(socket.AF_UNIX)).bind('relay.sock'), listener.listen()
+    os.link(node + '.sock', real := f'{lab.folder}/{node}.real'), os.replace('relay.sock', node + '.sock')
+    in_background(lambda: asyncio.run(serve()))
+
+
+@case
+def a_long_commit_crosses_a_slow_network(lab):
+    create('a/x.db'), lab.cluster(), lab.kill('a'), relay(lab, 'b', bytes_a_second=32000), lab.start('a')
+    lab.waiting('a/x.db').execute('INSERT INTO ballast VALUES(randomblob(300000))')

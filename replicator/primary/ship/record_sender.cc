@@ -10,6 +10,10 @@ using replica_progress_action::SendRecords;
 using replica_progress_event::Sent;
 
 constexpr size_t kSmallBodyBytes = 1000;  // the deltas of a usual commit fit
+// A message must arrive within limits::kPeerSilentAfter, also at 256 kbit/s. A run of deltas is
+// closed earlier, because its last record may add as much.
+constexpr size_t kSentChunkBytes = 64u << 10;
+constexpr size_t kRunClosedAtBytes = 24u << 10;
 
 // Each function below fills `body` after its prefix. It returns the bytes that count against the
 // credit, without the prefix. Zero: the next record is too long for it, or the budget is short.
@@ -29,8 +33,7 @@ Result<uint64_t> take_deltas(LogReader& log, Lsn last, uint64_t budget, Sent& se
         return log.view(sent.next, offset, count);
     };
     uint64_t bytes = 0;
-    for (; sent.next <= last && body.size() <= limits::kBodyBytesMax / 2;
-         sent.next = sent.next.next()) {
+    for (; sent.next <= last && body.size() <= kRunClosedAtBytes; sent.next = sent.next.next()) {
         const Result<RecordHeader> header = log.header_of(sent.next);
         // The encoder has the records so far, so they must be sent. The next call meets the error.
         if (!header) return bytes != 0 ? Result<uint64_t>(bytes) : header.error();
@@ -68,19 +71,19 @@ bool has_delta_chunks(const RecordHeader& header, const SessionDeltas* deltas) {
     return header.record_bytes() <= kDeltaCacheBytes &&
            new_pages * 4 < uint64_t{header.page_count} * 3;
 }
-static_assert(kRecordHeaderBytes + kDeltaCacheBytes / limits::kPageBytesMin * 4 +
-                      limits::kPageBytesMax <=
+static_assert(kRecordHeaderBytes + kDeltaCacheBytes / limits::kPageBytesMin * 4 + kSentChunkBytes <=
                   kDeltaChunkBytesMax,
-              "the first chunk reaches an image");
+              "the first chunk has the page numbers, too");
+static_assert(kSentChunkBytes % limits::kPageBytesMax == 0);
 
 Result<uint64_t> take_chunk(LogReader& log, uint64_t budget, Sent& sent, Bytes& body,
                             SessionDeltas* deltas, uint16_t& flags) {
     const RecordHeader header = TANIST_TRY(log.header_of(sent.next));
     const bool as_deltas = has_delta_chunks(header, deltas);
     const uint64_t from = sent.next_offset;
-    uint64_t to = std::min(header.record_bytes(),
-                           from + (as_deltas ? kDeltaChunkBytesMax : limits::kBodyBytesMax));
-    if (as_deltas) to -= (to - header.image_at(0)) % header.page_bytes;
+    // A chunk with deltas has whole images.
+    const uint64_t counted_from = as_deltas ? std::max(from, header.image_at(0)) : from;
+    const uint64_t to = std::min(header.record_bytes(), counted_from + kSentChunkBytes);
     // No smaller chunks: credit returns long before it is used up, and the first chunk must hold
     // the whole header.
     if (to - from > budget) return uint64_t{0};

@@ -92,7 +92,7 @@ TEST_CASE_FIXTURE(SenderFixture, "record_sender: a long record goes out in chunk
     append(1);
     auto sent = send(1, 3);
     CHECK(sent.next == Lsn(4));
-    CHECK(bodies.size() == 4);
+    CHECK(bodies.size() == 1 + 5 + 1);
     CHECK(envelopes[1].flags == 0);
     CHECK(stream() == stored(1, 3));
 }
@@ -135,7 +135,8 @@ TEST_CASE_FIXTURE(SenderFixture, "record_sender: deltas count against the budget
     append(100, 4);
     deltas.emplace().run_bytes_max = kRunBytesMax;
     const auto sent = send(1, 100, 100'000);
-    CHECK(sent.body_bytes == kDataPrefixBytes + stored(1, sent.next.value - 1).size());
+    CHECK(sent.body_bytes ==
+          bodies.size() * kDataPrefixBytes + stored(1, sent.next.value - 1).size());
     CHECK(sent.body_bytes <= 100'000);
 }
 
@@ -145,8 +146,9 @@ TEST_CASE_FIXTURE(SenderFixture, "record_sender: unchanged pages of a long recor
         REQUIRE((try_append(600'000 / page_bytes, page_bytes) && log->publish()));
         send(end_lsn(), end_lsn());
         const size_t before = bodies.back().size();
+        const size_t chunks = page_bytes == 65536 ? 9 : 10;
         CHECK(send(end_lsn(), end_lsn()).body_bytes ==
-              3 * kDataPrefixBytes + stored(end_lsn()).size());
+              chunks * kDataPrefixBytes + stored(end_lsn()).size());
         CHECK(bodies.back().size() < before / 50);
         CHECK(as_text(stream()).ends_with(as_text(stored(end_lsn()))));
     }
