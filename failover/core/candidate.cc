@@ -131,6 +131,15 @@ GrantTerms Candidate::terms_for(Epoch epoch) {
             wanted_kind(),   voter_.loss_epoch()};
 }
 
+// How long the answers to a new request count. If a grant came too late, the round trip may be
+// longer than the profile assumes. No round trip that exceeds a lease is of use.
+Nanos Candidate::next_window() {
+    const Nanos window = kVoteRounds * timing_.round;
+    if (std::exchange(grant_was_late_, false) && window * stretch_ * 2 <= timing_.lease)
+        stretch_ *= 2;
+    return window * stretch_;
+}
+
 // Pre-vote: asks until a quorum would grant. A pre-vote uses up no epoch. So two candidates cannot
 // keep each other from winning, and a node that only lost its own link disturbs nobody.
 void Candidate::begin_round() {
@@ -145,7 +154,7 @@ void Candidate::begin_round() {
                       [&](const auto& one) { return one.second.nonce != ask_.terms.nonce; });
         ask_.pre = true;
         ask_.terms = terms_for(*epoch);
-        give_up_ = now_ + kVoteRounds * timing_.round;
+        give_up_ = now_ + next_window();
     }
     ask_.release = current_release();
     // A node that gets no answers is probably alone, so it asks less and less often.
@@ -170,7 +179,7 @@ void Candidate::begin_vote() {
     if (ask_.terms.kind == VoteKind::handover) token_.release = ask_.release;
     refusals_.clear();
     phase_ = CandidatePhase::promising;
-    give_up_ = now_ + kVoteRounds * timing_.round + timing_.heartbeat;
+    give_up_ = now_ + next_window() + timing_.heartbeat;
     // An authority's grant takes up to three requests, and these may take a lease.
     if (config_.authority()) give_up_ = give_up_ + timing_.lease;
     send(self(), ask_);
@@ -197,7 +206,9 @@ bool Candidate::can_still_win() const {
 
 void Candidate::on_pre_grant(const NodeKey& from, const PreGrant& grant) {
     answered_ = true;
-    if (phase_ != CandidatePhase::asking || grant.nonce != ask_.terms.nonce) return;
+    if (phase_ != CandidatePhase::asking) return;
+    grant_was_late_ |= grant.nonce != ask_.terms.nonce;
+    if (grant.nonce != ask_.terms.nonce) return;
     would_[from] = Grant{from, grant.is_data, grant.policy, {}};
     refusals_.erase(from);
     if (would_win_with(would_[from]) && may_campaign()) begin_vote();
@@ -206,6 +217,8 @@ void Candidate::on_pre_grant(const NodeKey& from, const PreGrant& grant) {
 void Candidate::on_grant(const NodeKey& from, const VoteGrant& grant) {
     const bool mine = grant.epoch == ask_.terms.epoch && grant.nonce == ask_.terms.nonce &&
                       grant.grant.voter == from;
+    grant_was_late_ |=
+        phase_ == CandidatePhase::resting || (!mine && phase_ != CandidatePhase::idle);
     if (!mine || ask_.pre) return;
     if (phase_ == CandidatePhase::promising && from == self()) {
         phase_ = CandidatePhase::voting;
@@ -291,6 +304,8 @@ void Candidate::stop() {
     ask_ = VoteAsk{};
     would_.clear();
     failures_ = 0;
+    stretch_ = 1;
+    grant_was_late_ = false;
     unanswered_ = 0;
 }
 

@@ -59,6 +59,7 @@ class Candidate : NodePart {
     std::optional<Epoch> wanted_epoch() const;
     VoteKind wanted_kind() const { return ask_.order ? ask_.order->kind : automatic_kind(); }
     GrantTerms terms_for(Epoch epoch);
+    Nanos next_window();
     void begin_round();
     void begin_vote();
     void rest();
@@ -87,6 +88,8 @@ class Candidate : NodePart {
     int failures_ = 0;        // votes lost in a row; pre-votes do not count
     int unanswered_ = 0;      // pre-vote rounds without any answer, in a row
     bool answered_ = false;
+    int stretch_ = 1;  // of next_window()
+    bool grant_was_late_ = false;
 };
 
 }  // namespace tanist::failover

@@ -6,7 +6,7 @@ import threading
 
 from groups import *
 from member_cases import keyed_cluster
-from voter_cases import voters
+from voter_cases import elect, voters
 from witness_cases import misses, take_no_new_connections, takes_writes
 
 
@@ -85,3 +85,9 @@ def relay(lab, node, delay=0, bytes_a_second=1e9):
 def a_long_commit_crosses_a_slow_network(lab):
     create('a/x.db'), lab.cluster(), lab.kill('a'), relay(lab, 'b', bytes_a_second=32000), lab.start('a')
     lab.waiting('a/x.db').execute('INSERT INTO ballast VALUES(randomblob(300000))')
+
+
+@case
+def a_witness_elects_across_a_long_network(lab):
+    elect(lab, 'abw', 'async'), takes_writes(lab, 'a'), lab.streams('a'), lab.kill('a', 'b')
+    relay(lab, 'w', delay=0.25), lab.start('b'), takes_writes(lab, 'b')
