@@ -197,6 +197,21 @@ void warn_if_shut_out(Json& way, const std::vector<PolledStatus>& answers) {
                  text(way, "why");
 }
 
+// A voter may hear a primary that this node cannot reach. No promotion is safe or possible then.
+Json way_to_unreached_primary(const std::vector<Asked>& answering) {
+    for (const Asked& voter : answering) {
+        const auto holds = [&](const Asked& node) { return node.said.key == voter.said.holder; };
+        if (voter.said.promise_seconds <= 0 || voter.said.holder.empty() ||
+            std::ranges::any_of(answering, holds))
+            continue;
+        return way(voter.name +
+                       " still hears a primary that this node cannot reach; if that lasts, repair "
+                       "the network or stop that primary",
+                   voter, "status", "");
+    }
+    return {};
+}
+
 Json way_without_primary(const Layout& layout, const Json& status, const MemberList& keys,
                          const Asked& self) {
     const Json& failover = at(status, "failover");
@@ -251,6 +266,8 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
             {"on", moved->name},
             {"command", "tanist status DATABASE"}};
     }
+    if (Json cut = way_to_unreached_primary(answering); chosen.is_object() && cut.is_object())
+        return cut;
     if (chosen.is_object() && keys.has_keys()) warn_if_shut_out(chosen, answers);
     // A primary that does not listen cannot be asked.
     if (chosen.is_object() && self.said.role == "replica" && !self.said.votes && missing.empty()) {

@@ -218,7 +218,7 @@ void Handover::give_up() {
     for (const auto& [node, reason] : view.refusals) {
         why += "; " + elections_.host()->list().name_of(node) + ": " + failover::to_string(reason);
     }
-    if (pending_->asked.kind == Kind::promote) {
+    if (pending_->asked.kind == Kind::promote && !pending_->asked.force) {
         why += "; if only for what members that do not answer may have: --force --accept-loss";
     }
     finish(refused(why));

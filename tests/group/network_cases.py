@@ -1,13 +1,14 @@
 """Name servers that are silent, and links that are slow, long or cut."""
 import asyncio
 import random
+import signal
 import socket
 import threading
 
 from groups import *
 from member_cases import keyed_cluster
 from voter_cases import elect, voters
-from witness_cases import misses, take_no_new_connections, takes_writes
+from witness_cases import take_no_new_connections, takes_writes
 
 
 def in_background(work):
@@ -91,3 +92,10 @@ def a_long_commit_crosses_a_slow_network(lab):
 def a_witness_elects_across_a_long_network(lab):
     elect(lab, 'abw', 'async'), takes_writes(lab, 'a'), lab.streams('a'), lab.kill('a', 'b')
     relay(lab, 'w', delay=0.25), lab.start('b'), takes_writes(lab, 'b')
+
+
+@case
+def no_force_is_advised_if_only_the_network_to_the_primary_is_cut(lab):
+    elect(lab, 'abw', 'async'), takes_writes(lab, 'a'), lab.kill('b'), take_no_new_connections('a')
+    lab.nodes['a'].send_signal(signal.SIGSTOP), lab.start('b'), take_no_new_connections('b'), lab.nodes['a'].send_signal(signal.SIGCONT)
+    eventually(lambda: 'w still hears a primary' in str(lab.must('status', 'b')['way_on']))
