@@ -146,7 +146,8 @@ bool VoteLink::is_dead(Peer& peer, Instant now) const {
     const bool unsure = rotating(peer) != nullptr && peer.speaks_as.is_zero();
     if (!peer_auth_.link().holds(peer.link)) {
         if (peer.used) peer.patience = kSilentAfter;
-        peer.held = Instant{0};
+        // The messages that have waited for the connection leave only now.
+        if (std::exchange(peer.held, Instant{0}).ns != 0 && peer.asked.ns != 0) peer.asked = now;
     } else if (peer.held.ns == 0) {
         peer.held = now;
     }
