@@ -81,9 +81,9 @@ int CommitWait::sync_wal(DatabaseFile& file, sqlite3_file* database) {
 }
 
 bool CommitWait::await_rule(DatabaseFile& file) {
-    if (!unconfirmed_) return true;
-    Unconfirmed commit = *unconfirmed_;
-    unconfirmed_.reset();
+    if (!std::exchange(owes_confirmation_, false)) return true;
+    if (!unconfirmed_) return false;
+    Unconfirmed commit = *std::exchange(unconfirmed_, std::nullopt);
     Control& control = file.control;
     const Instant deadline = deadline_from(boot_now(), file.control);
     Lsn asked;

@@ -138,6 +138,7 @@ int CommitWait::may_wait(DatabaseFile& file) {
 
 void CommitWait::began(DatabaseFile& file) {
     writing_ = true;
+    owes_confirmation_ = false;
     unconfirmed_.reset();
     sync_later_ = 0;
     sync_owed_ = 0;
@@ -180,7 +181,7 @@ void CommitWait::resolve_leftover(DatabaseFile& file) {
     file.control.wake_engine(true);
 }
 
-void CommitWait::ending(DatabaseFile& file, bool committed) {
+void CommitWait::ending(DatabaseFile& file, bool committed) noexcept try {
     withholds_ = header_held_ = false;
     if (!std::exchange(writing_, false)) return;
     if (word_ != 0 && committed) {
@@ -191,6 +192,7 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
     }
     if (committed) last_ = LastCommit::unconfirmed;
     if (!committed || !file.control || !policy_.rule.waits()) return;
+    owes_confirmation_ = !degraded_;
     synchronous_full_ = synced_;
     const bool has_wal = file.gate.region() != nullptr;  // see wal_mode.h
     const auto header = has_wal ? read_wal_index_header(file.gate.region()) : std::nullopt;
@@ -205,6 +207,7 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
     }
     if (!pipelined && policy_.rule.level != AckLevel::applied) {
         last_ = LastCommit::confirmed;
+        owes_confirmation_ = false;
         return;
     }
     if (policy_.rule.level == AckLevel::applied) want_applied(file.control);
@@ -220,6 +223,7 @@ void CommitWait::ending(DatabaseFile& file, bool committed) {
         unconfirmed_ = Unconfirmed{moment, pipelined ? Lsn(0) : lsn_, {}, epoch, installs};
         if (pipelined && needs_log_) file.control->local_sync_asked.fetch_add(1);
     }
+} catch (...) {  // SQLite ignores the error of an unlock, so confirm() reports it
 }
 
 // -- from the -wal file

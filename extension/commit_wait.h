@@ -58,7 +58,7 @@ class CommitWait {
     // WRITE is held.
     void began(DatabaseFile& file);
     // WRITE is still held. `committed`: the wal-index shows the transaction.
-    void ending(DatabaseFile& file, bool committed);
+    void ending(DatabaseFile& file, bool committed) noexcept;
     // A thread waits for this commit, so the engine must be woken at once.
     bool urgent() const { return urgent_; }
     // The engine must settle this commit.
@@ -164,6 +164,8 @@ class CommitWait {
     std::optional<WalMoment> new_wal_;  // salts of a WAL that this transaction began
     uint32_t word_ = 0;                 // slot word of the posted attempt; 0: none
     Lsn lsn_;                           // of the granted commit
+    // The rule is not met yet. If `unconfirmed_` could not be made, the commit stays unconfirmed.
+    bool owes_confirmation_ = false;
     std::optional<Unconfirmed> unconfirmed_;
 };
 

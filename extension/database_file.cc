@@ -148,11 +148,13 @@ Status apply_choices(DatabaseFile& file, const UriSource& uri) {
 }
 
 void take_rule(DatabaseFile& file, const CommitPolicy& commit, const LagBound& max_lag) {
-    file.settings.commit = commit;
-    file.settings.max_lag = max_lag;
+    Settings next = file.settings;  // a failed allocation must not leave a weaker rule
+    next.commit = commit;
+    next.max_lag = max_lag;
     // Each value was accepted when it was chosen.
     for (const auto& [name, value] : file.chosen)
-        static_cast<void>(apply_setting(file.settings, name, value));
+        static_cast<void>(apply_setting(next, name, value));
+    file.settings = std::move(next);
 }
 
 // The settings file may be newer than the control block's rule. Unless a service runs, a rule of
@@ -297,9 +299,9 @@ void DatabaseFile::obey_engine() {
     const uint64_t commit = control->commit_policy.load(std::memory_order_acquire);
     const uint64_t lag = control->max_lag.load(std::memory_order_relaxed);
     if (commit == 0 || (commit == obeyed_commit && lag == obeyed_lag)) return;
+    take_rule(*this, unpack_commit_policy(commit), unpack_lag_bound(lag));
     obeyed_commit = commit;
     obeyed_lag = lag;
-    take_rule(*this, unpack_commit_policy(commit), unpack_lag_bound(lag));
 }
 
 // A running engine knows its members. Without one, the members file counts.

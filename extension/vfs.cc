@@ -225,7 +225,8 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
                            ? end_first_transaction(db, real_of(file))
                            : db.commits.confirm(db, real_of(file));
             });
-            return confirmed == SQLITE_OK ? rc : confirmed;
+            // The commit is visible. SQLITE_NOMEM would invite the application to repeat it.
+            return confirmed == SQLITE_OK ? rc : kCommittedUnconfirmed;
         }
         case SQLITE_FCNTL_VFSNAME: {
             const int rc = real_of(file)->pMethods->xFileControl(real_of(file), op, argument);
@@ -492,6 +493,7 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
     }
     rc = guarded(SQLITE_CANTOPEN, [&] {
         db->refusal = why_refused(db->opened_as, real_of(file));
+        if (auto found = stat_path(db->opened_as); found.ok()) db->id = found->id();
         return SQLITE_OK;
     });
     if (rc != SQLITE_OK || !db->refusal.empty()) {
@@ -499,7 +501,6 @@ int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,
         return rc != SQLITE_OK ? rc : open_refused(file, std::move(db));
     }
     db->writable = (opened_flags & SQLITE_OPEN_READWRITE) != 0;
-    if (auto found = stat_path(db->opened_as); found.ok()) db->id = found->id();
     wrapped(file)->database = db.release();
     file->pMethods = &kMethods;
     return SQLITE_OK;

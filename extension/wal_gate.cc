@@ -195,6 +195,15 @@ int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
     return brake(file);
 }
 
+// A drain relies on a check that is made under the lock. An exception would leave that lock held.
+int WalGate::may_keep_write(DatabaseFile& file, bool writer) noexcept try {
+    if (!writer) return engine_must_mark(file) ? SQLITE_BUSY : SQLITE_OK;
+    const bool pauses = file.group_pauses();
+    return file.has_lost_name() ? SQLITE_READONLY_DBMOVED : pauses ? SQLITE_BUSY : SQLITE_OK;
+} catch (...) {
+    return SQLITE_NOMEM;
+}
+
 int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
     const bool writer = (shared_ & kReadSlots) != 0 && (exclusive_ & kCheckpointSlot) == 0;
     if (const int rc = writer ? may_write(file, real) : SQLITE_OK; rc != SQLITE_OK) return rc;
@@ -207,17 +216,12 @@ int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
     if (rc == SQLITE_BUSY && writer && tries_again && region0_ != nullptr)
         turn_.was_refused(word(kChangeAt), boot_now());
     if (rc != SQLITE_OK) return rc;
-    // A drain relies on a check that is made under the lock.
-    if (writer && (file.group_pauses() || file.has_lost_name())) {
-        real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
-        return file.has_lost_name() ? SQLITE_READONLY_DBMOVED : SQLITE_BUSY;
-    }
-    if (!writer && engine_must_mark(file)) {
+    if (const int refusal = may_keep_write(file, writer); refusal != SQLITE_OK) {
         real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
         // Wake the engine only after the unlock. A fast engine would otherwise find WRITE taken,
         // now and at the next wake-up.
-        file.control.wake_engine(true);
-        return SQLITE_BUSY;
+        if (!writer) file.control.wake_engine(true);
+        return refusal;
     }
     at_lock_ = moment();
     at_lock_is_settled_ = region0_ != nullptr && (writer || (exclusive_ & kCheckpointSlot) != 0);
@@ -517,8 +521,10 @@ void WalGate::record_begun(DatabaseFile& file, uint32_t salt1, uint32_t salt2) c
     file.control.set_begun(begun);
     // The commit does not depend on this file. Without it, the engine may refuse to start after a
     // power cut.
-    if (Status noted = record_wal_begun(file.layout, begun); !noted.ok()) {
-        log_line(file, noted.error().message);
+    try {
+        if (Status noted = record_wal_begun(file.layout, begun); !noted.ok())
+            log_line(file, noted.error().message);
+    } catch (...) {  // the caller has locks to release
     }
 }
 

@@ -45,6 +45,7 @@ class WalGate {
 
   private:
     bool has_outdated_schema(DatabaseFile& file);
+    int may_keep_write(DatabaseFile& file, bool writer) noexcept;
     int take_write(DatabaseFile& file, sqlite3_file* real);
     void wait_for_writer(DatabaseFile& file, sqlite3_file* real);
     int wait_for_engine(DatabaseFile& file, sqlite3_file* real);

@@ -119,3 +119,25 @@ def a_log_that_nobody_reads_stops_no_replication(lab):
     run('a/x.db', 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
     os.read(unread, 1 << 20), lab.kill('b')
     assert b'lines_dropped=' in os.read(unread, 1 << 20)
+
+
+def without_memory(lab, parameters, *sql):
+    """The different outcomes of tests/process/failing_malloc_main.cc."""
+    if not os.path.exists(program := lab.build + '/tests/process/failing_malloc'):
+        raise Skipped('it needs ' + program)
+    said = subprocess.check_output([program, lab.build + '/tanist.so', 'file:a/x.db?' + parameters, *sql], timeout=PATIENCE)
+    return {tuple(map(int, line.split())) for line in said.splitlines()}
+
+
+@case
+def a_lack_of_memory_confirms_no_commit_and_weakens_no_rule(lab):
+    create('a/x.db'), lab.cluster(), lab.kill('b')
+    seen = without_memory(lab, 'ack=applied:1&ack_timeout=5ms')
+    assert seen == {(code, rows, UNCONFIRMED, UNCONFIRMED) for code, rows in ((sqlite3.SQLITE_NOMEM, 0), (UNCONFIRMED, 1))}, seen
+
+
+@case
+def a_lack_of_memory_at_a_restart_of_the_wal_leaves_no_lock(lab):
+    single_pair(lab), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db')
+    seen = without_memory(lab, 'ack=durable:1', 'INSERT INTO t VALUES(1); PRAGMA tanist_position; PRAGMA wal_checkpoint')
+    assert seen == {(sqlite3.SQLITE_NOMEM, 0, 0, 0), (0, 1, 0, 0)}, seen
