@@ -57,6 +57,12 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     const auto sync_files = [&] { return sync_wal(file, real); };
     const GroupSync::Sync sync = std::ref(sync_files);  // allocates nothing
     if (ticket != 0) wal_syncs_->help(ticket, sync);    // in parallel with the replicas
+    // SQLite makes the name of a new WAL durable at the first sync of the connection that created
+    // it. In synchronous = OFF that sync never comes. A failure here loses no write, so it must not
+    // fail the commits that share the WAL's sync.
+    const Status named = ticket == 0 || wal_name_synced_
+                             ? ok_status()
+                             : sync_directory(directory_of(file.opened_as));
     const bool met = await_rule(file);
     if (ticket != 0 && wal_syncs_->await(ticket, sync) != 0) {
         last_ = LastCommit::unconfirmed;
@@ -64,20 +70,21 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
                           " cannot be synced; look at its disk";
         return kCommittedUnconfirmed;
     }
+    if (!named) {
+        last_ = LastCommit::unconfirmed;
+        file.last_error = "committed here, not confirmed: " + named.error().message;
+        return kCommittedUnconfirmed;
+    }
+    wal_name_synced_ |= ticket != 0;
     if (met) return SQLITE_OK;
     file.last_error = sentence(policy_, "committed here, not confirmed by the replicas");
     return kCommittedUnconfirmed;
 }
 
-// SQLite makes the name of a new WAL durable at the first sync of the connection that created it.
-// In synchronous = OFF that sync never comes. Nobody else syncs a file that was copied into a
-// group.
+// Nobody else syncs a file that was copied into a group.
 int CommitWait::sync_wal(DatabaseFile& file, sqlite3_file* database) {
     const int rc = file.wal->pMethods->xSync(file.wal, sync_later_);
-    if (rc != SQLITE_OK || wal_name_synced_) return rc;
-    if (file.in_group() && sync_real(database) != SQLITE_OK) return SQLITE_IOERR_FSYNC;
-    wal_name_synced_ = sync_directory(directory_of(file.opened_as)).ok();
-    return wal_name_synced_ ? SQLITE_OK : SQLITE_IOERR_DIR_FSYNC;
+    return rc == SQLITE_OK && !wal_name_synced_ && file.in_group() ? sync_real(database) : rc;
 }
 
 bool CommitWait::await_rule(DatabaseFile& file) {

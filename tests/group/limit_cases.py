@@ -141,3 +141,12 @@ def a_lack_of_memory_at_a_restart_of_the_wal_leaves_no_lock(lab):
     single_pair(lab), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db')
     seen = without_memory(lab, 'ack=durable:1', 'INSERT INTO t VALUES(1); PRAGMA tanist_position; PRAGMA wal_checkpoint')
     assert seen == {(sqlite3.SQLITE_NOMEM, 0, 0, 0), (0, 1, 0, 0)}, seen
+
+
+@case
+def a_moment_without_descriptors_fails_no_later_commit(lab):
+    create('a/x.db'), lab.cluster(), (db := lab.waiting('a/x.db', timeout='1s')).execute('BEGIN'), insert(db, 1)
+    limits = resource.prlimit(0, resource.RLIMIT_NOFILE, (0, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+    code = failure(db, 'COMMIT')
+    resource.setrlimit(resource.RLIMIT_NOFILE, limits), insert(lab.waiting('a/x.db'), 2)
+    assert code == UNCONFIRMED
