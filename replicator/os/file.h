@@ -37,6 +37,10 @@ class OwnedFd {
     int fd_;
 };
 
+// Returns `fd`, or a copy above 2 in its place; -1 with errno. A program may have closed its
+// standard streams, and still print.
+int above_standard_streams(int fd);
+
 // Tells files apart while they are open. The inode alone does not, because a snapshot keeps it. A
 // boot or a mount may change the device, so never store this.
 struct FileId {

@@ -58,8 +58,8 @@ Result<WakePipe> WakePipe::make(const std::string& path) {
 // O_RDWR: the open never waits for the other side, and a write without a reader raises no SIGPIPE.
 Result<WakePipe> WakePipe::find(const std::string& path) {
     WakePipe found;
-    found.fd_ =
-        OwnedFd(::open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY));
+    found.fd_ = OwnedFd(above_standard_streams(
+        ::open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY)));
     struct stat is {};
     if (!found.fd_ || ::fstat(found.fd(), &is) != 0)
         return Error{errno == ENOENT ? Errc::not_found : Errc::io,

@@ -80,13 +80,20 @@ std::string link_target(const std::string& path) {
     return length > 0 ? std::string(target.data(), static_cast<size_t>(length)) : "";
 }
 
+int above_standard_streams(int fd) {
+    if (fd < 0 || fd > STDERR_FILENO) return fd;
+    const OwnedFd low(fd);
+    return ::fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+}
+
 Result<File> File::open_at(int directory, const std::string& name, int flags,
                            const std::string& path) {
     // O_NONBLOCK: if the path is a FIFO that another user placed there, open() must not wait.
     flags |= O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
-    const long fd = TEMP_FAILURE_RETRY(::openat(directory, name.c_str(), flags, 0600));
+    const int fd = above_standard_streams(
+        static_cast<int>(TEMP_FAILURE_RETRY(::openat(directory, name.c_str(), flags, 0600))));
     if (fd < 0) return os_error("open", path, errno);
-    return File(static_cast<int>(fd), path);
+    return File(fd, path);
 }
 
 Result<File> File::open_unchecked(const std::string& path, Mode mode) {
@@ -264,7 +271,7 @@ Status File::write_again(uint64_t bytes) {
 void File::begin_write_back() { ::sync_file_range(fd(), 0, 0, SYNC_FILE_RANGE_WRITE); }
 
 Result<File> File::duplicate() const {
-    const int copy = ::fcntl(fd(), F_DUPFD_CLOEXEC, 0);
+    const int copy = ::fcntl(fd(), F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     if (copy < 0) return os_error("duplicate", path_, errno);
     return File(copy, path_);
 }

@@ -150,3 +150,12 @@ def a_moment_without_descriptors_fails_no_later_commit(lab):
     code = failure(db, 'COMMIT')
     resource.setrlimit(resource.RLIMIT_NOFILE, limits), insert(lab.waiting('a/x.db'), 2)
     assert code == UNCONFIRMED
+
+
+@case
+def output_to_a_closed_stream_does_not_reach_the_log(lab):
+    single_pair(lab), application(lab, """import ctypes, os
+        commit(1), db.execute("PRAGMA tanist_ack='applied:1'"), db.execute('DELETE FROM t'), os.close(2)
+        for _ in range(40):
+            db.execute('INSERT INTO ballast VALUES(zeroblob(1000000))'), ctypes.CDLL(None).write(2, b'words', 5)""", ship='thread')
+    lab.must('log', 'verify', 'a/x.db')
