@@ -41,10 +41,11 @@ std::string find_own_directory() {
 }
 
 // The directory of tanist.so. An application may load it by a relative path and then change its
-// working directory, so the path is resolved while the library is loaded.
+// working directory, so the path is resolved while the library is loaded. Never destroyed: a
+// program may open a database in an exit handler.
 const std::string& own_directory() {
-    static const std::string directory = find_own_directory();
-    return directory;
+    static const auto* directory = new std::string(find_own_directory());
+    return *directory;
 }
 [[maybe_unused]] const std::string& resolved_at_load = own_directory();
 
