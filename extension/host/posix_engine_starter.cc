@@ -30,7 +30,7 @@ extern char** environ;
 namespace tanist {
 namespace {
 
-constexpr int kBeginsWithinMillis = 1000;
+constexpr Nanos kBeginsWithin = 1s;
 constexpr size_t kStackBytes = 64 << 10;
 
 std::string find_own_directory() {
@@ -48,6 +48,14 @@ const std::string& own_directory() {
     return *directory;
 }
 [[maybe_unused]] const std::string& resolved_at_load = own_directory();
+
+// False: the pipe is still open. A signal of the application does not end the wait.
+bool await_close(int pipe, Nanos patience) {
+    std::vector<Readable> closed{{pipe}};
+    for (const Instant give_up = boot_now() + patience; !closed[0].is && boot_now() < give_up;)
+        wait_readable(closed, give_up - boot_now());
+    return closed[0].is;
+}
 
 // tanistd beside tanist.so, as in a build; else where the installation has it, relative to
 // tanist.so. Never from the caller's PATH.
@@ -253,10 +261,8 @@ Status StartingDaemon::start(const Layout& layout, const std::string& own_archiv
 // The daemon closes its output when it is in line, or when it ends.
 bool StartingDaemon::wait() {
     if (output_ < 0) return true;
-    pollfd closed{.fd = output_, .events = POLLIN, .revents = 0};
-    const bool has_closed = ::poll(&closed, 1, kBeginsWithinMillis) > 0;
-    ::close(std::exchange(output_, -1));
-    return has_closed;
+    const OwnedFd output(std::exchange(output_, -1));
+    return await_close(output.get(), kBeginsWithin);
 }
 
 Status start_engine(const Layout& layout, ShipHost ship, const std::string& own_archive) {
@@ -271,9 +277,7 @@ bool run_last_close(const Layout& layout, Nanos patience) {
     const auto output = spawn_tanistd({"--last-close", "--db", layout.db}, log ? log->fd() : -1);
     if (!output) return false;
     const OwnedFd closed_at_exit(*output);
-    std::vector<Readable> ended{{*output}};
-    for (const Instant give_up = boot_now() + patience; !ended[0].is && boot_now() < give_up;)
-        wait_readable(ended, give_up - boot_now());
+    await_close(*output, patience);
     return true;
 }
 
