@@ -71,6 +71,19 @@ Status check_opened_before(sqlite3* db) {
     return ok_status();
 }
 
+// With a shared cache SQLite opens the file once, so the VFS never sees a later connection's URI.
+// Another connection may be using `file` now, so nothing in it is changed.
+void warn_of_shared_cache(const DatabaseFile& file) {
+    static std::atomic_flag has_warned;
+    if (has_warned.test_and_set()) return;
+    const std::string sentence =
+        "the connections to " + file.opened_as +
+        " share a cache, so they share one ack rule and one tanist_last_commit; set ack in "
+        "tanist.toml, or open without cache=shared";
+    sqlite3_log(SQLITE_WARNING, "tanist: %s", sentence.c_str());
+    write_to_engine_log(file, sentence);
+}
+
 // SQLite calls this at the end of every sqlite3_open, before the application gets the connection.
 // An error makes the open fail with `sentence`.
 int connection_opened(sqlite3* db, char** sentence, const sqlite3_api_routines*) noexcept {
@@ -78,6 +91,7 @@ int connection_opened(sqlite3* db, char** sentence, const sqlite3_api_routines*)
         const int rc = register_functions(db);
         if (rc != SQLITE_OK) return rc;
         DatabaseFile* file = database_of(db, "main");
+        if (file != nullptr && file->is_main) warn_of_shared_cache(*file);
         const Status done = file == nullptr         ? check_plain(db)
                             : file->refusal.empty() ? activate(db, *file)
                                                     : Status(Error{Errc::refused, file->refusal});

@@ -159,3 +159,9 @@ def output_to_a_closed_stream_does_not_reach_the_log(lab):
         for _ in range(40):
             db.execute('INSERT INTO ballast VALUES(zeroblob(1000000))'), ctypes.CDLL(None).write(2, b'words', 5)""", ship='thread')
     lab.must('log', 'verify', 'a/x.db')
+
+
+@case
+def connections_that_share_a_cache_are_warned_of_their_one_rule(lab):
+    create('a/x.db'), lab.cluster('a'), application(lab, "pool = [sqlite3.connect('file:a/x.db?cache=shared', uri=True) for _ in 'xy']")
+    assert 'share one ack rule' in open('a/.group-tanist/engine.log').read()
