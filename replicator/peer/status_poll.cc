@@ -111,6 +111,14 @@ class Poll {
     std::vector<Question> asked_;
 };
 
+std::vector<std::string> unreached_endpoints(const std::vector<PolledStatus>& answers) {
+    std::vector<std::string> endpoints;
+    for (const PolledStatus& answer : answers) {
+        if (!answer.reached) endpoints.push_back(answer.endpoint);
+    }
+    return endpoints;
+}
+
 }  // namespace
 
 void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
@@ -191,13 +199,19 @@ std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& sett
         for (PolledStatus& answer : answers) answer.asked = opened;
         return answers;
     }
-    std::vector<std::string> endpoints;
-    for (const Member& member : members) endpoints.push_back(member.endpoint);
-    await_lookups(endpoints);
-    Poll poll(peer_auth.link(), boot_now());
-    for (size_t i = 0; i < members.size(); ++i)
-        poll.ask(peer_auth, members[i], patience, answers[i]);
-    poll.run();
+    // Silence at an outdated address says nothing about a member, so a new one is asked, too.
+    std::vector<std::vector<std::string>> tried(members.size());
+    for (const auto await : {await_lookups, await_slow_lookups}) {
+        await(unreached_endpoints(answers));
+        Poll poll(peer_auth.link(), boot_now());
+        for (size_t i = 0; i < members.size(); ++i) {
+            std::vector<std::string> addresses = resolve(members[i].endpoint).endpoints;
+            if (answers[i].reached || std::ranges::is_permutation(addresses, tried[i])) continue;
+            tried[i] = std::move(addresses);
+            poll.ask(peer_auth, members[i], patience, answers[i]);
+        }
+        poll.run();
+    }
     return answers;
 }
 

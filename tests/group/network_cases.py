@@ -16,7 +16,7 @@ def in_background(work):
 
 
 @contextlib.contextmanager
-def name_server():
+def name_server(delay=0):
     """Yields the address of each node's name. A missing node gets no answer, and '' an empty one."""
     addresses = {node: f'127.0.0.{ord(node)}' for node in 'abc'}
     pathlib.Path('resolv.conf').write_text(f'nameserver {(own := "127.53.%d.%d" % (*random.randbytes(2),))}\n')
@@ -29,7 +29,7 @@ def name_server():
             if (address := addresses.get(chr(query[13]))) is not None:
                 record = b'\xc0\x0c\0\1\0\1\0\0\0\0\0\4' + socket.inet_aton(address) if address else b''
                 head = query[:2] + b'\x81\x80\0\1\0' + bytes([bool(record)]) + bytes(4)
-                server.sendto(head + query[12:query.index(0, 12) + 5] + record, asker)
+                threading.Timer(delay, server.sendto, (head + query[12:query.index(0, 12) + 5] + record, asker)).start()
     in_background(serve)
     try:
         yield addresses
@@ -60,6 +60,16 @@ def a_name_without_an_address_is_reported_and_a_new_one_is_followed_on_the_netwo
         says = lambda words: eventually(lambda: words in str(lab.must('status', 'a')['replicas']))
         says('no IPv4 address was found for b.test'), addresses.update(b='127.0.0.2')
         says('does not answer'), addresses.update(b=right), lab.streams('a')
+
+
+@case
+def a_primary_at_a_new_address_is_not_taken_for_dead_on_a_slow_network(lab):
+    with name_server(delay=0.7) as addresses:
+        named_cluster(lab, 'ab'), (right := addresses['a']), addresses.update(a='127.0.0.2')
+        sees_primary = lambda: 'a living primary' in str(lab.tanist('promote', 'b', '--dry-run'))
+        eventually(lambda: not sees_primary()), addresses.update(a=right)
+        time.sleep(2)  # the daemon's last lookup gets old
+        assert sees_primary()
 
 
 def relay(lab, node, delay=0, bytes_a_second=1e9):

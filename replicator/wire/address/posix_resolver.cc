@@ -17,8 +17,8 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kLookupPause = 500ms;
-constexpr Nanos kFirstLookupPatience = 6s;  // glibc asks its second name server after 5 s
-constexpr Nanos kLaterLookupPatience = 250ms;
+constexpr Nanos kLongPatience = 6s;  // glibc asks its second name server after 5 s
+constexpr Nanos kShortPatience = 250ms;
 
 struct HostName {
     std::vector<in_addr> addresses;
@@ -89,6 +89,20 @@ const HostName& refresh(HostNames& names, const std::string& host) {
     return name;
 }
 
+void await(const std::vector<std::string>& endpoints, bool (*is_worth_waiting)(const HostName&)) {
+    HostNames& names = host_names();
+    std::unique_lock lock(names.mutex);
+    std::vector<const HostName*> awaited;
+    for (const std::string& endpoint : endpoints) {
+        if (has_host_name(endpoint)) awaited.push_back(&refresh(names, HostPort(endpoint).host));
+    }
+    for (const HostName* name : awaited) {
+        const Nanos patience = is_worth_waiting(*name) ? kLongPatience : kShortPatience;
+        names.lookup_ended.wait_for(lock, name->began + patience - boot_now(),
+                                    [name] { return !name->is_looked_up; });
+    }
+}
+
 }  // namespace
 
 Resolved resolve(const std::string& endpoint) {
@@ -111,17 +125,11 @@ Resolved resolve(const std::string& endpoint) {
 }
 
 void await_lookups(const std::vector<std::string>& endpoints) {
-    HostNames& names = host_names();
-    std::unique_lock lock(names.mutex);
-    std::vector<const HostName*> awaited;
-    for (const std::string& endpoint : endpoints) {
-        if (has_host_name(endpoint)) awaited.push_back(&refresh(names, HostPort(endpoint).host));
-    }
-    for (const HostName* name : awaited) {
-        const Nanos patience = name->ended.ns == 0 ? kFirstLookupPatience : kLaterLookupPatience;
-        names.lookup_ended.wait_for(lock, name->began + patience - boot_now(),
-                                    [name] { return !name->is_looked_up; });
-    }
+    await(endpoints, [](const HostName& name) { return name.ended.ns == 0; });
+}
+
+void await_slow_lookups(const std::vector<std::string>& endpoints) {
+    await(endpoints, [](const HostName& name) { return name.error == 0; });
 }
 
 }  // namespace tanist

@@ -4,7 +4,7 @@
 // only I/O thread, so one silent name server would stop every connection of the link.
 //
 // The process remembers the last addresses of each name, also if later lookups fail. An outdated
-// address does no harm, because a peer is known by its key. Any thread.
+// address reaches no wrong peer, because a peer is known by its key. Any thread.
 #pragma once
 
 #include <string>
@@ -23,5 +23,8 @@ struct Resolved {
 Resolved resolve(const std::string& endpoint);
 // Waits for those lookups: some seconds for a name's first one, and a moment for a later one.
 void await_lookups(const std::vector<std::string>& endpoints);
+// For endpoints that did not answer at their remembered addresses. Waits some seconds for each
+// lookup, unless the one before it has failed.
+void await_slow_lookups(const std::vector<std::string>& endpoints);
 
 }  // namespace tanist
