@@ -84,7 +84,9 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
 // Nobody else syncs a file that was copied into a group.
 int CommitWait::sync_wal(DatabaseFile& file, sqlite3_file* database) {
     const int rc = file.wal->pMethods->xSync(file.wal, sync_later_);
-    return rc == SQLITE_OK && !wal_name_synced_ && file.in_group() ? sync_real(database) : rc;
+    if (rc != SQLITE_OK || database_synced_ || !file.in_group()) return rc;
+    database_synced_ = sync_real(database) == SQLITE_OK;
+    return database_synced_ ? SQLITE_OK : SQLITE_IOERR_FSYNC;
 }
 
 bool CommitWait::await_rule(DatabaseFile& file) {

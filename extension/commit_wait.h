@@ -87,7 +87,7 @@ class CommitWait {
 
     // Call when the connection has opened a WAL. `is_on_unix`: no other VFS lies beneath ours.
     void wal_opened(bool is_on_unix) {
-        wal_name_synced_ = false;
+        wal_name_synced_ = database_synced_ = false;
         joins_writes_ = is_on_unix;
     }
 
@@ -151,6 +151,7 @@ class CommitWait {
     // Ticket of that sync, once the transaction is committed; 0: none
     GroupSync::Ticket sync_owed_ = 0;
     bool wal_name_synced_ = false;  // its directory was synced since the WAL was opened
+    bool database_synced_ = false;  // likewise; only in a group
     uint64_t generation_ = 0;       // salts of the WAL, as last seen
     std::shared_ptr<GroupSync> wal_syncs_;
     // SQLite synced after the last commit of this connection: synchronous is FULL or EXTRA. False
