@@ -78,9 +78,6 @@ Status Node::open_log_key() {
     if (role_.file().role == Role::witness) return ok_status();
     options_.settings.log_key = TANIST_TRY(log_cipher(layout_, options_.settings));
     check_log_key();
-    // `tanist` finds the key by this file. A primary's engine writes it, and reports a failure.
-    if (role_.file().role == Role::replica)
-        static_cast<void>(keep_archive_rule(layout_, options_.settings));
     return ok_status();
 }
 
@@ -113,6 +110,10 @@ Status Node::start_threads() {
             TANIST_TRY(join_handler_.invite(endpoints_, options_.settings.invite_expires));
     }
     TANIST_TRY(change_.start());
+    // The log has accepted the key, so `tanist` and later starts may use it. A primary's engine
+    // writes this file itself, and reports a failure.
+    if (role_.role() == Role::replica)
+        static_cast<void>(keep_archive_rule(layout_, options_.settings));
     if (epoch_guard_.votes() && elections_.missing().empty()) TANIST_TRY(elections_.start());
     if (const Status opened = commands_.start(); !opened)
         note(NoteLevel::warning, "no commands are taken", {{"reason", opened.error().message}});

@@ -69,3 +69,12 @@ def diverged_commits_are_exported_with_an_earlier_secret(lab):
     export = 'diverged', 'export', A, *os.listdir(A + '-tanist/diverged'), 'out.db'
     assert 'put its file back' in str(lab.tanist(*export))
     eventually(lambda: 'error' not in lab.tanist(*export, '--key-file', 'b.key'))
+
+
+@case
+def a_refused_secret_is_not_remembered(lab):
+    sealed_pair(lab), insert(lab.waiting(A), 2), lab.stop('a'), lab.stop('b'), lab.must('log', 'make-key', 'c.key')
+    for node in 'ab':
+        lab.refusal(*sealed(node)[:-1], os.path.abspath('c.key'), '--listen', lab.endpoint(node))
+        lab.serve(node, '--db', node + '/x.db')
+    insert(lab.waiting(A), 3)
