@@ -276,6 +276,7 @@ void say_ready(const std::string& sentence) {
 int run_until_stopped(std::unique_ptr<Node> node, NodeOptions options, int stop_fd) {
     options.replace = false;
     options.settings.listen = node->endpoints();  // with the ports chosen at the first bind
+    options.settings.log_key = node->log_key();   // its file may be another one by now
     node->wait_finished(stop_fd);
     while (node->lost_sync() && !node->lost_its_directory()) {
         note(NoteLevel::error,

@@ -42,6 +42,7 @@ class Node final : RoleHost {
     // state on the disk.
     bool lost_sync() const { return role_.lost_sync(); }
     void wait_finished(int wake_fd);  // returns when finished or wake_fd is readable
+    std::shared_ptr<const LogCipher> log_key() const { return options_.settings.log_key; }
     Role role() const { return role_.role(); }
     const std::vector<std::string>& endpoints() const override { return endpoints_; }  // as bound
     // tanist:// addresses with an open invitation, if this node waits to be added to a cluster.

@@ -78,3 +78,10 @@ def a_refused_secret_is_not_remembered(lab):
         lab.refusal(*sealed(node)[:-1], os.path.abspath('c.key'), '--listen', lab.endpoint(node))
         lab.serve(node, '--db', node + '/x.db')
     insert(lab.waiting(A), 3)
+
+
+@case
+def a_daemon_keeps_its_secret_when_it_begins_a_new_log(lab):
+    sealed_pair(lab), replace_key(lab, 'b'), shutil.rmtree(B + '-tanist/log')
+    eventually(lambda: os.path.exists(B + '-tanist/log')), insert(lab.waiting(A), 2)
+    assert "key's file" in lab.problems(B)
