@@ -31,7 +31,7 @@ Bytes encode_meta(uint32_t page_bytes, const StagedForm& form) {
 
 }  // namespace
 
-Status Staging::begin(uint32_t page_bytes, uint32_t db_pages) {
+Status Staging::begin(uint32_t page_bytes, uint32_t db_pages, bool for_install) {
     page_bytes_ = page_bytes;
     db_pages_ = db_pages;
     TANIST_TRY(make_directory(directory_));
@@ -44,7 +44,8 @@ Status Staging::begin(uint32_t page_bytes, uint32_t db_pages) {
     for (const File* file : {&pages_, &have_}) drop_from_cache(file->fd(), 0, 0);
 
     bits_.assign(size_t{db_pages} / 8 + 1, 0);
-    TANIST_TRY(have_.read_at(0, bits_));
+    if (const auto read = have_.read_at(0, bits_); !read)
+        return for_install ? read.error() : give_up(read.error());
     bits_.back() &= static_cast<uint8_t>((1u << (db_pages % 8)) - 1);
     staged_ = 0;
     for (uint8_t byte : bits_) staged_ += static_cast<uint64_t>(std::popcount(byte));
@@ -81,6 +82,11 @@ Status Staging::start_anew() {
     TANIST_TRY(remove());
     TANIST_TRY(File::open(pages_path(), File::Mode::create_new));
     return replace_file(meta_path(), encode_meta(page_bytes_, form_));
+}
+
+Error Staging::give_up(Error cause) {
+    static_cast<void>(remove());  // after a failure the next sync comes here again
+    return cause;
 }
 
 bool Staging::has(uint32_t pgno) const {
@@ -170,7 +176,7 @@ Status Staging::read(uint32_t first, MutableBytes images) const {
 
 Status Staging::resume(uint32_t first, MutableBytes images) {
     std::vector<uint32_t> damaged;
-    TANIST_TRY(read_pages(first, images, damaged));
+    if (const Status read = read_pages(first, images, damaged); !read) return give_up(read.error());
     for (const uint32_t pgno : damaged) {
         bits_[(pgno - 1) / 8] &= static_cast<uint8_t>(~(1u << ((pgno - 1) % 8)));
         staged_ -= 1;

@@ -20,8 +20,9 @@ class Staging {
     Staging(std::string directory, std::string db_path, StagedForm form)
         : directory_(std::move(directory)), db_path_(std::move(db_path)), form_(std::move(form)) {}
     // Opens the pages that an earlier sync left. Starts anew if there are none, or if their page
-    // size, form or key differs. Forgets pages beyond `db_pages`.
-    Status begin(uint32_t page_bytes, uint32_t db_pages);
+    // size, form or key differs. Forgets pages beyond `db_pages`. A disk may never return a block,
+    // so pages that cannot be read are removed, unless an install needs them.
+    Status begin(uint32_t page_bytes, uint32_t db_pages, bool for_install = false);
     // Removes the pages that an earlier sync left if their form or key differs.
     Status keep_own_form();
     // Whether begin() would find staged pages with this page size, in this form.
@@ -38,6 +39,7 @@ class Staging {
     Status read(uint32_t first, MutableBytes images) const;
     // The same for pages that an earlier sync left. A page whose seal does not match is no longer
     // staged. The others are written again: after a failed sync() they may be only in memory.
+    // If the file cannot be read, all pages are removed.
     Status resume(uint32_t first, MutableBytes images);
     // Staged pages up to `last`, ascending.
     std::vector<uint32_t> list(uint32_t last) const;
@@ -58,6 +60,7 @@ class Staging {
         return uint64_t{pgno - 1} * form_.slot_bytes(page_bytes_);
     }
     Status start_anew();
+    Error give_up(Error cause);
     Status save_bits(uint32_t first, uint32_t last);
     Status write_run(uint32_t first, ByteView images);
     Status read_pages(uint32_t first, MutableBytes images, std::vector<uint32_t>& damaged) const;

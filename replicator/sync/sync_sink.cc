@@ -342,7 +342,7 @@ Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
               .base_chain = plan.base.chain,
               .page_bytes = plan.page_bytes,
               .db_pages = plan.db_pages};
-    TANIST_TRY(staging_.begin(plan.page_bytes, plan.db_pages));
+    TANIST_TRY(staging_.begin(plan.page_bytes, plan.db_pages, /*for_install=*/true));
     if (plan.replaces) {
         TANIST_TRY(replace_database(plan.db_pages, plan.end, intent));
         return end_install();
