@@ -32,7 +32,8 @@ const char* to_string(Errc code);
 struct Error {
     Errc code = Errc::invalid;
     std::string message;
-    int os_code = 0;  // errno; 0: not known
+    int os_code = 0;           // errno; 0: not known
+    bool is_bad_read = false;  // the disk did not return a block; that may pass, or last for ever
     // "<where>: <message>"
     Error in(const std::string& where) &&;
 };

@@ -36,6 +36,13 @@ Error os_error(const char* doing, const std::string& path, int reason) {
             reason};
 }
 
+// ext4 and xfs report their own failed checksums as EBADMSG or EUCLEAN.
+Error read_error(const std::string& path, int reason) {
+    Error error = os_error("read", path, reason);
+    error.is_bad_read = reason == EIO || reason == EBADMSG || reason == EUCLEAN;
+    return error;
+}
+
 int open_flags(File::Mode mode) {
     switch (mode) {
         case File::Mode::read:
@@ -176,7 +183,7 @@ Result<size_t> File::read_at(uint64_t offset, MutableBytes out) const {
         ssize_t got =
             ::pread(fd(), out.data() + done, out.size() - done, static_cast<off_t>(offset + done));
         if (got < 0 && errno == EINTR) continue;
-        if (got < 0) return os_error("read", path_, errno);
+        if (got < 0) return read_error(path_, errno);
         if (got == 0) break;
         done += static_cast<size_t>(got);
     }

@@ -15,6 +15,7 @@ namespace {
 // unixWrite and unixRead support only lengths below 128 KiB (os_unix.c masks with 0x1ffff).
 constexpr size_t kTransferBytesMax = 126976;
 constexpr uint64_t kRoomToCreate = 1u << 20;
+constexpr int kIoErrorCorruptFs = SQLITE_IOERR | 33 << 8;  // a read's EIO, since SQLite 3.34
 
 Errc code_of(int rc) {
     switch (rc & 0xff) {
@@ -37,6 +38,8 @@ Errc code_of(int rc) {
 
 Error error_of(int rc, const std::string& what) {
     if (rc == SQLITE_FULL) return {Errc::no_space, what + ": the disk is full; make room there"};
+    if (rc == SQLITE_IOERR_READ || rc == kIoErrorCorruptFs)
+        return {.code = Errc::io, .message = what + ": a block is unreadable", .is_bad_read = true};
     return Error{code_of(rc), what + " (SQLite code " + std::to_string(rc) + ")"};
 }
 
@@ -228,11 +231,12 @@ Result<SqliteHandle::Checkpointed> SqliteHandle::checkpoint_passive() {
     const int rc = api_->wal_checkpoint_v2(db_, "main", SQLITE_CHECKPOINT_PASSIVE, &done.wal_frames,
                                            &done.backfilled);
     if (rc == SQLITE_OK) return done;
-    if (api_->extended_errcode(db_) == SQLITE_IOERR_FSYNC) {
+    const int extended = rc == SQLITE_IOERR ? api_->extended_errcode(db_) : rc;
+    if (extended == SQLITE_IOERR_FSYNC) {
         sync_failed_ = true;
         static_cast<void>(forget_backfill());
     }
-    return error_of(rc, path_ + ": checkpoint: " + api_->errmsg(db_));
+    return error_of(extended, path_ + ": checkpoint: " + api_->errmsg(db_));
 }
 
 Status SqliteHandle::forget_backfill() {
@@ -293,7 +297,8 @@ Result<size_t> SqliteHandle::read(sqlite3_file* file, uint64_t offset, MutableBy
             const uint64_t found = bytes > offset ? bytes - offset : 0;
             return static_cast<size_t>(std::min<uint64_t>(found, out.size()));
         }
-        if (rc != SQLITE_OK) return error_of(rc, path_ + ": read");
+        if (rc != SQLITE_OK)
+            return error_of(rc, path_ + (file == wal_file_ ? "-wal: read" : ": read"));
         done += part;
     }
     return done;

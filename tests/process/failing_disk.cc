@@ -5,6 +5,7 @@
 //   $TANIST_RENAMES_STOP is such a link, too. The process stops after a rename to such a path.
 //   With $TANIST_SYNCS_STOP it stops before an fdatasync of such a path.
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
+//   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -35,6 +36,17 @@ bool is_ordered(const char* variable, const std::string& path) {
     return true;
 }
 
+bool has_bad_block(int fd, off_t offset, size_t count) {
+    const char* order = std::getenv("TANIST_BAD_BLOCK");
+    struct stat file {};
+    ino_t inode = 0;
+    off_t bad = 0;
+    return order != nullptr &&
+           std::sscanf(target_of(order).c_str(), "%lu %ld", &inode, &bad) == 2 &&
+           ::fstat(fd, &file) == 0 && file.st_ino == inode &&
+           static_cast<size_t>(bad - offset) < count;
+}
+
 int fail() {
     errno = EIO;
     return -1;
@@ -59,9 +71,14 @@ extern "C" int fdatasync(int fd) {
     return fails ? fail() : real(fdatasync, "fdatasync")(fd);
 }
 
+extern "C" ssize_t pread64(int fd, void* out, size_t count, off_t offset) {
+    if (has_bad_block(fd, offset, count)) return fail();
+    return real(pread64, "pread64")(fd, out, count, offset);
+}
+
 extern "C" ssize_t pread(int fd, void* out, size_t count, off_t offset) {
     if (is_ordered("TANIST_READS_FAIL", path_of(fd))) return fail();
-    return real(pread, "pread")(fd, out, count, offset);
+    return pread64(fd, out, count, offset);
 }
 
 extern "C" int stat(const char* path, struct stat* out) noexcept {
