@@ -185,6 +185,7 @@ void ApplyLoop::begin_turn() {
 }
 
 void ApplyLoop::end_turn() {
+    shared_.unreadable.store(bad_reads_ > 0);
     shared_.fsync_failed.store(intent_.fsync_failed());
     if (applier_ && applier_->file_differs() && !stuck_ && !syncing_) give_up_database(kNotOurs);
     if (!applier_) return;
@@ -206,6 +207,10 @@ void ApplyLoop::give_up_database(const std::string& happened) {
     }
     need_sync(not_ours_);
 }
+
+// The next sync then replaces the file. Nothing on the disk says so: a restart tries the file
+// again.
+bool ApplyLoop::has_bad_block() const { return bad_reads_ >= kTriesWithLoss; }
 
 void ApplyLoop::need_sync(const std::string& reason) {
     stuck_ = true;
@@ -325,7 +330,7 @@ void ApplyLoop::maintain(bool idle) {
     const Instant now = boot_now();
     const bool disk_is_busy = now - shared_.slow_sync_at.load() < kDiskBusyFor;
     if (!idle && disk_is_busy && now - maintained_at_ < kMaintainWithin) return;
-    if (intent_.fsync_failed() && !repairs_.allows(now)) return;
+    if ((intent_.fsync_failed() || bad_reads_ > 0) && !repairs_.allows(now)) return;
     maintained_at_ = now;
     if (auto maintained = idle ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
         !maintained) {
@@ -337,12 +342,16 @@ void ApplyLoop::maintain(bool idle) {
             if (maintained) return give_up_database(kLostPages);
         }
         shared_.control.set_problem(maintained.error().message);
+        bad_reads_ += maintained.error().is_bad_read;
+        if (has_bad_block() && !stuck_ && !shared_.applies_late())
+            need_sync(maintained.error().message);
         if (!std::exchange(maintain_failed_, true))
             note(NoteLevel::error, "apply is not durable",
                  {{"reason", maintained.error().message}});
         return;
     }
     tries_with_loss_ = 0;
+    if (!stuck_) bad_reads_ = 0;
     if (std::exchange(maintain_failed_, false)) shared_.control.set_problem("");
     shared_.keep_from_lsn.store(applier_->durable().position.lsn.value);
 }

@@ -53,6 +53,7 @@ class ApplyLoop {
     void install_failed(const Error& error);
     void sync_failed(const Error& error);
     void end_sync();
+    bool has_bad_block() const;
     void need_sync(const std::string& reason);
     Status open_applier(std::optional<RecentPages> recent = {});
     Status compare_with_note(const Intent& last, RecentPages* recent);
@@ -88,7 +89,7 @@ class ApplyLoop {
     Instant maintained_at_;
     Instant polled_at_;
     RateLimit log_checks_{5s};
-    RateLimit repairs_{500ms};   // after a failed fsync
+    RateLimit repairs_{500ms};   // after a failed fsync or read
     bool compares_all_ = false;  // at the next poll: another program has run a checkpoint
     bool syncing_ = false;
     bool stuck_ = false;              // the net thread was told that a sync is needed
@@ -97,6 +98,7 @@ class ApplyLoop {
     bool maintain_failed_ = false;    // the last maintain() or settle() failed
     uint64_t publications_ = 0;       // calls of publish_applied()
     int tries_with_loss_ = 0;         // repairs in a row that missed a frame
+    int bad_reads_ = 0;               // checkpoints or syncs in a row that met an unreadable block
     int asks_in_flight_ = 0;
     std::optional<SyncEnd> end_;
     std::unique_ptr<LogReader> sync_reader_;  // of the sync's log, until it is installed

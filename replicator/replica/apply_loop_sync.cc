@@ -33,8 +33,9 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     };
     sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
                                        shared_.staged_form, outdate);
-    Status begun = sink_->begin(command.begin, applier_ ? &applier_->handle() : nullptr,
-                                intent_.fsync_failed());
+    const bool replaces = intent_.fsync_failed() || has_bad_block();
+    Status begun = sink_->begin(command.begin,
+                                applier_ && !replaces ? &applier_->handle() : nullptr, replaces);
     if (!begun) return sync_failed(begun.error());
     progress_.begin("delta sync of " + shared_.layout.db);
     ask_more();
@@ -86,7 +87,9 @@ void ApplyLoop::sync_failed(const Error& error) {
     shared_.control.set_problem("delta sync failed: " + error.message);
     shared_.control->sync_total_bytes.store(0);
     progress_.end("failed: " + error.message);
-    if (shared_.installing.load()) need_sync(error.message);
+    bad_reads_ += error.is_bad_read;
+    if (shared_.installing.load() || (error.is_bad_read && !shared_.held.load()))
+        need_sync(error.message);
     shared_.to_net.put(receiver_event::SyncFailed{error.message});
 }
 
@@ -138,6 +141,7 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     const LogPoint at = *std::exchange(installed_, std::nullopt);
     syncing_ = false;
     stuck_ = false;
+    bad_reads_ = 0;
     shared_.damaged.store(false);
     shared_.set_differs(false);
     shared_.control->sync_total_bytes.store(0);

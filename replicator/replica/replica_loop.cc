@@ -389,7 +389,8 @@ void ReplicaLoop::publish_view() {
     if (!view.connected) told_lag_ = {};
     block.told_lag_ns.store(told_lag_.count(), std::memory_order_relaxed);
     block.lag_ns.store(static_cast<uint64_t>(lag.age.count()), std::memory_order_relaxed);
-    const bool damaged = shared_.damaged.load() || shared_.fsync_failed.load();
+    const bool damaged =
+        shared_.damaged.load() || shared_.fsync_failed.load() || shared_.unreadable.load();
     shared_.whole.store(view.whole && !damaged);
     publish_stalls(view.whole, now);
     const Position& goal = view.primary_end;

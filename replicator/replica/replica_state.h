@@ -87,6 +87,7 @@ struct ReplicaShared {
     // apply writes: the database is moving from the log to the sync's log.
     std::atomic<bool> installing{false};
     std::atomic<bool> fsync_failed{false};  // apply writes: see Intent
+    std::atomic<bool> unreadable{false};    // apply writes: the database has a bad block
     std::atomic<bool> damaged{false};       // apply writes: see ReplicaCondition::Data
     std::atomic<bool> may_show_all{false};  // apply writes: see Applier::waits_for()
     std::atomic<bool> promoted{false};      // apply the whole log, settled or not

@@ -125,7 +125,7 @@ Error SyncSink::another_file() const {
     return corrupt(db_path_ + " is not the file on which the sync was begun");
 }
 
-Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool fsync_failed) {
+Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool replaces) {
     began_ = begin;
     current_.reset();
     old_copy_.reset();
@@ -136,7 +136,7 @@ Status SyncSink::begin(const SyncBegin& begin, SqliteHandle* current, bool fsync
         begin.page_bytes > limits::kPageBytesMax) {
         return invalid("a sync of a database without pages");
     }
-    if (current == nullptr && !fsync_failed) open_old_copy();
+    if (current == nullptr && !replaces) open_old_copy();
     SqliteHandle* readable = current != nullptr ? current : old_copy_.get();
     if (readable != nullptr) {
         Result<PageReader> reader = PageReader::open(*readable);

@@ -55,8 +55,8 @@ class SyncSink {
     // Begins a sync. `current` reads the present database and must outlive the sync. It is null if
     // no applier has the database open. An old copy of the database may exist all the same; it is
     // then compared and updated like any other, or replaced if it cannot be opened or
-    // if `fsync_failed` (see Intent).
-    Status begin(const SyncBegin& begin, SqliteHandle* current, bool fsync_failed = false);
+    // if `replaces`: its disk has lost pages.
+    Status begin(const SyncBegin& begin, SqliteHandle* current, bool replaces = false);
     // The next range to request, with hashes. Nothing if all ranges have been requested.
     Result<std::optional<SyncAsk>> next_ask();
     Status got(const SyncPages& pages);

@@ -16,3 +16,20 @@ def with_bad_blocks(test):
 def spoil(path, offset=0):
     """The open descriptor keeps a new file from getting this inode."""
     os.symlink(f'{os.fstat(os.open(path, os.O_PATH)).st_ino} {offset}', 'bad')
+
+
+@case
+@with_bad_blocks
+def a_sync_replaces_a_replica_with_a_bad_block(lab):
+    create(A, 1, megabytes=1), set_up(lab), lab.stop('a'), run(A, 'INSERT INTO t VALUES(2)'), spoil(B, 409600)
+    start(lab, 'a'), shows(B, 1, 2), insert(lab.waiting(A, 'applied:1'), 3), eventually(lambda: not lab.problems(B))
+
+
+@case
+@with_bad_blocks
+def a_replica_with_a_bad_block_in_its_wal_leads_only_after_a_sync(lab):
+    create(A, 1), set_up(lab), insert(lab.waiting(A, 'applied:1'), 0)
+    eventually(lambda: os.path.getsize(B + '-wal') == 0), spoil(B + '-wal', 50000)
+    lab.waiting(A).execute('INSERT INTO ballast VALUES(randomblob(100000))')
+    eventually(lambda: lab.must('status', B)['data'] == 'damaged')
+    eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b')), insert(lab.waiting(B), 2), become_equal('b', 'a')
