@@ -9,6 +9,19 @@ namespace {
 
 constexpr size_t kBytesTogether = 1u << 20;
 
+// A page that fails a second read gets hash zero, like a missing one.
+Result<std::vector<Hash128>> hash_readable_pages(PageReader& pages, uint32_t first,
+                                                 uint32_t count) {
+    if (auto all = hash_pages(pages, first, count); all || !all.error().is_bad_read) return all;
+    std::vector<Hash128> hashes;
+    for (uint32_t i = 0; i < count && first + i <= pages.db_pages(); ++i) {
+        const auto one = hash_pages(pages, first + i, 1);
+        if (!one && !one.error().is_bad_read) return one;
+        hashes.push_back(one && !one->empty() ? one->front() : Hash128{});
+    }
+    return hashes;
+}
+
 }  // namespace
 
 Result<std::vector<Hash128>> hash_pages(PageReader& pages, uint32_t first, uint32_t count) {
@@ -32,7 +45,7 @@ Result<std::vector<Hash128>> hash_pages(PageReader& pages, uint32_t first, uint3
 }
 
 Result<std::vector<uint32_t>> find_differing(PageReader& pages, const SyncAsk& ask) {
-    const std::vector<Hash128> here = TANIST_TRY(hash_pages(pages, ask.first, ask.count));
+    const std::vector<Hash128> here = TANIST_TRY(hash_readable_pages(pages, ask.first, ask.count));
     const auto hash_at = [](const std::vector<Hash128>& hashes, size_t i) {
         return i < hashes.size() ? hashes[i] : Hash128{};
     };

@@ -33,3 +33,11 @@ def a_replica_with_a_bad_block_in_its_wal_leads_only_after_a_sync(lab):
     lab.waiting(A).execute('INSERT INTO ballast VALUES(randomblob(100000))')
     eventually(lambda: lab.must('status', B)['data'] == 'damaged')
     eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b')), insert(lab.waiting(B), 2), become_equal('b', 'a')
+
+
+@case
+@with_bad_blocks
+def verify_finds_a_bad_block_and_resync_ends_it(lab):
+    create(A, 1, megabytes=1), set_up(lab), spoil(B, 409600), lab.tanist('verify', A)
+    assert 'in 1 page;' in lab.problems(A)
+    lab.tanist('resync', A, 'b'), eventually(lambda: lab.tanist('verify', A) and not lab.problems(A) and not lab.problems(B))
