@@ -89,7 +89,7 @@ class Finder {
         }
         found_.spares = names.spares;
         found_.resetting = names.resetting;
-        read_marks(names.segments);
+        TANIST_TRY(read_marks(names.segments));
         TANIST_TRY(check_last_header(names.segments));
         for (size_t i = 0; i < names.segments.size(); ++i) {
             std::optional<Lsn> until;
@@ -106,13 +106,15 @@ class Finder {
 
   private:
     // Without a mark, missing records are never attributed to a power failure.
-    void read_marks(const std::vector<std::string>& names) {
+    Status read_marks(const std::vector<std::string>& names) {
         for (const std::string& name : names) {
             Result<Opened> opened = open_segment(directory_, name, cipher_);
+            if (!opened && opened.error().is_bad_read) return opened.error();
             if (!opened.ok() || !opened->mark) continue;
             found_.durable = std::max(found_.durable, opened->mark->mark.durable);
             found_.power_lost = opened->mark->mark.boot != boot_id();
         }
+        return ok_status();
     }
 
     // Whether a power failure may have lost records of this segment.
