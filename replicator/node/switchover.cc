@@ -14,7 +14,8 @@ constexpr Nanos kPollAgain = 250ms;
 std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elected,
                                           const MemberList& list) {
     if (list.voters.empty() && member.key.empty())
-        return {"runs an earlier version of Tanist; upgrade it first", Nanos(0)};
+        return {"cannot read its member list, or runs an earlier version of Tanist; see its status",
+                Nanos(0)};
     if (!member.whole) return {"cannot lead with its data as it is; see its status", Nanos(0)};
     if (!member.differs.empty()) return {"may be damaged: " + member.differs, Nanos(0)};
     if (member.held) return {"is held; first: tanist hold --release", Nanos(0)};

@@ -64,7 +64,10 @@ void ShipLoop::reload_members() {
     const Result<Bytes> bytes = read_file(layout.members(), kMemberListBytesMax);
     if (bytes && *bytes == members_file_) return;
     const Result<MemberList> held = read_member_list(layout);
-    if (!held) return;  // the status reports the error
+    // The status reports the error. A node that was just elected must ship, or it holds its lease
+    // and never takes writes.
+    if (!held && peers_.empty()) ship_to(peer_auth_->list().others(peer_auth_->identity().key()));
+    if (!held) return;
     // Somebody has removed or emptied the file.
     if (held->version == 0 && has_members_ && peer_auth_->list().version != 0) {
         const Result<File> lock = lock_directory(layout.directory);

@@ -3,6 +3,8 @@ import functools
 
 from groups import *
 from sync_cases import A, B, set_up, start
+from voter_cases import elect
+from witness_cases import takes_writes
 
 
 def with_bad_blocks(test):
@@ -41,3 +43,10 @@ def verify_finds_a_bad_block_and_resync_ends_it(lab):
     create(A, 1, megabytes=1), set_up(lab), spoil(B, 409600), lab.tanist('verify', A)
     assert 'in 1 page;' in lab.problems(A)
     lab.tanist('resync', A, 'b'), eventually(lambda: lab.tanist('verify', A) and not lab.problems(A) and not lab.problems(B))
+
+
+@case
+@with_bad_blocks
+def a_new_primary_ships_despite_a_bad_block_in_its_member_list(lab):
+    elect(lab, 'abc', 'durable:1'), takes_writes(lab, 'a'), lab.streams('a', 2), lab.kill('c'), insert(lab.waiting(A), 7)
+    spoil('b/.group-tanist/members'), lab.kill('a'), lab.start('c'), takes_writes(lab, 'b')
