@@ -41,6 +41,10 @@ struct Error {
 inline Error invalid(std::string sentence) { return {Errc::invalid, std::move(sentence)}; }
 inline Error refused(std::string sentence) { return {Errc::refused, std::move(sentence)}; }
 inline Error corrupt(std::string sentence) { return {Errc::corrupt, std::move(sentence)}; }
+// True if stored bytes are wrong or unreadable.
+inline bool is_damage(const Error& error) {
+    return error.code == Errc::corrupt || error.is_bad_read;
+}
 
 // Throws std::logic_error.
 [[noreturn]] void throw_bad_result_access();

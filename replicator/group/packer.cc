@@ -16,6 +16,7 @@ constexpr Nanos kBetweenRounds = 4ms;
 constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kRoundLongest = 10ms;
 constexpr Nanos kAfterPackFailure = 200ms;
+constexpr Nanos kAfterDamage = 10s;
 constexpr Nanos kMarkAgainAfter = 10s;
 constexpr Nanos kTakeOverPatience = 200ms;
 constexpr int kFoldsWhenIdle = 32;
@@ -278,10 +279,7 @@ Status Packer::pack_what_is_due() {
     for (const auto& [since, name] : due) {
         Work& work = work_.at(name);
         if (work.job && (!has_room || std::exchange(stepped, true))) continue;
-        if (const Status advanced = advance(name, work); !advanced) {
-            if (pack_->failed()) return advanced;
-            retry(name, work, advanced.error());
-        }
+        TANIST_TRY(advance_or_retry(name, work));
         if (boot_now() - now > kRoundLongest) break;
     }
     if (has_room && !draining_ && !untidy_.empty()) {
@@ -296,6 +294,25 @@ Status Packer::pack_what_is_due() {
     if (const std::optional<Lsn> lsn = stepped ? capture_(false) : std::nullopt)
         long_steps_.sent(*lsn, boot_now());
     return ok_status();
+}
+
+// A failed pack takes the whole round back. So a file whose pages are damaged there is seldom
+// tried.
+Status Packer::advance_or_retry(const std::string& name, Work& work) {
+    const Status advanced = boot_now() < work.damaged_until ? work.failure : advance(name, work);
+    if (advanced) return advanced;
+    if (!pack_->failed()) {
+        retry(name, work, advanced.error());
+        return ok_status();
+    }
+    if (is_damage(advanced.error())) {
+        work.damaged_until = boot_now() + kAfterDamage;
+        const std::string remedy = behind_.contains(name) ? "run tanist switchover"
+                                                          : "stop tanistd, move " + layout_.db +
+                                                                " away and run tanist init";
+        work.failure = corrupt(advanced.error().message + "; if that lasts, " + remedy);
+    }
+    return advanced;
 }
 
 // A job relies on its staged pages, and on the bases of its patches.

@@ -73,6 +73,7 @@ class Packer {
         int64_t saved_tag = 0;  // see save_lost()
         Instant committed_at;
         Instant failing_since;  // zero: the last try succeeded
+        Instant damaged_until;  // `failure` is believed until then
         Error failure;
         int broken_reads = 0;                  // jobs that were dropped since
         bool releases = false;                 // see PackRequest
@@ -112,6 +113,7 @@ class Packer {
     // packer_file.cc
     Status catch_up(const std::string& name);
     Status save_lost(const std::string& name, Work& work, const PackedFile& packed);
+    Status advance_or_retry(const std::string& name, Work& work);
     Status advance(const std::string& name, Work& work);
     Status refresh(const std::string& name, Work& work);
     Status begin_job(const std::string& name, Work& work);

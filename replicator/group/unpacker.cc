@@ -98,7 +98,8 @@ Status Unpacker::compare_step() {
         FileCopy closed(api_, layout_, name, ledger_.get(name), false);
         FileCopy& copy = open_.contains(name) ? *open_.at(name).copy : closed;
         const Result<bool> is_equal = copy.has_pages(*pack_, *packed, pages);
-        if (pack_->failed()) return is_equal.error();
+        if (pack_->failed()) failure_ = is_equal.error();
+        TANIST_TRY(reopen_failed_pack());
         compared_.pages = pages.back();
         if (is_equal && *is_equal) return ok_status();
         const Errc code = is_equal ? Errc::corrupt : is_equal.error().code;
@@ -184,6 +185,15 @@ Status Unpacker::open_pack() {
     return ok_status();
 }
 
+// Damage in the pages of one file must not stop the others. Only this thread applies records, so
+// the new connection sees the same state.
+Status Unpacker::reopen_failed_pack() {
+    if (!pack_->failed()) return ok_status();
+    if (!is_damage(failure_)) return failure_;
+    pack_ = TANIST_TRY(Pack::open(api_, layout_.db));
+    return pack_->begin_read();
+}
+
 Status Unpacker::unpack(Lsn applied, uint64_t bytes_max) {
     if (!pack_) TANIST_TRY(open_pack());
     TANIST_TRY(pack_->begin_read());
@@ -215,7 +225,7 @@ Status Unpacker::update_files(uint64_t bytes_max) {
         } else if (!long_work_.valid()) {
             begin_long_work(name);
         }
-        if (pack_->failed()) return failure_;
+        TANIST_TRY(reopen_failed_pack());
         if (!does_all && boot_now() - now > kUnpackLongest) break;
     }
     while (!backlog_.empty()) {
@@ -223,7 +233,7 @@ Status Unpacker::update_files(uint64_t bytes_max) {
         Behind& behind = touch(name);
         behind.shown = std::min(behind.shown, backlog_shows_.value_or(seen_));
         if (!behind.is_long) updated(name, copy_of(name).update(*pack_, bytes_max));
-        if (pack_->failed()) return failure_;
+        TANIST_TRY(reopen_failed_pack());
         if (!does_all && boot_now() - now > kChoreLongest) break;
     }
     if (backlog_.empty()) backlog_shows_.reset();
@@ -321,6 +331,11 @@ void Unpacker::updated(const std::string& name, const Result<bool>& outcome) {
         if (behind.failing_since.ns == 0) behind.failing_since = now;
         behind.due = now + std::clamp<Nanos>((now - behind.failing_since) / 8, 1ms, 1s);
         failure_ = outcome.error();
+        if (pack_ && pack_->failed()) {
+            if (is_damage(failure_)) failure_.message += "; run tanist resync on the primary";
+        } else if (failure_.is_bad_read) {
+            failure_.message += "; if that lasts, move the file away: it comes back from the pack";
+        }
         if (now - behind.failing_since >= kLockedFilePatience) ledger_.set_problem(name, failure_);
     } else if (!*outcome) {
         behind.is_long = true;

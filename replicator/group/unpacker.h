@@ -47,6 +47,7 @@ class Unpacker {
     Status compare_step();
     void save_differing();
     Status open_pack();
+    Status reopen_failed_pack();
     Status find_changes();
     Status scan(bool is_routine);
 

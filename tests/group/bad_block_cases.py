@@ -50,3 +50,37 @@ def verify_finds_a_bad_block_and_resync_ends_it(lab):
 def a_new_primary_ships_despite_a_bad_block_in_its_member_list(lab):
     elect(lab, 'abc', 'durable:1'), takes_writes(lab, 'a'), lab.streams('a', 2), lab.kill('c'), insert(lab.waiting(A), 7)
     spoil('b/.group-tanist/members'), lab.kill('a'), lab.start('c'), takes_writes(lab, 'b')
+
+
+def spoil_pack(lab, node):
+    """Starts a group. That node's pack has a bad block in the pages of x.db, and needs them."""
+    create(A, 1), create('a/y.db'), run(A, "INSERT INTO ballast VALUES(printf('%.*c', 30000, 'Q'))")
+    lab.cluster(), become_equal('a', 'b'), lab.stop(node)
+    spoil(node + '/.group', pathlib.Path(node + '/.group').read_bytes().index(b'Q' * 3000) + 1500)
+    os.utime(node + '/x.db'), lab.start(node)
+
+
+def says(lab, node, words):
+    eventually(lambda: words in str(lab.must('status', node)))
+
+
+@case
+@with_bad_blocks
+def a_bad_block_in_the_pack_of_a_replica_stops_one_database_until_a_resync(lab):
+    spoil_pack(lab, 'b'), says(lab, 'b', 'run tanist resync'), insert(lab.waiting('a/y.db', 'applied:1'), 2)
+    lab.tanist('resync', 'a', 'b'), insert(lab.waiting(A, 'applied:1'), 2), shows(B, 1, 2)
+
+
+@case
+@with_bad_blocks
+def a_bad_block_in_the_pack_of_a_primary_stops_one_database_until_an_init(lab):
+    spoil_pack(lab, 'a'), says(lab, 'a', 'run tanist init'), insert(lab.waiting('a/y.db', 'applied:1'), 2)
+    lab.stop('a'), os.rename('a/.group', 'old'), lab.must('init', 'a'), lab.start('a')
+    insert(lab.waiting(A, 'applied:1'), 2), shows(B, 1, 2), shows('b/y.db', 2)
+
+
+@case
+@with_bad_blocks
+def a_replica_makes_a_file_with_a_bad_block_anew_as_its_status_says(lab):
+    create(A, 1, megabytes=1), lab.cluster(), shows(B, 1), spoil(B, 409600), os.utime(B), insert(lab.waiting(A), 2)
+    says(lab, 'b', 'move the file away'), os.rename(B, 'old'), shows(B, 1, 2)
