@@ -71,6 +71,7 @@ Result<PageList> differing_pages(FileView& view, Pack& pack, const PackedFile& p
 
 Ledger::Ledger(Layout layout) : layout_(std::move(layout)), files_saved_(boot_now()) {
     const Result<Bytes> bytes = read_file(layout_.ledger(), kLedgerBytesMax);
+    if (!bytes && bytes.error().code == Errc::io) loaded_ = bytes.error();
     if (!bytes) return;
     ByteReader in(checked_content(*bytes));
     if (in.u32() != kLedgerMagic) return;

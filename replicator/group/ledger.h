@@ -39,6 +39,8 @@ Result<PageList> differing_pages(FileView& view, Pack& pack, const PackedFile& p
 class Ledger {
   public:
     explicit Ledger(Layout layout);
+    // Fails if the ledger is empty only because its file could not be read.
+    Status loaded() const { return loaded_; }
 
     KnownFile get(const std::string& name) const;
     void set(const std::string& name, const KnownFile& known);  // with tag 0: forgets the file
@@ -60,6 +62,7 @@ class Ledger {
     Status save_problems() const;
 
     Layout layout_;
+    Status loaded_ = ok_status();
     std::unordered_map<std::string, KnownFile> files_;
     std::map<std::string, std::string> problems_;
     bool files_changed_ = false;

@@ -160,7 +160,7 @@ void Pack::write_back_when_due() {
 Error Pack::damaged() const {
     return corrupt(handle_->path() +
                    " is damaged; on a replica remove it, on a primary "
-                   "stop tanistd, remove it and run tanist init");
+                   "stop tanistd, move it away and run tanist init");
 }
 
 Result<int64_t> Pack::integer(const char* sql, Statements::Values values) {

@@ -56,6 +56,7 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
     const Result<std::vector<std::string>> names = list_files(layout);
     if (!patterns || !names) return patterns ? names.error() : patterns.error();
     Ledger ledger(layout);
+    TANIST_TRY(ledger.loaded());
     TANIST_TRY(pack.begin_write());
     TANIST_TRY(pack.set_patterns(*patterns));
     NameSet missing;
@@ -209,6 +210,12 @@ Status make_pack(const SqliteApi& api, const Layout& layout) {
                        "restore_if_missing, or remove " +
                        layout.directory);
     }
+    if (const NameSet behind = TANIST_TRY(read_names(layout.behind())); !behind.empty()) {
+        return refused(layout.path_of(*behind.begin()) +
+                       " may lack commits that only the pack had; put the pack back, promote "
+                       "another node, or give those commits up by removing " +
+                       layout.behind());
+    }
     const std::string unfinished = layout.db + "-new";
     TANIST_TRY(remove_path(unfinished));
     TANIST_TRY(remove_wal_of(unfinished));
@@ -220,7 +227,6 @@ Status make_pack(const SqliteApi& api, const Layout& layout) {
     if (path_exists(unfinished + "-wal"))
         return Error{Errc::no_space, unfinished + " could not be completed; make room on its disk"};
     TANIST_TRY(remove_wal_of(layout.db));
-    TANIST_TRY(write_names(layout.behind(), {}));
     TANIST_TRY(rename_to_new(unfinished, layout.db));
     return sync_directory(layout.root());
 }

@@ -1,5 +1,6 @@
 """A disk never returns one block of a file."""
 import functools
+import http.client
 
 from groups import *
 from sync_cases import A, B, set_up, start
@@ -84,3 +85,18 @@ def a_bad_block_in_the_pack_of_a_primary_stops_one_database_until_an_init(lab):
 def a_replica_makes_a_file_with_a_bad_block_anew_as_its_status_says(lab):
     create(A, 1, megabytes=1), lab.cluster(), shows(B, 1), spoil(B, 409600), os.utime(B), insert(lab.waiting(A), 2)
     says(lab, 'b', 'move the file away'), os.rename(B, 'old'), shows(B, 1, 2)
+
+
+@case
+@with_bad_blocks
+def no_new_pack_is_made_of_a_file_that_a_bad_block_has_left_behind(lab):
+    spoil_pack(lab, 'b'), insert(lab.waiting(A), 2), lab.fail_over(), says(lab, 'b', 'takes no writes yet')
+    insert(lab.connect('b/y.db'), 3), lab.stop('b'), os.rename('b/.group', 'old')
+    assert 'only the pack had' in str(lab.tanist('init', 'b'))
+
+
+@case
+@with_bad_blocks
+def no_new_pack_forgets_a_file_for_a_bad_block_in_the_ledger(lab):
+    create(A, 1), lab.must('init', 'a'), os.remove('a/.group'), os.remove(A), spoil('a/.group-tanist/ledger')
+    assert 'ledger: Input/output' in str(lab.tanist('init', 'a'))
