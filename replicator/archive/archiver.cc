@@ -43,6 +43,12 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
     return history.write_origin(*origin);
 }
 
+// An unreadable file may come back, so it stays. The next file branches off before it in any case.
+void remove_if_corrupt(const HistoryFolder& history, const ArchivedFile& file) {
+    const Result<PartReader> part = history.read_part(file.name());
+    if (!part && part.error().code == Errc::corrupt) static_cast<void>(history.remove(file));
+}
+
 // A node that lacks encrypt_at_rest must not add plain text to an encrypted archive.
 Status refuse_plain_text(const HistoryFolder& history, const Catalog& catalog,
                          const std::string& db) {
@@ -240,8 +246,7 @@ Status Archiver::resume(LogReader& reader) {
             const Result<ArchivePoint> ours = point_in_log(log, reader, file->last.lsn());
             if (!ours || *ours != file->last) continue;
             if (TANIST_TRY(history_.is_torn(*file))) {
-                // If the removal fails, the next file still branches off before this one.
-                static_cast<void>(history_.remove(*file));
+                remove_if_corrupt(history_, *file);
                 continue;
             }
             after_ = file->last.position;

@@ -20,8 +20,7 @@ Nanos survey_interval(const ArchiveSettings& settings);
 
 // True if the archive's content caused the error, so a retry would not help.
 inline bool is_lasting(const Error& error) {
-    return error.code == Errc::not_found || error.code == Errc::corrupt ||
-           error.code == Errc::refused;
+    return error.code == Errc::not_found || is_damage(error) || error.code == Errc::refused;
 }
 
 struct Survey {

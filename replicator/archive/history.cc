@@ -142,7 +142,7 @@ Result<bool> HistoryFolder::is_torn(const ArchivedFile& file) const {
         if (part) return false;
         const Errc code = part.error().code;
         if (code == Errc::unreachable || code == Errc::busy) return part.error();
-        if (code == Errc::corrupt) continue;
+        if (is_damage(part.error())) continue;
         note(NoteLevel::warning, "a file of the archive is not checked",
              {{"reason", part.error().message}});
         return false;

@@ -71,7 +71,7 @@ class Replay {
                 const ArchivedFile& file = plan_.logs[index];
                 const Status read = read_log_file(history_, file, std::move(first), visitor);
                 if (read) return advance(file.bytes);
-                if (read.error().code != Errc::corrupt) return read;
+                if (!is_damage(read.error())) return read;
                 return corrupt(read.error().message + "; the last position before it is " +
                                to_string(file.from.position));
             }));
@@ -121,7 +121,7 @@ Result<RestorePlan> restore_into(const HistoryFolder& history, const RestoreTarg
         if (damage) note(NoteLevel::warning, damage->message + "; an earlier base is taken");
         Replay replay(history, *plan, out, progress);
         const Status copied = replay.copy_base();
-        if (!copied && copied.error().code == Errc::corrupt) {
+        if (!copied && is_damage(copied.error())) {
             damage = copied.error();
             std::erase(catalog.bases, plan->base);
             continue;

@@ -78,7 +78,7 @@ std::vector<ArchivedFile> expired_files(const Catalog& catalog, const RestorePla
 
 Status check_base(const HistoryFolder& history, const ArchivedFile& base, DamagedBases& damaged) {
     Status checked = history.check(base);
-    if (!checked && checked.error().code == Errc::corrupt) damaged.insert(base.id);
+    if (!checked && is_damage(checked.error())) damaged.insert(base.id);
     return checked;
 }
 

@@ -100,3 +100,22 @@ def no_new_pack_is_made_of_a_file_that_a_bad_block_has_left_behind(lab):
 def no_new_pack_forgets_a_file_for_a_bad_block_in_the_ledger(lab):
     create(A, 1), lab.must('init', 'a'), os.remove('a/.group'), os.remove(A), spoil('a/.group-tanist/ledger')
     assert 'ledger: Input/output' in str(lab.tanist('init', 'a'))
+
+
+def archive_with_bad_block(lab, kind):
+    create(A, 1), lab.cluster('a', '--archive', lab.folder + '/archive', '--archive-every', '20ms'), lab.wait_archived('a')
+    run(A, 'INSERT INTO t VALUES(2)'), lab.stop('a'), spoil(bad := max(glob.glob(f'archive/*/{kind}/*.zst')))
+    lab.start('a'), eventually(lambda: 'error' not in lab.tanist('restore', 'archive', 'out'))
+    assert values('out/x.db') == [1, 2] and os.path.exists(bad)
+
+
+@case
+@with_bad_blocks
+def the_archive_does_not_build_on_a_base_with_a_bad_block(lab):
+    archive_with_bad_block(lab, 'base')
+
+
+@case
+@with_bad_blocks
+def the_archive_does_not_build_on_a_log_file_with_a_bad_block(lab):
+    archive_with_bad_block(lab, 'log')
