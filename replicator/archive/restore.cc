@@ -132,9 +132,8 @@ Result<RestorePlan> restore_into(const HistoryFolder& history, const RestoreTarg
     }
 }
 
-bool has_content(const std::string& path) {
-    const Result<FileStat> file = stat_path(path);
-    return file ? file->bytes > 0 : file.error().code != Errc::not_found;
+Result<bool> has_content(const std::string& path) {
+    return TANIST_TRY(stat_if_there(path)).bytes > 0;
 }
 
 // The mount point of a disk that is not mounted is an empty directory.
@@ -231,14 +230,14 @@ Result<RestorePlan> restore(const HistoryFolder& history, const RestoreAsk& ask)
 
 Result<Missing> restore_missing(const Layout& layout, const Settings& settings, RestoreFor whom,
                                 const std::function<Status(const std::string& copy)>& accept) {
-    if (has_content(layout.db)) return Missing::not_missing;
+    if (TANIST_TRY(has_content(layout.db))) return Missing::not_missing;
     if (!settings.archive.location) return invalid("restore_if_missing needs the setting archive");
     const Location location = settings.archive.location_for(layout.db);
     TANIST_TRY(refuse_unmounted(location));
     const auto key = TANIST_TRY(find_log_cipher(layout, settings));
     const ArchiveKeys keys = key ? ArchiveKeys{key} : ArchiveKeys{};
     const Result<OpenArchive> archive = open_archive(location, keys);
-    if (has_content(layout.db)) return Missing::not_missing;
+    if (TANIST_TRY(has_content(layout.db))) return Missing::not_missing;
     if (!archive) return archive.error();
     if (archive->histories.empty()) {
         note(NoteLevel::warning, "the archive is empty, so nothing is restored",
@@ -253,7 +252,7 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
         return invalid(to_string(location) +
                        " is the archive of a group; restore it to a directory");
     const File lock = TANIST_TRY(wait_for_other_restores(layout));
-    if (has_content(layout.db)) return Missing::not_missing;
+    if (TANIST_TRY(has_content(layout.db))) return Missing::not_missing;
     TANIST_TRY(refuse_newer_copies(layout, settings, keys, *chosen));
     TANIST_TRY(remove_path(layout.db));
     const auto set_up = [&](const std::string& copy) -> Status {
