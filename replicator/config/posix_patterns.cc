@@ -80,11 +80,9 @@ std::optional<GroupFile> find_group_above(const std::string& path,
          end = path.rfind('/', end - 1)) {
         const std::string pack = path.substr(0, end) + Layout::kPack;
         if (!path_exists(pack + "-tanist")) continue;
-        GroupFile found{Layout(path.substr(0, end)), path.substr(end + 1)};
+        GroupFile found{Layout::of_group(path.substr(0, end)), path.substr(end + 1)};
         // No group is set up in a shared directory. A planted one must not stop all its files.
-        if (!found.group.is_group() ||
-            judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign)
-            continue;
+        if (judge_directory(path, found.group.directory).trust == DirectoryTrust::foreign) continue;
         // A process that cannot read the patterns must not bypass the group's gate.
         const Result<Patterns> patterns = read_unless_lost(found.group);
         const auto has_one_owner = [&] {
@@ -269,7 +267,9 @@ std::set<std::string> Patterns::directories() const {
 }
 
 std::optional<GroupFile> find_group(const Layout& file) {
-    if (file.is_group() || path_exists(file.node())) return {};
+    // A failing disk must not take the file out of its group, and so out of the group's rule.
+    const Result<FileStat> node = stat_path(file.node());
+    if (file.is_group() || node || node.error().os_code == EACCES) return {};
     return find_group_above(file.db, matches);
 }
 

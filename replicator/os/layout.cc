@@ -9,6 +9,13 @@ Layout::Layout(const std::string& db_path) : db(real_path(db_path)) {
     directory = db + "-tanist";
 }
 
+Layout Layout::of_group(const std::string& root) {
+    Layout layout(root);
+    if (!layout.is_group()) layout.db += kPack;
+    layout.directory = layout.db + "-tanist";
+    return layout;
+}
+
 std::string database_of_directory(const std::string& directory) {
     const std::string end = "-tanist";
     const bool is_one = directory.size() > end.size() && directory.ends_with(end);

@@ -70,9 +70,10 @@ namespace tanist {
 std::string database_of_directory(const std::string& directory);
 
 struct Layout {
-    std::string db;                               // absolute path of the database
-    std::string directory;                        // <db>-tanist
-    explicit Layout(const std::string& db_path);  // resolves symbolic links
+    std::string db;                                   // absolute path of the database
+    std::string directory;                            // <db>-tanist
+    explicit Layout(const std::string& db_path);      // resolves symbolic links
+    static Layout of_group(const std::string& root);  // also if the stat of `root` fails
 
     static constexpr const char* kLog = "/log";
     static constexpr const char* kPack = "/.group";
