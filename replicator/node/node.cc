@@ -33,9 +33,11 @@ Result<std::unique_ptr<Node>> Node::start(const SqliteApi& api, NodeOptions opti
     Status started = node->open();
     if (started) started = node->start_threads();
     if (started) return node;
+    Error error = std::move(started).error();
+    if (error.is_bad_read) error.message += "; if that lasts, see \"A bad block\" in docs/files.md";
     // Nobody reads the output of an engine that an application started.
-    if (node->control_) node->control_.set_problem(started.error().message);
-    return started.error();
+    if (node->control_) node->control_.set_problem(error.message);
+    return error;
 }
 
 Status Node::open() {
