@@ -550,6 +550,12 @@ Json status_document(const Layout& layout) {
         const bool absent = control.error().code == Errc::not_found;
         add_problem(json, "stopped", absent ? "no engine has run yet" : control.error().message);
     }
+    if (node->role == Role::primary && !layout.is_group() && !path_exists(layout.db)) {
+        add_problem(json, "directory",
+                    layout.db +
+                        " is missing; restore it or promote a replica, before a program makes an "
+                        "empty one that the replicas follow");
+    }
     const Status listed = add_members(json, layout, node->role, control ? &*control : nullptr);
     if (!listed) add_problem(json, "members", listed.error().message);
     add_diverged(json, layout, node->role);

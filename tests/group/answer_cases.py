@@ -82,3 +82,9 @@ def a_backup_of_a_replaced_primary_warns(lab):
     create(A), lab.cluster('abc', *AUTOMATIC), eventually(lambda: all(lab.must('status', node)['failover'] for node in 'bc'))
     lab.kill(old := lab.leader()), lab.leader()
     assert 'has no lease' in lab.must('backup', old + '/x.db', '1')['warning']
+
+
+@case
+def a_primary_without_its_database_has_a_problem(lab):
+    create(A, 1), set_up(lab), os.remove(A)
+    assert 'is missing' in lab.problems(A)
