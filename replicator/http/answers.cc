@@ -48,6 +48,9 @@ std::string why_no_replica(const Json& status, std::optional<double> lag_most) {
     const bool hears = text(status, "link") == "connected" && heard && *heard <= kHeardLately;
     if (!hears && text(status, "link") != "at_rest") return "it does not hear its primary";
     if (text(status, "data") == "damaged") return "its log or its database is damaged";
+    // One file of a group must not end the reads of all others.
+    if (!status.contains("databases") && !text(at(status, "problems"), "differs").empty())
+        return "its database differs from the primary's";
     if (text(status, "data") != "whole")
         return "it is being brought up to date: " + text(status, "state");
     if (!lag_most) return "";

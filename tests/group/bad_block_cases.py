@@ -119,3 +119,12 @@ def the_archive_does_not_build_on_a_base_with_a_bad_block(lab):
 @with_bad_blocks
 def the_archive_does_not_build_on_a_log_file_with_a_bad_block(lab):
     archive_with_bad_block(lab, 'log')
+
+
+@case
+@with_bad_blocks
+def no_reads_are_routed_to_a_replica_with_a_bad_block(lab):
+    create(A, 1, megabytes=1), set_up(lab), lab.stop('b'), start(lab, 'b', '--http', '127.0.0.1:*')
+    probe = http.client.HTTPConnection(lab.nodes['b'].stdout.readline().split()[-1])
+    answers = lambda code: eventually(lambda: probe.close() or probe.request('GET', '/replica') or probe.getresponse().status == code)
+    answers(200), spoil(B, 409600), lab.tanist('verify', A), answers(503)
