@@ -11,9 +11,12 @@ constexpr uint64_t kOneIn = 50;  // thinning may cause an error of 1/50
 }  // namespace
 
 void LagHistory::note(Lsn end, uint64_t bytes, Instant now) {
-    const bool begins_anew =
-        !samples_.empty() && (end < samples_.back().end || bytes < samples_.back().bytes);
-    if (begins_anew) samples_.clear();
+    if (!samples_.empty() && end < samples_.back().end) samples_.clear();
+    // A restarted primary counts its bytes from zero. Only differences matter, so they may wrap.
+    if (!samples_.empty() && bytes < samples_.back().bytes) {
+        const uint64_t fall = samples_.back().bytes - bytes;
+        for (Sample& sample : samples_) sample.bytes -= fall;
+    }
     if (!samples_.empty() && end == samples_.back().end) {
         samples_.back().bytes = bytes;
         return;

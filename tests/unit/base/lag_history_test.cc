@@ -74,6 +74,16 @@ TEST_CASE("lag: a large commit among small ones counts where it stands") {
     CHECK(history.behind(Lsn(20'500), now).bytes == doctest::Approx(29'500 * 4296.0).epsilon(0.02));
 }
 
+TEST_CASE("lag: a primary that restarts does not make a replica look fresh") {
+    LagHistory history;
+    history.note(Lsn(4), 8000, at(1));
+    history.note(Lsn(5), 9000, at(2));
+    history.note(Lsn(5), 0, at(30));
+    history.note(Lsn(6), 80, at(31));
+    CHECK(history.behind(Lsn(4), at(32)).bytes == 1080);
+    CHECK(history.behind(Lsn(4), at(32)).age == seconds(30));
+}
+
 TEST_CASE("lag: a log that begins anew takes its history with it") {
     LagHistory history;
     history.note(Lsn(100), 9000, at(1));
