@@ -7,11 +7,26 @@
 #include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
+namespace {
+
+constexpr Nanos kThreadHangsAfter = 5s;
+
+// A thread that hangs may have missed commits since its last beat.
+Nanos hangs_for(int64_t beat_ns, Instant now) {
+    const Nanos silence = now - Instant{beat_ns};
+    return beat_ns != 0 && silence >= kThreadHangsAfter ? silence : Nanos(0);
+}
+
+}  // namespace
 
 uint32_t ShipLoop::lag_to_tell(const Peer& peer) const {
     const Instant now = boot_now();
-    const Nanos lag = std::max(history_.behind(peer.progress->view().reached(), now).age,
-                               now - capture_held_since_.value_or(now));
+    // A node that only ships its barrier has no packer yet.
+    const int64_t packed_ns = control_->group.files_lead ? control_->group.beat_ns.load() : 0;
+    const Nanos lag =
+        std::max({history_.behind(peer.progress->view().reached(), now).age,
+                  now - capture_held_since_.value_or(now),
+                  hangs_for(control_->engine_beat_ns.load(), now), hangs_for(packed_ns, now)});
     return lag < 1s ? 0 : static_cast<uint32_t>(std::min<int64_t>(lag / 1ms, UINT32_MAX));
 }
 

@@ -88,3 +88,13 @@ def a_backup_of_a_replaced_primary_warns(lab):
 def a_primary_without_its_database_has_a_problem(lab):
     create(A, 1), set_up(lab), os.remove(A)
     assert 'is missing' in lab.problems(A)
+
+
+@case
+def a_replica_has_a_lag_while_a_thread_of_its_primary_hangs(lab):
+    create(A), lab.cluster()
+    lag = lambda: (lab.must('status', 'b')['lag'] or {}).get('seconds', 0)
+    for thread in 'capture', 'pack':
+        with lab.hanging_thread('a', thread):
+            eventually(lambda: lag() >= 5)
+        eventually(lambda: lag() == 0)
