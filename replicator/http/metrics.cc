@@ -106,6 +106,8 @@ void add_primary(Exposition& out, const Json& status) {
               at(verified, "differing_pages"));
     out.gauge("verified_seconds_ago", "time since the replicas were last compared",
               at(verified, "seconds_ago"));
+    out.gauge("uncompared_replicas", "replicas that the last comparison did not cover",
+              at(verified, "uncompared"));
     const Json& confirmed = at(status, "commits_confirmed");
     if (!confirmed.is_object()) return;
     out.gauge("degraded", "1 while commits do not wait for replicas though they should",

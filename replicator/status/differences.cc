@@ -60,6 +60,22 @@ std::string why_unequal(const Json& status) {
     return "";
 }
 
+void count_verified(Json& status) {
+    if (!at(status, "verified").is_object()) return;
+    Json& verified = status["verified"];
+    uint64_t pages = 0, uncompared = 0;
+    for (const Json& replica : at(status, "replicas")) {
+        const std::string endpoint = text(replica, "endpoint");
+        pages += differing_pages_of(verified, endpoint);
+        bool was_compared = false;
+        for (const Json& found : at(verified, "replicas"))
+            was_compared |= text(found, "endpoint") == endpoint && flag(found, "compared");
+        uncompared += !was_compared;
+    }
+    verified["differing_pages"] = pages;
+    verified["uncompared"] = uncompared;
+}
+
 Status keep_differs(const Layout& layout, bool differs) {
     if (path_exists(layout.differs()) == differs) return ok_status();
     if (differs) return replace_file(layout.differs(), {});

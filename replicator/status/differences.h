@@ -17,6 +17,8 @@ Json verified_json(const Layout& layout);
 uint64_t differing_pages_of(const Json& verified, const std::string& endpoint);
 // "" if no replica in a primary's status is known to differ.
 std::string why_unequal(const Json& status);
+// Sets `differing_pages` and `uncompared` in a primary's `verified`, for its present replicas.
+void count_verified(Json& status);
 // Keeps a primary's verdict on this node's database. Durable on return.
 Status keep_differs(const Layout& layout, bool differs);
 // "" if neither this node's database nor a file of its group is known to differ.

@@ -491,6 +491,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     // This node's own difference goes first, because a resync would spread its damage.
     add_problem(json, "differs", why_node_differs(layout, role));
     if (role == Role::primary) add_problem(json, "differs", why_unequal(json));
+    if (role == Role::primary && live) count_verified(json);
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);
     // A silent engine does not know of the commits since it last read the WAL.

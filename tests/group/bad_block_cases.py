@@ -128,3 +128,12 @@ def no_reads_are_routed_to_a_replica_with_a_bad_block(lab):
     probe = http.client.HTTPConnection(lab.nodes['b'].stdout.readline().split()[-1])
     answers = lambda code: eventually(lambda: probe.close() or probe.request('GET', '/replica') or probe.getresponse().status == code)
     answers(200), spoil(B, 409600), lab.tanist('verify', A), answers(503)
+
+
+@case
+@with_bad_blocks
+def a_bad_block_counts_while_its_replica_is_away_and_not_after_its_removal(lab):
+    create(A, 1, megabytes=1), set_up(lab), spoil(B, 409600), lab.tanist('verify', A), lab.kill('b'), lab.tanist('verify', A)
+    counts = lambda: [lab.must('status', A)['verified'][key] for key in ('differing_pages', 'uncompared')]
+    assert counts() == [1, 1]
+    lab.must('members', 'remove', A, 'b'), eventually(lambda: counts() == [0, 0])

@@ -182,9 +182,11 @@ std::string render_verified(const Json& status) {
     const Json& verified = at(status, "verified");
     if (!verified.is_object()) return "";
     const uint64_t pages = number(verified, "differing_pages");
+    const uint64_t uncompared = number(verified, "uncompared");
     return "  verified   " + say_heard(verified, "seconds_ago") + ", at " +
            text(verified, "position") + ": " +
-           (pages == 0 ? "no page differs" : std::to_string(pages) + " pages differ") + "\n";
+           (pages == 0 ? "no page differs" : std::to_string(pages) + " pages differ") +
+           (uncompared == 0 ? "" : "; replicas not compared: " + std::to_string(uncompared)) + "\n";
 }
 
 // "" unless the replica applies late on purpose.
