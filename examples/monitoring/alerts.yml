@@ -85,7 +85,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Only {{ $labels.instance }} has its newest commits"
-          description: "Bring a replica back, or run tanist backup."
+          description: "Bring a replica back, or add one. A backup limits the loss, but does not end this alert."
 
       - alert: TanistReplicaAway
         expr: tanist_replica_connected == 0
@@ -94,6 +94,22 @@ groups:
         annotations:
           summary: "{{ $labels.replica }} is not connected to its primary"
           description: "Start its tanistd, or repair the network to it."
+
+      - alert: TanistReplicaAlone
+        expr: tanist_role{role="replica"} == 1 unless on (instance) tanist_lag_seconds
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} follows no primary, so its readers may see old data"
+          description: "Run tanist status there: it may have been removed."
+
+      - alert: TanistReplicaHeld
+        expr: tanist_held == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is held: its log grows, and it cannot be promoted"
+          description: "Run tanist hold --release."
 
       - alert: TanistReplicaBehind
         expr: tanist_replica_lag_seconds > 30 and tanist_replica_connected == 1

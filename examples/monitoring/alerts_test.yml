@@ -113,3 +113,19 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: '{alertname="TanistNotScraped"}', value: 1}
+
+  - name: a removed replica and a forgotten hold are noticed, though the primary is well
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tanist", database="app", instance="a"}', values: 1x70}
+      - {series: 'tanist_takes_writes{job="tanist", database="app", instance="a"}', values: 1x70}
+      - {series: 'tanist_role{role="replica", instance="b"}', values: 1x70}
+      - {series: 'tanist_role{role="replica", instance="c"}', values: 1x70}
+      - {series: 'tanist_lag_seconds{instance="c"}', values: 0x70}
+      - {series: 'tanist_held{instance="c"}', values: 1x70}
+    promql_expr_test:
+      - expr: group by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="TanistReplicaAlone", instance="b"}', value: 1}
+          - {labels: '{alertname="TanistReplicaHeld", instance="c"}', value: 1}
