@@ -7,6 +7,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kPausePatience = 5s;
+constexpr Nanos kSuccessorPoll = 15ms;
 
 // A failure shows the plan, and when to try again.
 Json answer_of(const Status& outcome, const Json& result) {
@@ -190,6 +191,7 @@ void Handover::maintain() {
         elected(greeted.epoch, greeted.leader);
     }
     watch_lease();
+    await_successor();
     if (!pending_) return;
     if (!elections_.host()) {
         // With automatic failover the host starts again, unless its files keep it from that.
@@ -322,7 +324,18 @@ void Handover::on(failover::action::Follow& order) {
 
 void Handover::elected(Epoch epoch, const NodeKey& leader) {
     if (!pending_ || !changes_primary(pending_->asked.kind) || epoch <= pending_->before) return;
-    finish(leader == pending_->node ? ok_status() : refused("another node was elected"));
+    if (leader != pending_->node) return finish(refused("another node was elected"));
+    if (elections_.manual() || !pending_->left) return finish(ok_status());
+    pending_->polls_at = boot_now() + kSuccessorPoll;
+}
+
+// A token proves only the election. The successor has yet to open its database, and that may fail.
+void Handover::await_successor() {
+    if (!pending_ || pending_->polls_at.ns == 0 || boot_now() < pending_->polls_at) return;
+    const Member* successor = elections_.list().node_of(pending_->node);
+    if (successor && poll_status(site_.layout, site_.settings, {*successor}, kPollPatience)[0].open)
+        return finish(ok_status());
+    pending_->polls_at = boot_now() + kSuccessorPoll;
 }
 
 void Handover::on(failover::action::Drain&) {

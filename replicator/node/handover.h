@@ -44,6 +44,7 @@ class Handover {
         bool left = false;        // switchover: this node gave up its epoch
         bool unheard = false;     // promote: members that answered the plan gave no vote
         bool log_counts = false;  // recover: as in failover::OperatorWord
+        Instant polls_at{0};      // switchover: when to ask the elected node; zero: not elected yet
         Instant began{0};
         Instant give_up{0};
     };
@@ -76,6 +77,7 @@ class Handover {
     void look_for_renewals(PromotionPlan& plan);
     Status audit_begun(const PendingCommand& begun, const std::string& how) const;
     bool is_done() const;
+    void await_successor();
     void give_up();
     void opened();
     void watch_lease();

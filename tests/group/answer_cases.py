@@ -3,6 +3,7 @@ import resource
 
 from groups import *
 from sync_cases import A, B, set_up
+from voter_cases import elect
 
 
 @case
@@ -98,3 +99,11 @@ def a_replica_has_a_lag_while_a_thread_of_its_primary_hangs(lab):
         with lab.hanging_thread('a', thread):
             eventually(lambda: lag() >= 5)
         eventually(lambda: lag() == 0)
+
+
+@case
+def the_successor_takes_writes_when_a_switchover_returns(lab):
+    elect(lab, 'abc', 'async')
+    for old, new in ['ab', 'ba'] * 4:
+        lab.streams(old, 2), lab.must('switchover', old, '--to', lab.endpoint(new))
+        assert not failure(lab.connect(new + '/x.db'), 'INSERT INTO t VALUES(1)')
