@@ -137,3 +137,14 @@ def a_bad_block_counts_while_its_replica_is_away_and_not_after_its_removal(lab):
     counts = lambda: [lab.must('status', A)['verified'][key] for key in ('differing_pages', 'uncompared')]
     assert counts() == [1, 1]
     lab.must('members', 'remove', A, 'b'), eventually(lambda: counts() == [0, 0])
+
+
+@case
+@with_bad_blocks
+def a_failed_stat_takes_no_file_out_of_its_group(lab):
+    create(A), lab.cluster(ack='durable:1')
+    for path in '/a/', 'x.db-tanist/node':
+        os.symlink(path, 'no-stat')
+        said = subprocess.check_output(['sqlite3', ':memory:', f'.load {lab.build}/tanist.so', '.open ' + A, 'PRAGMA tanist_ack'])
+        assert said == b'durable:1\n'
+        os.remove('no-stat')
