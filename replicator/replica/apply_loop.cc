@@ -30,7 +30,8 @@ constexpr Pace kPaceOfGroup{2ms, 6ms};
 constexpr int kQuickTurns = 3;
 constexpr uint64_t kWorthAPause = 2;  // records
 
-constexpr int kTriesWithLoss = 4;  // a failed read may pass
+constexpr int kTriesWithLoss = 4;                  // a failed read may pass
+constexpr const char* kCheckpoint = "checkpoint";  // in BadBlocks
 constexpr const char* kLostPages = "has lost pages that its disk did not take";
 
 // A sync replaces a damaged file, such as a partial copy. It must not replace a file that only
@@ -185,7 +186,7 @@ void ApplyLoop::begin_turn() {
 }
 
 void ApplyLoop::end_turn() {
-    shared_.unreadable.store(bad_reads_ > 0);
+    shared_.unreadable.store(bad_blocks_.is_failing(kCheckpoint));
     shared_.fsync_failed.store(intent_.fsync_failed());
     if (applier_ && applier_->file_differs() && !stuck_ && !syncing_) give_up_database(kNotOurs);
     if (!applier_) return;
@@ -208,9 +209,14 @@ void ApplyLoop::give_up_database(const std::string& happened) {
     need_sync(not_ours_);
 }
 
-// The next sync then replaces the file. Nothing on the disk says so: a restart tries the file
-// again.
-bool ApplyLoop::has_bad_block() const { return bad_reads_ >= kTriesWithLoss; }
+// Nothing on the disk says so, and a restart tries the file again.
+void ApplyLoop::replace_unreadable_file(const Error& cause) {
+    has_bad_block_ = true;
+    shared_.control.set_problem(
+        cause.message +
+        "; a sync replaces the file, or if the disk has recovered, restart tanistd");
+    need_sync(cause.message);
+}
 
 void ApplyLoop::need_sync(const std::string& reason) {
     stuck_ = true;
@@ -330,9 +336,11 @@ void ApplyLoop::maintain(bool idle) {
     const Instant now = boot_now();
     const bool disk_is_busy = now - shared_.slow_sync_at.load() < kDiskBusyFor;
     if (!idle && disk_is_busy && now - maintained_at_ < kMaintainWithin) return;
-    if ((intent_.fsync_failed() || bad_reads_ > 0) && !repairs_.allows(now)) return;
+    const bool rereads = bad_blocks_.is_failing(kCheckpoint);  // only settle() is sure to do that
+    if (has_bad_block_ || ((intent_.fsync_failed() || rereads) && !repairs_.allows(now))) return;
     maintained_at_ = now;
-    if (auto maintained = idle ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
+    if (auto maintained =
+            idle || rereads ? applier_->settle() : applier_->maintain(shared_.layout.is_group());
         !maintained) {
         if (maintained.error().code == Errc::busy) return;
         const bool is_lost = maintained.error().code == Errc::corrupt && intent_.fsync_failed();
@@ -342,16 +350,16 @@ void ApplyLoop::maintain(bool idle) {
             if (maintained) return give_up_database(kLostPages);
         }
         shared_.control.set_problem(maintained.error().message);
-        bad_reads_ += maintained.error().is_bad_read;
-        if (has_bad_block() && !stuck_ && !shared_.applies_late())
-            need_sync(maintained.error().message);
+        if (maintained.error().is_bad_read && bad_blocks_.lasts(kCheckpoint, now) &&
+            !shared_.applies_late())
+            replace_unreadable_file(maintained.error());
         if (!std::exchange(maintain_failed_, true))
             note(NoteLevel::error, "apply is not durable",
                  {{"reason", maintained.error().message}});
         return;
     }
     tries_with_loss_ = 0;
-    if (!stuck_) bad_reads_ = 0;
+    bad_blocks_.was_read(kCheckpoint);
     if (std::exchange(maintain_failed_, false)) shared_.control.set_problem("");
     shared_.keep_from_lsn.store(applier_->durable().position.lsn.value);
 }

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "replicator/apply/applier.h"
+#include "replicator/base/bad_blocks.h"
 #include "replicator/base/rate_limit.h"
 #include "replicator/group/unpacker.h"
 #include "replicator/process/progress.h"
@@ -53,7 +54,7 @@ class ApplyLoop {
     void install_failed(const Error& error);
     void sync_failed(const Error& error);
     void end_sync();
-    bool has_bad_block() const;
+    void replace_unreadable_file(const Error& cause);
     void need_sync(const std::string& reason);
     Status open_applier(std::optional<RecentPages> recent = {});
     Status compare_with_note(const Intent& last, RecentPages* recent);
@@ -98,7 +99,8 @@ class ApplyLoop {
     bool maintain_failed_ = false;    // the last maintain() or settle() failed
     uint64_t publications_ = 0;       // calls of publish_applied()
     int tries_with_loss_ = 0;         // repairs in a row that missed a frame
-    int bad_reads_ = 0;               // checkpoints or syncs in a row that met an unreadable block
+    BadBlocks bad_blocks_;
+    bool has_bad_block_ = false;  // the next sync replaces the file
     int asks_in_flight_ = 0;
     std::optional<SyncEnd> end_;
     std::unique_ptr<LogReader> sync_reader_;  // of the sync's log, until it is installed

@@ -33,7 +33,7 @@ void ApplyLoop::handle(receiver_action::SyncBegan& command) {
     };
     sink_ = std::make_unique<SyncSink>(shared_.api, shared_.layout.db, shared_.layout.base(),
                                        shared_.staged_form, outdate);
-    const bool replaces = intent_.fsync_failed() || has_bad_block();
+    const bool replaces = intent_.fsync_failed() || has_bad_block_;
     Status begun = sink_->begin(command.begin,
                                 applier_ && !replaces ? &applier_->handle() : nullptr, replaces);
     if (!begun) return sync_failed(begun.error());
@@ -87,9 +87,11 @@ void ApplyLoop::sync_failed(const Error& error) {
     shared_.control.set_problem("delta sync failed: " + error.message);
     shared_.control->sync_total_bytes.store(0);
     progress_.end("failed: " + error.message);
-    bad_reads_ += error.is_bad_read;
-    if (shared_.installing.load() || (error.is_bad_read && !shared_.held.load()))
+    if (error.is_bad_read && bad_blocks_.lasts("sync", boot_now()) && !shared_.held.load()) {
+        replace_unreadable_file(error);
+    } else if (shared_.installing.load()) {
         need_sync(error.message);
+    }
     shared_.to_net.put(receiver_event::SyncFailed{error.message});
 }
 
@@ -141,7 +143,8 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     const LogPoint at = *std::exchange(installed_, std::nullopt);
     syncing_ = false;
     stuck_ = false;
-    bad_reads_ = 0;
+    bad_blocks_ = {};
+    has_bad_block_ = false;
     shared_.damaged.store(false);
     shared_.set_differs(false);
     shared_.control->sync_total_bytes.store(0);

@@ -16,6 +16,10 @@ def with_bad_blocks(test):
     return run_test
 
 
+def resync(lab, primary):
+    eventually(lambda: 'error' not in lab.tanist('resync', primary, 'b'))
+
+
 def spoil(path, offset=0):
     """The open descriptor keeps a new file from getting this inode."""
     os.symlink(f'{os.fstat(os.open(path, os.O_PATH)).st_ino} {offset}', 'bad')
@@ -34,8 +38,9 @@ def a_replica_with_a_bad_block_in_its_wal_leads_only_after_a_sync(lab):
     create(A, 1), set_up(lab), insert(lab.waiting(A, 'applied:1'), 0)
     eventually(lambda: os.path.getsize(B + '-wal') == 0), spoil(B + '-wal', 50000)
     lab.waiting(A).execute('INSERT INTO ballast VALUES(randomblob(100000))')
-    eventually(lambda: lab.must('status', B)['data'] == 'damaged')
-    eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b')), insert(lab.waiting(B), 2), become_equal('b', 'a')
+    eventually(lambda: lab.must('status', B)['data'] == 'damaged'), (db := lab.connect(A))
+    eventually(lambda: insert(db, 1) or 'error' not in lab.tanist('switchover', A, '--to', 'b'))
+    insert(lab.waiting(B), 2), become_equal('b', 'a')
 
 
 @case
@@ -43,7 +48,7 @@ def a_replica_with_a_bad_block_in_its_wal_leads_only_after_a_sync(lab):
 def verify_finds_a_bad_block_and_resync_ends_it(lab):
     create(A, 1, megabytes=1), set_up(lab), spoil(B, 409600), lab.tanist('verify', A)
     assert 'in 1 page;' in lab.problems(A)
-    lab.tanist('resync', A, 'b'), eventually(lambda: lab.tanist('verify', A) and not lab.problems(A) and not lab.problems(B))
+    resync(lab, A), eventually(lambda: lab.tanist('verify', A) and not lab.problems(A) and not lab.problems(B))
 
 
 @case
@@ -69,7 +74,7 @@ def says(lab, node, words):
 @with_bad_blocks
 def a_bad_block_in_the_pack_of_a_replica_stops_one_database_until_a_resync(lab):
     spoil_pack(lab, 'b'), says(lab, 'b', 'run tanist resync'), insert(lab.waiting('a/y.db', 'applied:1'), 2)
-    lab.tanist('resync', 'a', 'b'), insert(lab.waiting(A, 'applied:1'), 2), shows(B, 1, 2)
+    resync(lab, 'a'), insert(lab.waiting(A, 'applied:1'), 2), shows(B, 1, 2)
 
 
 @case
@@ -148,3 +153,11 @@ def a_failed_stat_takes_no_file_out_of_its_group(lab):
         said = subprocess.check_output(['sqlite3', ':memory:', f'.load {lab.build}/tanist.so', '.open ' + A, 'PRAGMA tanist_ack'])
         assert said == b'durable:1\n'
         os.remove('no-stat')
+
+
+@case
+@with_bad_blocks
+def a_replica_can_lead_after_a_bad_block_that_came_back(lab):
+    create(A, 1, megabytes=1), set_up(lab), spoil(B, 409600), (inode := os.stat(B).st_ino)
+    lab.tanist('resync', A, 'b'), lab.kill('a'), os.remove('bad'), lab.fail_over(new=B)
+    assert os.stat(B).st_ino == inode
