@@ -43,12 +43,6 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
     return history.write_origin(*origin);
 }
 
-// An unreadable file may come back, so it stays. The next file branches off before it in any case.
-void remove_if_corrupt(const HistoryFolder& history, const ArchivedFile& file) {
-    const Result<PartReader> part = history.read_part(file.name());
-    if (!part && part.error().code == Errc::corrupt) static_cast<void>(history.remove(file));
-}
-
 // A node that lacks encrypt_at_rest must not add plain text to an encrypted archive.
 Status refuse_plain_text(const HistoryFolder& history, const Catalog& catalog,
                          const std::string& db) {
@@ -229,6 +223,11 @@ bool Archiver::is_lost(const Error& error, Lsn end) {
     return !options_.primary->log.check(after_->lsn.next(), end);
 }
 
+bool Archiver::has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known) {
+    if (read) known.was_read(file.name());
+    return !read && read.error().is_bad_read && known.lasts(file.name(), boot_now());
+}
+
 Status Archiver::resume(LogReader& reader) {
     const Log& log = options_.primary->log;
     Lsn archived(INT64_MAX);  // a new archive has lost nothing
@@ -245,8 +244,12 @@ Status Archiver::resume(LogReader& reader) {
         for (auto file = files.rbegin(); file != files.rend(); ++file) {
             const Result<ArchivePoint> ours = point_in_log(log, reader, file->last.lsn());
             if (!ours || *ours != file->last) continue;
-            if (TANIST_TRY(history_.is_torn(*file))) {
-                remove_if_corrupt(history_, *file);
+            Result<bool> is_torn = history_.is_torn(*file);
+            // An unreadable file may come back, so it stays.
+            if (has_bad_block(*file, is_torn, bad_logs_)) continue;
+            if (TANIST_TRY(std::move(is_torn))) {
+                // If the removal fails, the next file still branches off before this one.
+                static_cast<void>(history_.remove(*file));
                 continue;
             }
             after_ = file->last.position;

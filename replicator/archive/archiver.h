@@ -15,6 +15,7 @@
 
 #include "replicator/archive/base_file.h"
 #include "replicator/archive/retention.h"
+#include "replicator/base/bad_blocks.h"
 #include "replicator/log/log.h"
 #include "replicator/os/event.h"
 #include "replicator/shm/control_block.h"
@@ -65,6 +66,7 @@ class Archiver {
     void run_log();
     Status archive_log();
     bool is_lost(const Error& error, Lsn end);
+    static bool has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known);
     Status resume(LogReader& reader);
     Status skip_to_end(LogReader& reader, Lsn archived);
     bool is_of_copy(const ArchivedFile& file) const;  // any thread
@@ -96,14 +98,16 @@ class Archiver {
     // Log thread only.
     std::optional<Position> after_;  // the next file begins here; nothing: ask the archive
     uint64_t sequence_ = 0;          // of the last file
-    bool branches_ = false;          // the next file branches off before the archive's end
-    Lsn skipped_;                    // the end of the last gap that was reported
+    BadBlocks bad_logs_;
+    bool branches_ = false;  // the next file branches off before the archive's end
+    Lsn skipped_;            // the end of the last gap that was reported
     // Base thread only.
     BaseSchedule schedule_;
     RetentionClock clock_;
     int surveys_ = 0;       // since the last retention
     size_t histories_ = 1;  // their number at the last check without a conflict
     DamagedBases damaged_;
+    BadBlocks bad_bases_;
     uint64_t whole_base_ = 0;  // the id of the last base that was found not to be torn
     Lsn awaited_;  // replica: its primary should have archived this record at `awaited_by_`
     Instant awaited_by_;

@@ -135,7 +135,8 @@ Result<Survey> Archiver::survey_and_publish() {
     Result<Survey> found = survey(history_, damaged_, written);
     while (options_.primary && found && found->latest && found->latest->base.id != whole_base_) {
         const ArchivedFile& base = found->latest->base;
-        if (TANIST_TRY(history_.is_torn(base))) {
+        Result<bool> is_torn = history_.is_torn(base);
+        if (has_bad_block(base, is_torn, bad_bases_) || TANIST_TRY(std::move(is_torn))) {
             damaged_.insert(base.id);
             found = survey(history_, damaged_, written);
         } else {

@@ -141,8 +141,9 @@ Result<bool> HistoryFolder::is_torn(const ArchivedFile& file) const {
         const Result<PartReader> part = read_part(file.name());
         if (part) return false;
         const Errc code = part.error().code;
-        if (code == Errc::unreachable || code == Errc::busy) return part.error();
-        if (is_damage(part.error())) continue;
+        if (code == Errc::unreachable || code == Errc::busy || part.error().is_bad_read)
+            return part.error();
+        if (code == Errc::corrupt) continue;
         note(NoteLevel::warning, "a file of the archive is not checked",
              {{"reason", part.error().message}});
         return false;

@@ -66,8 +66,8 @@ class HistoryFolder {
     Result<PartReader> read_part(const std::string& name) const;
     Status check(const ArchivedFile& file) const;  // reads all its parts
     // A killed server may keep half an upload. Only a file's last part can be torn, because the
-    // others were confirmed before. Errors: unreachable, busy. A bad block counts as torn. Other
-    // errors are only logged, so that cold storage or another key stops no archiving.
+    // others were confirmed before. Errors: unreachable, busy, a bad read. Other errors are only
+    // logged, so that cold storage or another key stops no archiving.
     Result<bool> is_torn(const ArchivedFile& file) const;
     Status write_part(const std::string& name, PartBuilder& part) const;
     Result<Origin> read_origin() const;

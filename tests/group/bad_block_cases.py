@@ -161,3 +161,12 @@ def a_replica_can_lead_after_a_bad_block_that_came_back(lab):
     create(A, 1, megabytes=1), set_up(lab), spoil(B, 409600), (inode := os.stat(B).st_ino)
     lab.tanist('resync', A, 'b'), lab.kill('a'), os.remove('bad'), lab.fail_over(new=B)
     assert os.stat(B).st_ino == inode
+
+
+@case
+@with_bad_blocks
+def the_archive_has_no_gap_after_a_bad_block_that_came_back(lab):
+    create(A, 1), lab.cluster('a', '--archive', lab.folder + '/archive'), lab.wait_archived('a'), lab.stop('a')
+    spoil(max(glob.glob('archive/*/log/*.zst'))), lab.start('a'), says(lab, 'a', 'Input/output error')
+    run(A, 'INSERT INTO t VALUES(2)'), os.remove('bad'), lab.wait_archived('a')
+    assert lab.must('status', 'a')['archive']['lost'] == 0 and len(glob.glob('archive/*/base/*.zst')) == 1
