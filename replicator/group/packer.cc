@@ -16,7 +16,8 @@ constexpr Nanos kBetweenRounds = 4ms;
 constexpr size_t kFilesOfBusyRound = 8;  // then twice as long
 constexpr Nanos kRoundLongest = 10ms;
 constexpr Nanos kAfterPackFailure = 200ms;
-constexpr Nanos kAfterDamage = 10s;
+constexpr Nanos kAfterDamageLeast = 500ms;
+constexpr Nanos kAfterDamageMost = 10s;
 constexpr Nanos kMarkAgainAfter = 10s;
 constexpr Nanos kTakeOverPatience = 200ms;
 constexpr int kFoldsWhenIdle = 32;
@@ -306,11 +307,13 @@ Status Packer::advance_or_retry(const std::string& name, Work& work) {
         return ok_status();
     }
     if (is_damage(advanced.error())) {
-        work.damaged_until = boot_now() + kAfterDamage;
+        const Nanos failing = work.failing_since.ns == 0 ? 0ns : boot_now() - work.failing_since;
+        work.damaged_until = boot_now() + std::clamp(failing, kAfterDamageLeast, kAfterDamageMost);
         const std::string remedy = behind_.contains(name) ? "run tanist switchover"
                                                           : "stop tanistd, move " + layout_.db +
                                                                 " away and run tanist init";
-        work.failure = corrupt(advanced.error().message + "; if that lasts, " + remedy);
+        // Not `corrupt`: the file is sound, so a switchover must wait for its commits.
+        work.failure = {Errc::io, advanced.error().message + "; if that lasts, " + remedy};
     }
     return advanced;
 }

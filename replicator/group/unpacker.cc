@@ -98,12 +98,13 @@ Status Unpacker::compare_step() {
         FileCopy closed(api_, layout_, name, ledger_.get(name), false);
         FileCopy& copy = open_.contains(name) ? *open_.at(name).copy : closed;
         const Result<bool> is_equal = copy.has_pages(*pack_, *packed, pages);
-        if (pack_->failed()) failure_ = is_equal.error();
+        const bool pack_failed = pack_->failed();  // the primary compares the pack itself
+        if (pack_failed) failure_ = is_equal.error();
         TANIST_TRY(reopen_failed_pack());
         compared_.pages = pages.back();
         if (is_equal && *is_equal) return ok_status();
         const Errc code = is_equal ? Errc::corrupt : is_equal.error().code;
-        const bool proves_nothing = code == Errc::busy || code == Errc::not_found ||
+        const bool proves_nothing = pack_failed || code == Errc::busy || code == Errc::not_found ||
                                     (!is_equal && lacks_descriptors(is_equal.error()));
         if (!proves_nothing && differing_.insert(name).second)
             note(NoteLevel::error, "a database differs from the pack", {{"name", name}});

@@ -81,8 +81,10 @@ def a_bad_block_in_the_pack_of_a_replica_stops_one_database_until_a_resync(lab):
 @with_bad_blocks
 def a_bad_block_in_the_pack_of_a_primary_stops_one_database_until_an_init(lab):
     spoil_pack(lab, 'a'), says(lab, 'a', 'run tanist init'), insert(lab.waiting('a/y.db', 'applied:1'), 2)
+    insert(lab.connect(A), 0)
+    assert 'error' in lab.tanist('switchover', 'a', '--to', 'b')
     lab.stop('a'), os.rename('a/.group', 'old'), lab.must('init', 'a'), lab.start('a')
-    insert(lab.waiting(A, 'applied:1'), 2), shows(B, 1, 2), shows('b/y.db', 2)
+    insert(lab.waiting(A, 'applied:1'), 2), shows(B, 1, 0, 2), shows('b/y.db', 2)
 
 
 @case
