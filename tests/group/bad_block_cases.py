@@ -172,3 +172,12 @@ def the_archive_has_no_gap_after_a_bad_block_that_came_back(lab):
     spoil(max(glob.glob('archive/*/log/*.zst'))), lab.start('a'), says(lab, 'a', 'Input/output error')
     run(A, 'INSERT INTO t VALUES(2)'), os.remove('bad'), lab.wait_archived('a')
     assert lab.must('status', 'a')['archive']['lost'] == 0 and len(glob.glob('archive/*/base/*.zst')) == 1
+
+
+@case
+@with_bad_blocks
+def a_backup_replaces_a_file_of_the_primary_with_a_bad_block(lab):
+    create(A, 1, megabytes=1), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2)
+    lab.processes[-1].kill(), spoil(A, 409600), os.utime(A), lab.kill('a')
+    subprocess.run('mv a/x.db* .', shell=True), lab.must('backup', B, 'copy'), os.rename('copy', A), lab.start('a')
+    insert(lab.waiting(A, 'applied:1'), 3), shows(B, 1, 2, 3)
