@@ -22,7 +22,7 @@ const char* to_string(ReplicaCondition::Data data) {
 std::string describe(ReplicaCondition condition) {
     constexpr const char* kLinks[] = {"unknown", "waiting for its primary", "connected",
                                       "at rest, as its primary is", "elected"};
-    constexpr const char* kData[] = {"", ", empty", ", delta sync", ", damaged log"};
+    constexpr const char* kData[] = {"", ", empty", ", delta sync", ", damaged log or database"};
     return std::string(name_in(kLinks, condition.link)) + name_in(kData, condition.data);
 }
 

@@ -151,9 +151,9 @@ Status Verifier::resync(const std::string& endpoint) {
     }
     return Error{
         Errc::unreachable,
-        endpoint +
-            (begun ? " went away during the sync, or is held; see its status, and run this again"
-                   : " does not follow just now; see: tanist status " + layout_.db)};
+        endpoint + (begun ? " failed or went away during the sync, or is held; see its status, and "
+                            "run this again"
+                          : " does not follow just now; see: tanist status " + layout_.db)};
 }
 
 void Verifier::compare_as_usual() {
