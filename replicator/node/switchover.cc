@@ -19,10 +19,10 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
     if (!member.whole) return {"cannot lead with its data as it is; see its status", Nanos(0)};
     if (!member.differs.empty()) return {"may be damaged: " + member.differs, Nanos(0)};
     if (member.held) return {"is held; first: tanist hold --release", Nanos(0)};
-    if (list.voters.empty()) {
-        const bool knows = member.list == std::pair(list.epoch, list.version);
-        return {knows ? "" : "lacks the newest member list; it is told soon", kPollAgain};
-    }
+    // The successor signs its list anew, which would undo every change that it has missed.
+    if (member.list != std::pair(list.epoch, list.version))
+        return {"lacks the newest member list; it is told soon", kPollAgain};
+    if (list.voters.empty()) return {"", Nanos(0)};
     if (!member.votes) return {"does not vote yet; it is told soon who the voters are", kPollAgain};
     if (member.elected != elected) {
         return {"has not heard yet who the primary is; it is told soon", kPollAgain};

@@ -1,0 +1,19 @@
+"""A script runs one command after another, and never sleeps."""
+from groups import *
+from member_cases import keyed_cluster
+from sync_cases import A, B
+from voter_cases import elect, voters
+from witness_cases import takes_writes
+
+
+def keyed_voters(lab):
+    keyed_cluster(lab, 'abc', *AUTOMATIC), eventually(lambda: voters(lab, 'b') == voters(lab, 'c') == 3), takes_writes(lab, 'a')
+
+
+@case
+def a_script_removes_an_operator_and_switches_over(lab):
+    keyed_voters(lab), lab.must('members', 'add', 'a', lab.must('keys', 'make', 'anna')['key'], '--operator', '--name', 'anna')
+    has_anna = lambda: lab.must('members', 'list', 'b')['operators']
+    eventually(has_anna), (remote := (f'tanist://{lab.must("status", "a")["key"]}@{lab.endpoint("a")[6:]}', '--as', 'anna'))
+    lab.must('members', 'remove', remote[0], 'anna', *remote[1:]), lab.must('switchover', 'a', '--to', 'b')
+    assert not has_anna()
