@@ -4,6 +4,7 @@
 
 #include "replicator/config/state/audit.h"
 #include "replicator/members/setup.h"
+#include "replicator/os/event.h"
 #include "replicator/peer/call.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/wire/address/endpoint_probe.h"
@@ -12,6 +13,7 @@
 namespace tanist {
 namespace {
 
+constexpr Nanos kWaitSlack = 20ms;
 constexpr Nanos kTicketPatience = 5s;
 // How often to check that the daemon that got the command still lives.
 constexpr Nanos kPollEvery = 250ms;
@@ -141,6 +143,19 @@ Result<Json> command_node(Options ask, Kind kind, Nanos patience, Json* whole) {
                                                                 : ask_here(ask, patience));
     if (whole != nullptr) *whole = parse_json(answer);
     return read_answer(answer);
+}
+
+Result<Json> command_node_when_ready(const Options& ask, Kind kind, Nanos patience) {
+    const Instant give_up = boot_now() + patience;
+    for (bool printed = ask.json;; printed = true) {
+        Json answer;
+        Result<Json> result = command_node(ask, kind, patience, &answer);
+        const double wait = real(answer, "wait_seconds").value_or(0);
+        const Nanos delay = Nanos(static_cast<int64_t>(wait * 1e9)) + kWaitSlack;
+        if (result || ask.dry_run || wait <= 0 || boot_now() + delay >= give_up) return result;
+        if (!printed) print_line("Waiting: " + result.error().message);
+        pause_for(delay);
+    }
 }
 
 }  // namespace tanist

@@ -21,6 +21,9 @@ using Kind = OperatorCommand::Kind;
 // either case. Errors: refused, unreachable, or what the daemon reported. unknown_outcome: the
 // daemon got the command and did not answer in time.
 Result<Json> command_node(Options ask, Kind kind, Nanos patience, Json* whole = nullptr);
+// The same, but repeats the command for up to `patience` while the daemon answers with
+// `wait_seconds`: it has changed nothing, and expects the obstacle to pass.
+Result<Json> command_node_when_ready(const Options& ask, Kind kind, Nanos patience);
 
 // Loads the identity from an operator's directory, or from a database's node.
 Result<Identity> identity_of(const std::string& as);

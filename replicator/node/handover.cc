@@ -7,6 +7,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kPausePatience = 5s;
+constexpr Nanos kElectedWithin = 10s;
 constexpr Nanos kSuccessorPoll = 15ms;
 
 // A failure shows the plan, and when to try again.
@@ -109,6 +110,10 @@ Status Handover::ask_voters(PendingCommand& begun) {
     begun.target = site_.layout.db;
     begun.began = boot_now();
     if (const auto& token = host->view().token) begun.before = token->epoch();
+    const bool needs_leader =
+        begun.asked.kind != Kind::promote && begun.asked.kind != Kind::recover;
+    if (needs_leader && is_being_elected_again())
+        return begun.not_yet(site_.layout.db + " was not elected since it started");
     switch (begun.asked.kind) {
         case Kind::promote:
             return begin_promotion(begun);
@@ -119,6 +124,14 @@ Status Handover::ask_voters(PendingCommand& begun) {
         default:
             return begin_pause(begun);
     }
+}
+
+// A restarted primary is ready before its voters have answered.
+bool Handover::is_being_elected_again() const {
+    const failover::NodeView view = elections_.host()->view();
+    return !elections_.manual() && boot_now() - started_ < kElectedWithin &&
+           view.leader != failover::LeaderPhase::open && view.token &&
+           view.token->leader() == elections_.host()->self();
 }
 
 Status Handover::audit_begun(const PendingCommand& begun, const std::string& how) const {

@@ -47,6 +47,12 @@ class Handover {
         Instant polls_at{0};      // switchover: when to ask the elected node; zero: not elected yet
         Instant began{0};
         Instant give_up{0};
+
+        // A refusal that should pass. The sender may repeat the command after `wait`.
+        Error not_yet(std::string why, Nanos wait = std::chrono::milliseconds(250)) {
+            result["wait_seconds"] = static_cast<double>(wait.count()) / 1e9;
+            return refused(std::move(why));
+        }
     };
 
     void on(failover::action::BeginEpoch& order);
@@ -76,6 +82,8 @@ class Handover {
     Epoch ask_members(PromotionPlan& plan);
     void look_for_renewals(PromotionPlan& plan);
     Status audit_begun(const PendingCommand& begun, const std::string& how) const;
+    bool is_being_elected_again() const;
+    Status check_successor(PendingCommand& begun, const Member& target);
     bool is_done() const;
     void await_successor();
     void give_up();
@@ -89,6 +97,7 @@ class Handover {
     RoleChange& change_;
     Elections& elections_;
     std::optional<PendingCommand> pending_;
+    const Instant started_ = boot_now();
     Epoch opened_;  // the epoch in which the gate was last opened
     // Stops advancing while this node is a primary with a closed gate.
     Instant lease_seen_ = boot_now();

@@ -35,7 +35,50 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
             member.withholds};
 }
 
+PeerState state_of(const Control& control, const Member& member) {
+    return control.peer_at(member.endpoint).value_or(PeerReport{}).state;
+}
+
+// With manual failover a key changes as soon as every member knows the next one. The votes of a
+// hand-over that is under way would then be denied.
+bool changes_key_soon(const Control& control, const MemberList& list, const NodeKey& self) {
+    const auto rotates = [](const Member& member) { return !member.old_key.is_zero(); };
+    const auto streams = [&](const Member& member) {
+        return state_of(control, member) == PeerState::streaming;
+    };
+    return std::ranges::any_of(list.nodes, rotates) &&
+           std::ranges::all_of(list.others(self), streams);
+}
+
 }  // namespace
+
+// The engine's report may be old, so the member is asked, too.
+Status Handover::check_successor(PendingCommand& begun, const Member& target) {
+    const auto said = poll_status(site_.layout, site_.settings, {target}, kPollPatience)[0];
+    const MemberList& list = elections_.list();
+    const VoterList& voters = elections_.host()->list();
+    const Member* voter = voters.at(target.endpoint);
+    const PeerState state = state_of(site_.control, target);
+    if (voter == nullptr || state != PeerState::streaming || !said.reached) {
+        const std::string why =
+            target.name + " does not follow just now; see: tanist status " + site_.layout.db;
+        const bool may_pass = said.role == "replica" && state != PeerState::refused;
+        return may_pass ? begun.not_yet(why) : refused(why);
+    }
+    if (const auto [why, wait] = why_not_yet(said, begun.before, list); !why.empty()) {
+        const std::string sentence = target.name + " " + why;
+        return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
+    }
+    if (elections_.manual()) {
+        if (!changes_key_soon(site_.control, list, elections_.self())) return ok_status();
+        return begun.not_yet("a member is changing its key just now");
+    }
+    if (!voters.config.find(voter->key)->nofailover) return ok_status();
+    if (voter_of(target, list).nofailover)
+        return refused(target.name +
+                       " has nofailover, so the voters would not elect it; remove that setting");
+    return begun.not_yet("the voters do not know yet that " + target.name + " may lead");
+}
 
 Status Handover::begin_switchover(PendingCommand& begun) {
     const OperatorCommand& asked = begun.asked;
@@ -57,25 +100,14 @@ Status Handover::begin_switchover(PendingCommand& begun) {
                        "'s key may not lead this cluster; allow it: tanist members allow-lead " +
                        site_.layout.db + " " + target.name);
     }
-    // The report may be old: ask whether the member still runs.
-    const auto said = poll_status(site_.layout, site_.settings, {target}, kPollPatience)[0];
-    const std::optional<PeerReport> report = site_.control.peer_at(target.endpoint);
-    if (voter == nullptr || !report || report->state != PeerState::streaming || !said.reached) {
-        return refused(target.name +
-                       " does not follow just now; see: tanist "
-                       "status " +
-                       site_.layout.db);
-    }
-    if (const auto [why, wait] = why_not_yet(said, begun.before, elections_.list()); !why.empty()) {
-        if (wait > Nanos(0)) begun.result["wait_seconds"] = static_cast<double>(wait.count()) / 1e9;
-        return refused(target.name + " " + why);
-    }
+    TANIST_TRY(check_successor(begun, target));
+    const PeerReport report = site_.control.peer_at(target.endpoint).value_or(PeerReport{});
     TANIST_TRY(role_.engine()->may_drain_files());
     const Position position = site_.control.captured().position;
     begun.result["from"] = site_.layout.named();
     begun.result["to"] = begun.target = target.name;
     begun.result["position"] = to_string(position);
-    begun.result["behind"] = position.lsn.value - std::min(position.lsn, report->applied).value;
+    begun.result["behind"] = position.lsn.value - std::min(position.lsn, report.applied).value;
     if (asked.dry_run) return ok_status();
     TANIST_TRY(audit_begun(begun, ""));
     // The engine may just be closing an unused database. That must not use up the time to drain.
@@ -85,7 +117,7 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     if (elections_.manual()) {
         // The host has just started, and a replica that has everything acknowledges nothing new.
         elections_.host()->post(failover::event::Acknowledged{voter->key, begun.before,
-                                                              report->durable, report->applied});
+                                                              report.durable, report.applied});
     }
     elections_.host()->post(failover::event::SwitchOver{voter->key});
     return ok_status();

@@ -14,9 +14,9 @@ def keyed_cluster(lab, nodes='abc', *options, **settings):
         with socket.create_server((f'127.0.0.{ord(node)}', 0)) as probe:
             ports[node] = 'tcp://%s:%d' % probe.getsockname()
 
-    def add(primary, node):
+    def add(primary, node, *options):
         address = next(filter(None, (re.search(r'tanist://\S+invite=[\w-]+', line) for line in lab.nodes[node].stdout)))
-        lab.must('members', 'add', primary, address[0], '--name', node, *role_of(node))
+        lab.must('members', 'add', primary, address[0], '--name', node, *role_of(node), *options)
     lab.endpoint, lab.add = ports.get, add
     create('a/x.db'), lab.cluster(nodes, '--curve', 'true', *options, **settings)
 

@@ -17,3 +17,20 @@ def a_script_removes_an_operator_and_switches_over(lab):
     eventually(has_anna), (remote := (f'tanist://{lab.must("status", "a")["key"]}@{lab.endpoint("a")[6:]}', '--as', 'anna'))
     lab.must('members', 'remove', remote[0], 'anna', *remote[1:]), lab.must('switchover', 'a', '--to', 'b')
     assert not has_anna()
+
+
+@case
+def a_script_pauses_restarts_and_resumes(lab):
+    elect(lab, 'abc', 'async'), lab.must('pause', 'a'), lab.stop('a'), lab.start('a'), lab.must('resume', 'a')
+
+
+@case
+def a_script_adds_a_member_lets_it_lead_and_switches_over(lab):
+    keyed_voters(lab), lab.start('d'), lab.add('a', 'd', '--no-lead'), eventually(lambda: voters(lab, 'd') == 4)
+    lab.must('members', 'allow-lead', 'a', 'd'), lab.must('switchover', 'a', '--to', 'd')
+
+
+@case
+def a_script_rotates_all_keys_and_switches_over(lab):
+    keyed_cluster(lab), [lab.must('keys', 'rotate', node) for node in 'bca'], lab.must('switchover', 'a', '--to', 'b')
+    assert not lab.must('keys', 'show', 'a')['next_key']

@@ -15,7 +15,7 @@ constexpr Nanos kFencePatience = 30s;
 constexpr Nanos kHoldPatience = 20s;
 
 Exit run(const Options& options, Kind kind, const std::string& done, const std::string& already) {
-    Json result = TANIST_TRY(command_node(options, kind, kFencePatience));
+    Json result = TANIST_TRY(command_node_when_ready(options, kind, kFencePatience));
     if (const std::string stock = result.value("stock_processes", ""); !stock.empty()) {
         print_done(result,
                    options.target +
