@@ -34,3 +34,9 @@ def a_script_adds_a_member_lets_it_lead_and_switches_over(lab):
 def a_script_rotates_all_keys_and_switches_over(lab):
     keyed_cluster(lab), [lab.must('keys', 'rotate', node) for node in 'bca'], lab.must('switchover', 'a', '--to', 'b')
     assert not lab.must('keys', 'show', 'a')['next_key']
+
+
+@case
+def a_script_removes_a_member_and_kills_the_primary(lab):
+    create(A), lab.cluster('abc'), lab.must('members', 'remove', 'a', 'c'), lab.kill('a')
+    assert len(lab.must('members', 'list', 'b')['members']) == 2
