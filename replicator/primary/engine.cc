@@ -467,6 +467,13 @@ void Engine::stop(Nanos patience) {
     state_->ship_lock.release();
 }
 
+Status Engine::await_replicas(Nanos patience) {
+    const Instant give_up = boot_now() + patience;
+    const Status packed = state_->packer ? state_->packer->flush(patience) : ok_status();
+    const Status shipped = state_->ship->await_durable(give_up);
+    return packed ? shipped : packed;
+}
+
 bool Engine::finished(std::string* reason) const {
     if (state_->superseded.load()) {
         *reason =

@@ -67,9 +67,11 @@ class Engine {
     LogPoint log_end() const;
     failover::LogState log_state() const;  // for elections; any thread
     Status sync_log();                     // syncs everything in the log now
-    void keep_open(bool keeps);            // see CaptureLoop
-    Status settle_under_write_lock();      // see Capturer
-    void append_barrier();                 // appends an EPOCH record of this epoch soon
+    // Waits until each streaming replica has the commits from before this call on its disk.
+    Status await_replicas(Nanos patience);
+    void keep_open(bool keeps);        // see CaptureLoop
+    Status settle_under_write_lock();  // see Capturer
+    void append_barrier();             // appends an EPOCH record of this epoch soon
     // For the databases of a group, which the pack's lock and mark do not cover; see Packer.
     Status may_drain_files();
     Status drain_files(Nanos patience);

@@ -68,6 +68,8 @@ class ShipLoop {
     }
     // The newest version of the signed member list that every member with a key has stored.
     uint64_t members_kept() const { return members_kept_.load(); }
+    // Any other thread. Waits for capture, then until each streaming replica has synced the log.
+    Status await_durable(Instant give_up) const;
     // Every member has applied everything; true when there is none.
     bool all_shipped() const { return shipped_to_.load() >= log_.end().position.lsn.value; }
 

@@ -88,6 +88,25 @@ void ShipLoop::publish_views() {
     present_served_to_.store(present_served ? end.value : 0);
 }
 
+Status ShipLoop::await_durable(Instant give_up) const {
+    TANIST_TRY(capture_.await_barrier(give_up - boot_now(), [](Nanos time) {
+        pause_for(time);
+        return ok_status();
+    }));
+    const Lsn end = log_.end().position.lsn;
+    for (size_t i = 0; i < std::min<size_t>(control_->peers.load(), limits::kMembersMax);) {
+        const PeerReport report = control_.peer(i);
+        if (report.state != PeerState::streaming || report.durable >= end) {
+            ++i;
+        } else if (boot_now() >= give_up) {
+            return Error{Errc::unreachable, report.endpoint + " is still behind"};
+        } else {
+            pause_for(2ms);
+        }
+    }
+    return ok_status();
+}
+
 void ShipLoop::warn_of_replicas_behind() const {
     const Lsn end = log_.end().position.lsn;
     const AckPoints acks = control_.acks();

@@ -1,7 +1,7 @@
 """A script runs one command after another, and never sleeps."""
 from groups import *
 from member_cases import keyed_cluster
-from sync_cases import A, B
+from sync_cases import A, B, set_up
 from voter_cases import elect, voters
 from witness_cases import takes_writes
 
@@ -40,3 +40,14 @@ def a_script_rotates_all_keys_and_switches_over(lab):
 def a_script_removes_a_member_and_kills_the_primary(lab):
     create(A), lab.cluster('abc'), lab.must('members', 'remove', 'a', 'c'), lab.kill('a')
     assert len(lab.must('members', 'list', 'b')['members']) == 2
+
+
+def commit_much(lab):
+    lab.connect(A).executescript("""BEGIN; INSERT INTO t VALUES(7);
+        WITH n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT 60) INSERT INTO ballast SELECT randomblob(1000000) FROM n; COMMIT""")
+
+
+@case
+def a_script_fences_kills_and_promotes_without_a_loss(lab):
+    create(A), set_up(lab), commit_much(lab), eventually(lambda: not lab.must('fence', A).get('unpacked'))
+    lab.fail_over(new=B), shows(B, 7)

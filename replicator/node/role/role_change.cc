@@ -134,7 +134,10 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     note(NoteLevel::warning, "fenced: writes are refused until `tanist unfence`",
          {{"database", site_.layout.db}, {"by", who}});
     if (!done.already) role_.run_hook(HookEvent::fence, "", "operator", 0);
-    if (role_.engine() && !mark_pending_) await_capture();
+    if (!role_.engine() || mark_pending_) return done;
+    await_capture();
+    if (const Status shipped = role_.engine()->await_replicas(kRoleChangePatience); !shipped)
+        done.unpacked = shipped.error().message;
     return done;
 }
 
