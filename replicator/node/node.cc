@@ -230,8 +230,13 @@ void Node::stop(Nanos patience) {
     orders_.close();
     if (thread_.joinable()) thread_.join();
     commands_.stop();
+    // The end of the lease begins an election, which discards what has not been shipped. The
+    // engine's stop reports a failure.
+    const Instant began = boot_now();
+    if (patience > Nanos(0) && epoch_guard_.votes() && role_.engine())
+        static_cast<void>(role_.engine()->await_replicas(patience * 3 / 4));
     elections_.stop(true);
-    role_.stop(patience);
+    role_.stop(std::max(patience - (boot_now() - began), patience / 4));
     hooks_.stop();
     peer_auth_.close();
     ship_lock_.release();
