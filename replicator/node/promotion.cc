@@ -193,9 +193,10 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         // With automatic failover a node may have the primary's role and hold no epoch, for example
         // after a pause.
         if (answer.votes ? answer.leads : answer.open) {
-            plan.impossible = answer.endpoint +
-                              " is a living primary; fence it there first (tanist fence), or stop "
-                              "its daemon and its applications";
+            plan.impossible = answer.endpoint + " is a living primary; " +
+                              (answer.votes ? "run tanist switchover there"
+                                            : "fence it there first (tanist fence)") +
+                              ", or stop its daemon and its applications";
         }
         weigh_log(plan, answer, end,
                   config.manual() && is_primary_outside(elections_.list(), elections_.self()));
