@@ -77,6 +77,9 @@ void print_patterns(const Layout& layout) {
 }
 
 Result<Json> verify_files(const Layout& layout, const Options& options) {
+    // A large commit takes longer than the comparison waits. The comparison reports each failure.
+    if (options.only.empty() && engine_lives(layout.ship_lock()))
+        static_cast<void>(await_packer(linked_sqlite(), layout));
     FilesCompared files = TANIST_TRY(compare_files(linked_sqlite(), layout, options.only));
     for (const std::string& name : options.check ? files.names : std::vector<std::string>()) {
         const Result<std::string> damage = find_damage(linked_sqlite(), layout.path_of(name));
