@@ -280,6 +280,7 @@ void Elections::take(failover::event::Received& vote) {
 }
 
 Status Elections::start_host() {
+    host_started_ = boot_now();
     const auto log_state = [this, set_back = role_.file().behind] {  // as in read_status()
         return set_back && role_.role() == Role::fenced ? failover::LogState{} : role_.log_state();
     };

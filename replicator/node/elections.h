@@ -50,6 +50,7 @@ class Elections {
     bool watches_application() const;  // maintain() is due again in a moment
 
     FailoverHost* host() const { return host_.get(); }  // null: this node does not vote just now
+    Instant host_started() const { return host_started_; }
     // Why a node that has voted has no list of voters; "": it has one, or never voted.
     const std::string& missing() const { return missing_; }
     void adopt(const MemberList& received);
@@ -126,8 +127,9 @@ class Elections {
     const Instant began_ = boot_now();
     RateLimit changes_{2s};                    // attempts to change the list
     std::optional<std::string> last_outcome_;  // why the last one failed
-    Instant needed_{0};                        // when a manual host was last needed
-    std::vector<Member> started_with_;         // the members of that host
+    Instant host_started_{0};
+    Instant needed_{0};                 // when a manual host was last needed
+    std::vector<Member> started_with_;  // the members of that host
     std::atomic<int> votes_queued_{0};
     RateLimit author_polls_{2s, 4};       // each may hold this thread for a second
     RateLimit revivals_{2s};              // restarts of the host

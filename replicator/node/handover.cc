@@ -8,6 +8,7 @@ namespace {
 
 constexpr Nanos kPausePatience = 5s;
 constexpr Nanos kElectedWithin = 10s;
+constexpr Nanos kStopAwaitsElection = 2s;
 constexpr Nanos kSuccessorPoll = 15ms;
 
 // A failure shows the plan, and when to try again.
@@ -49,8 +50,11 @@ void Handover::carry_out(node_order::Command& command) {
 // A pause means that the operator wants this node to lead again after its restart.
 void Handover::carry_out(node_order::Leave& order) {
     const FailoverHost* host = elections_.host();
-    const bool leads = host != nullptr && host->view().leader == failover::LeaderPhase::open;
-    if (!elections_.manual() && (!leads || host->view().policy.paused)) return order.done(false);
+    if (!elections_.manual()) {
+        if (host == nullptr || host->view().policy.paused) return order.done(false);
+        if (host->view().leader != failover::LeaderPhase::open)
+            return order.done(is_being_elected_again(kStopAwaitsElection));
+    }
     // A replica on this machine stops with the machine. A handover would only take the database
     // from the application.
     const auto is_local = [](const Member& m) {
@@ -112,8 +116,9 @@ Status Handover::ask_voters(PendingCommand& begun) {
     if (const auto& token = host->view().token) begun.before = token->epoch();
     const bool needs_leader =
         begun.asked.kind != Kind::promote && begun.asked.kind != Kind::recover;
-    if (needs_leader && is_being_elected_again())
-        return begun.not_yet(site_.layout.db + " was not elected since it started");
+    if (needs_leader && is_being_elected_again(kElectedWithin))
+        return begun.not_yet(site_.layout.db +
+                             " was not elected since it started, or since its voters changed");
     switch (begun.asked.kind) {
         case Kind::promote:
             return begin_promotion(begun);
@@ -126,10 +131,10 @@ Status Handover::ask_voters(PendingCommand& begun) {
     }
 }
 
-// A restarted primary is ready before its voters have answered.
-bool Handover::is_being_elected_again() const {
+// A primary needs an election after its start, and after each change of the voters.
+bool Handover::is_being_elected_again(Nanos within) const {
     const failover::NodeView view = elections_.host()->view();
-    return !elections_.manual() && boot_now() - started_ < kElectedWithin &&
+    return !elections_.manual() && boot_now() - elections_.host_started() < within &&
            view.leader != failover::LeaderPhase::open && view.token &&
            view.token->leader() == elections_.host()->self();
 }

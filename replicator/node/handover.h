@@ -82,7 +82,7 @@ class Handover {
     Epoch ask_members(PromotionPlan& plan);
     void look_for_renewals(PromotionPlan& plan);
     Status audit_begun(const PendingCommand& begun, const std::string& how) const;
-    bool is_being_elected_again() const;
+    bool is_being_elected_again(Nanos within) const;
     Status check_successor(PendingCommand& begun, const Member& target);
     bool is_done() const;
     void await_successor();
@@ -97,7 +97,6 @@ class Handover {
     RoleChange& change_;
     Elections& elections_;
     std::optional<PendingCommand> pending_;
-    const Instant started_ = boot_now();
     Epoch opened_;  // the epoch in which the gate was last opened
     // Stops advancing while this node is a primary with a closed gate.
     Instant lease_seen_ = boot_now();

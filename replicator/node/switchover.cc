@@ -8,6 +8,7 @@ namespace {
 
 constexpr Nanos kTakeOverPatience = 10s;
 constexpr Nanos kPollAgain = 250ms;
+constexpr Nanos kRotationStep = 3s;
 
 // Returns why a hand-over to `member` would fail now, and when to ask again; "": it would not. A
 // member that does not vote for itself loses the election to another candidate.
@@ -35,19 +36,14 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
             member.withholds};
 }
 
-PeerState state_of(const Control& control, const Member& member) {
-    return control.peer_at(member.endpoint).value_or(PeerReport{}).state;
-}
-
 // With manual failover a key changes as soon as every member knows the next one. The votes of a
-// hand-over that is under way would then be denied.
-bool changes_key_soon(const Control& control, const MemberList& list, const NodeKey& self) {
+// hand-over that is under way would then be denied. A rotation that is stuck must block nothing,
+// and each step of one that goes on writes the list.
+bool changes_key_soon(const Layout& layout, const MemberList& list) {
     const auto rotates = [](const Member& member) { return !member.old_key.is_zero(); };
-    const auto streams = [&](const Member& member) {
-        return state_of(control, member) == PeerState::streaming;
-    };
-    return std::ranges::any_of(list.nodes, rotates) &&
-           std::ranges::all_of(list.others(self), streams);
+    const Result<FileStat> file = stat_path(layout.members());
+    return std::ranges::any_of(list.nodes, rotates) && file &&
+           std::chrono::abs(Nanos(file_clock_ns() - file->modified_ns)) < kRotationStep;
 }
 
 }  // namespace
@@ -58,7 +54,7 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     const MemberList& list = elections_.list();
     const VoterList& voters = elections_.host()->list();
     const Member* voter = voters.at(target.endpoint);
-    const PeerState state = state_of(site_.control, target);
+    const PeerState state = site_.control.peer_at(target.endpoint).value_or(PeerReport{}).state;
     if (voter == nullptr || state != PeerState::streaming || !said.reached) {
         const std::string why =
             target.name + " does not follow just now; see: tanist status " + site_.layout.db;
@@ -70,14 +66,15 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
     }
     if (elections_.manual()) {
-        if (!changes_key_soon(site_.control, list, elections_.self())) return ok_status();
+        if (!changes_key_soon(site_.layout, list)) return ok_status();
         return begun.not_yet("a member is changing its key just now");
     }
     if (!voters.config.find(voter->key)->nofailover) return ok_status();
     if (voter_of(target, list).nofailover)
         return refused(target.name +
                        " has nofailover, so the voters would not elect it; remove that setting");
-    return begun.not_yet("the voters do not know yet that " + target.name + " may lead");
+    return begun.not_yet("the voters do not know yet that " + target.name +
+                         " may lead; all of them must run for that");
 }
 
 Status Handover::begin_switchover(PendingCommand& begun) {
