@@ -68,6 +68,7 @@ class Engine {
     failover::LogState log_state() const;  // for elections; any thread
     Status sync_log();                     // syncs everything in the log now
     // Waits until each streaming replica has the commits from before this call on its disk.
+    // unreachable: none of them got that far.
     Status await_replicas(Nanos patience);
     void keep_open(bool keeps);        // see CaptureLoop
     Status settle_under_write_lock();  // see Capturer

@@ -89,22 +89,25 @@ void ShipLoop::publish_views() {
 }
 
 Status ShipLoop::await_durable(Instant give_up) const {
+    std::vector<std::string> streaming;
+    for (size_t i = 0; i < std::min<size_t>(control_->peers.load(), limits::kMembersMax); ++i) {
+        const PeerReport report = control_.peer(i);
+        if (report.state == PeerState::streaming) streaming.push_back(report.endpoint);
+    }
     TANIST_TRY(capture_.await_barrier(give_up - boot_now(), [](Nanos time) {
         pause_for(time);
         return ok_status();
     }));
     const Lsn end = log_.end().position.lsn;
-    for (size_t i = 0; i < std::min<size_t>(control_->peers.load(), limits::kMembersMax);) {
-        const PeerReport report = control_.peer(i);
-        if (report.state != PeerState::streaming || report.durable >= end) {
-            ++i;
-        } else if (boot_now() >= give_up) {
-            return Error{Errc::unreachable, report.endpoint + " is still behind"};
-        } else {
+    bool is_safe = streaming.empty();
+    for (const std::string& endpoint : streaming) {
+        const auto report = [&] { return control_.peer_at(endpoint).value_or(PeerReport{}); };
+        while (report().durable < end && report().state == PeerState::streaming &&
+               boot_now() < give_up)
             pause_for(2ms);
-        }
+        is_safe |= report().durable >= end;
     }
-    return ok_status();
+    return is_safe ? ok_status() : Error{Errc::unreachable, streaming[0] + " is still behind"};
 }
 
 void ShipLoop::warn_of_replicas_behind() const {

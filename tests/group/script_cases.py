@@ -1,7 +1,7 @@
 """A script runs one command after another, and never sleeps."""
 from groups import *
 from member_cases import keyed_cluster
-from sync_cases import A, B, set_up
+from sync_cases import A, set_up, start
 from voter_cases import elect, voters
 from witness_cases import takes_writes
 
@@ -42,12 +42,10 @@ def a_script_removes_a_member_and_kills_the_primary(lab):
     assert len(lab.must('members', 'list', 'b')['members']) == 2
 
 
-def commit_much(lab):
-    lab.connect(A).executescript("""BEGIN; INSERT INTO t VALUES(7);
-        WITH n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT 60) INSERT INTO ballast SELECT randomblob(1000000) FROM n; COMMIT""")
-
-
 @case
-def a_script_fences_kills_and_promotes_without_a_loss(lab):
-    create(A), set_up(lab), commit_much(lab), eventually(lambda: not lab.must('fence', A).get('unpacked'))
-    lab.fail_over(new=B), shows(B, 7)
+def a_script_learns_from_fence_whether_the_replica_has_everything(lab):
+    create(A), set_up(lab), lab.stop('b')
+    with lab.failing_disk(LOG_SYNCS_HANG='hang'):
+        start(lab, 'b'), insert(lab.waiting(A), 2), pathlib.Path('hang').touch()
+    assert 'still behind' in lab.must('fence', A)['unpacked']
+    os.remove('hang'), eventually(lambda: 'unpacked' not in lab.must('fence', A))
