@@ -13,6 +13,7 @@
 namespace tanist {
 namespace {
 
+constexpr Nanos kListensWithin = 5s;
 constexpr Nanos kWaitSlack = 20ms;
 constexpr Nanos kTicketPatience = 5s;
 // How often to check that the daemon that got the command still lives.
@@ -81,6 +82,23 @@ Result<std::string> ask_admin_socket(const std::string& endpoint, Options ask, N
     return exchange(call, ask, patience, is_gone);
 }
 
+// A daemon opens its socket just after its engine runs. An application's engine never does.
+Status refuse_engine_without_socket(const Layout& layout, const std::string& endpoint) {
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    const auto runs = [&] {
+        return control && engine_sign(**control) == EngineSign::at_work &&
+               static_cast<EngineState>((*control)->engine_state.load()) == EngineState::running;
+    };
+    const Instant give_up = boot_now() + kListensWithin;
+    for (; runs() && refuses_connections(endpoint); pause_for(kWaitSlack)) {
+        if (boot_now() < give_up) continue;
+        return refused(
+            "the engine of " + layout.named() +
+            " takes no commands, as with ship = \"thread\"; end that program, and repeat this");
+    }
+    return ok_status();
+}
+
 Result<std::string> ask_here(const Options& ask, Nanos patience) {
     if (ask.target.starts_with("ipc://"))
         return ask_admin_socket(ask.target, ask, patience, is_gone_from(ask.target));
@@ -91,6 +109,7 @@ Result<std::string> ask_here(const Options& ask, Nanos patience) {
     }
     const Layout layout(ask.target);
     const AdminEndpoint found = TANIST_TRY(find_daemon(ask, layout));
+    TANIST_TRY(refuse_engine_without_socket(layout, found.text()));
     return ask_admin_socket(found.text(), ask, patience,
                             [&] { return !engine_lives(layout.ship_lock()); });
 }

@@ -49,3 +49,11 @@ def a_script_learns_from_fence_whether_the_replica_has_everything(lab):
         start(lab, 'b'), insert(lab.waiting(A), 2), pathlib.Path('hang').touch()
     assert 'still behind' in lab.must('fence', A)['unpacked']
     os.remove('hang'), eventually(lambda: 'unpacked' not in lab.must('fence', A))
+
+
+@case
+def a_script_learns_that_an_engine_in_a_thread_takes_no_commands(lab):
+    create(A), lab.must('init', A)
+    with unittest.mock.patch.dict(os.environ, TANIST_SHIP='thread'):
+        lab.program(A, 'INSERT INTO t VALUES(1); SELECT tanist_position()')
+    assert 'takes no commands' in str(lab.tanist('fence', A))
