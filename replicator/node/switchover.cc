@@ -9,6 +9,7 @@ namespace {
 constexpr Nanos kTakeOverPatience = 10s;
 constexpr Nanos kPollAgain = 250ms;
 constexpr Nanos kRotationStep = 3s;
+constexpr Nanos kReconnectsWithin = 1500ms;
 
 // Returns why a hand-over to `member` would fail now, and when to ask again; "": it would not. A
 // member that does not vote for itself loses the election to another candidate.
@@ -36,14 +37,16 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
             member.withholds};
 }
 
-// With manual failover a key changes as soon as every member knows the next one. The votes of a
-// hand-over that is under way would then be denied. A rotation that is stuck must block nothing,
-// and each step of one that goes on writes the list.
-bool changes_key_soon(const Layout& layout, const MemberList& list) {
+// A hand-over loses its messages if connections close, as they do when a key leaves the list. With
+// manual failover a rotation may also change a key at any moment. Each of its steps writes the
+// list, so one that is stuck blocks nothing.
+bool keys_may_be_changing(const Layout& layout, const MemberList& list) {
     const auto rotates = [](const Member& member) { return !member.old_key.is_zero(); };
+    const bool is_rotating = list.voters.empty() && std::ranges::any_of(list.nodes, rotates);
     const Result<FileStat> file = stat_path(layout.members());
-    return std::ranges::any_of(list.nodes, rotates) && file &&
-           std::chrono::abs(Nanos(file_clock_ns() - file->modified_ns)) < kRotationStep;
+    return list.has_keys() && file &&
+           std::chrono::abs(Nanos(file_clock_ns() - file->modified_ns)) <
+               (is_rotating ? kRotationStep : kReconnectsWithin);
 }
 
 }  // namespace
@@ -65,11 +68,7 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
         const std::string sentence = target.name + " " + why;
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
     }
-    if (elections_.manual()) {
-        if (!changes_key_soon(site_.layout, list)) return ok_status();
-        return begun.not_yet("a member is changing its key just now");
-    }
-    if (!voters.config.find(voter->key)->nofailover) return ok_status();
+    if (elections_.manual() || !voters.config.find(voter->key)->nofailover) return ok_status();
     if (voter_of(target, list).nofailover)
         return refused(target.name +
                        " has nofailover, so the voters would not elect it; remove that setting");
@@ -86,6 +85,8 @@ Status Handover::begin_switchover(PendingCommand& begun) {
                        " is no primary that takes writes; run this on "
                        "the primary");
     }
+    if (!asked.dry_run && keys_may_be_changing(site_.layout, elections_.list()))
+        return begun.not_yet("the members or their keys have changed a moment ago");
     auto target = TANIST_TRY(elections_.successor(asked.to));
     const Member* voter = elections_.host()->list().at(target.endpoint);
     if (site_.host.endpoints().empty()) {
