@@ -246,6 +246,8 @@ void define_roles(Definition& app, Options& o) {
               "  tanist fence tanist://KEY@HOST:7400 --as ~/.tanist\n");
     app.command("unfence", "Let a fenced primary take writes again")
         .node("the database")
+        .flag("--force", o.force,
+              "although a member is silent; if it was promoted, two nodes write")
         .runs(run_unfence, "  tanist unfence app.db\n");
     app.command("promote",
                 "Make a replica the primary, when the old one is gone; shows the plan first")

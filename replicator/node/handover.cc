@@ -92,7 +92,7 @@ Status Handover::execute(PendingCommand& begun) {
     }
     if (command.kind == Kind::unfence) {
         begun.result["already"] = !change_.is_fenced();
-        return change_.unfence(command.who);
+        return change_.unfence(command.who, command.force);
     }
     const auto fenced = TANIST_TRY(change_.fence(command.who));
     begun.result["already"] = fenced.already;

@@ -27,11 +27,14 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
     std::erase_if(members, [&](const Member& member) { return !list.may_lead(member.key); });
     const Result<Identity> identity = Identity::load(layout.identity());
     std::optional<Superseded> highest;
+    const bool is_urgent = !self.moved && self.role != Role::fenced;
     const auto answers =
-        poll_status(layout, settings, members, self.moved ? kPollPatience : patience_of(settings));
+        poll_status(layout, settings, members, is_urgent ? patience_of(settings) : kPollPatience);
     for (size_t i = 0; i < answers.size(); ++i) {
         const PolledStatus& answer = answers[i];
         if (!answer.asked && answer.asked.error().code == Errc::io) return answer.asked.error();
+        if (furthest != nullptr && !answer.reached && !members[i].witness)
+            furthest->silent.push_back(answer);
         if (!answer.reached || answer.cluster != to_string(self.cluster) ||
             answer.group != to_string(self.group)) {
             continue;

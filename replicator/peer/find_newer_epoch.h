@@ -13,6 +13,7 @@
 #include "replicator/members/member_list.h"
 #include "replicator/os/layout.h"
 #include "replicator/peer/role_host.h"
+#include "replicator/peer/status_poll.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {
@@ -24,6 +25,7 @@ struct Furthest {
     Position synced;  // the last record that this node had synced, too
     // A member has records that this node wrote as the primary of a later epoch.
     bool led_later = false;
+    std::vector<PolledStatus> silent;  // members that may lead, and gave no status
 };
 
 // Errors: those of reading the member list.

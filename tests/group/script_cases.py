@@ -57,3 +57,10 @@ def a_script_learns_that_an_engine_in_a_thread_takes_no_commands(lab):
     with unittest.mock.patch.dict(os.environ, TANIST_SHIP='thread'):
         lab.program(A, 'INSERT INTO t VALUES(1); SELECT tanist_position()')
     assert 'takes no commands' in str(lab.tanist('fence', A))
+
+
+@case
+def unfence_refuses_while_a_promoted_member_is_silent(lab):
+    create(A), lab.cluster(), lab.must('fence', 'a'), lab.fail_over(), lab.kill('b'), lab.start('a')
+    assert 'b.sock does not answer' in str(lab.tanist('unfence', 'a')) and is_read_only(A)
+    lab.must('unfence', 'a', '--force'), eventually(lambda: not is_read_only(A))

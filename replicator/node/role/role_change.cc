@@ -162,16 +162,28 @@ bool RoleChange::is_fenced() const {
     return role_.file().role != Role::primary || unwritten_fence_ == role_.file().epoch;
 }
 
-Status RoleChange::unfence(const std::string& who) {
+Status RoleChange::unfence(const std::string& who, bool force) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
     if (!is_fenced()) return ok_status();
-    auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file()));
+    Furthest heard;
+    auto news = TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file(), &heard));
     if (news) {
         site_.host.superseded(*news);
         return refused(news->by + " knows a primary of epoch " + std::to_string(news->epoch.value) +
                        "; this node becomes its replica");
     }
-    TANIST_TRY(audit(site_.layout, {who, "unfence", site_.layout.db, "begun"}));
+    // A voter still needs its lease. Nothing else stops a manual primary.
+    for (const PolledStatus& member : heard.silent) {
+        const auto report = site_.control.peer_at(member.endpoint);
+        const bool follows = member.runs && report && report->state == PeerState::streaming;
+        if (follows || force || site_.host.epoch_guard().votes()) continue;
+        return refused(member.endpoint +
+                       " does not answer, and may be the primary by now; start it, or if no "
+                       "member was promoted: tanist unfence --force " +
+                       site_.layout.named());
+    }
+    TANIST_TRY(
+        audit(site_.layout, {who, "unfence", site_.layout.db, force ? "begun, forced" : "begun"}));
     // The replicas have other records at the next positions of this epoch, so begin a new epoch.
     if (role_.file().behind) TANIST_TRY(remain_primary(role_.file().epoch.next()));
     auto hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));

@@ -29,7 +29,8 @@ class RoleChange {
     };
     // `who`: the operator who orders it, for the audit log.
     Result<Fenced> fence(const std::string& who);
-    Status unfence(const std::string& who);
+    // `force`: also if a silent member may have been promoted.
+    Status unfence(const std::string& who, bool force);
     bool is_fenced() const;  // false: unfence() has nothing to do
 
     // A node of this cluster has a higher epoch. Becomes a replica.

@@ -482,7 +482,7 @@ TEST_CASE_FIXTURE(Snapshot, "way on: a snapshot asks when a replica comes back a
     advice(*this, a.db, "promote " + b.db);
     CHECK_FALSE(a.writes());
     CHECK(b.ask("SELECT count(*) FROM t") == "1");
-    must("unfence a.db");
+    must("unfence --force a.db");
     c.start(dir);
     CHECK(equal_soon(a, {&b, &c}));
     CHECK(json("diverged list c.db")["diverged"].size() == 1);
