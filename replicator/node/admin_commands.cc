@@ -9,6 +9,8 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kAdminWait = std::chrono::seconds(10);
+// When libzmq notices that a connection was cut, it drops what was received and not read yet.
+constexpr Nanos kAnswerIsRead = 500ms;
 
 std::string name_of(const MemberList& list, const NodeKey& key) {
     const Member* node = list.node_of(key);
@@ -16,8 +18,9 @@ std::string name_of(const MemberList& list, const NodeKey& key) {
 }
 
 Json membership_after(const Layout& layout, const OperatorCommand& command) {
-    const Status done = change_membership(layout, command);
-    const Result<Json> membership = done ? membership_json(layout) : done.error();
+    const Result<std::string> late = change_membership(layout, command);
+    Result<Json> membership = late ? membership_json(layout) : late.error();
+    if (membership && !late->empty()) (*membership)["not_taken_by"] = *late;
     Json json = membership ? success() : failure(membership.error());
     if (membership) json.update(*membership);
     return json;
@@ -109,9 +112,10 @@ void AdminCommands::change_members() {
     while (!about_members_.closed()) {
         for (const node_order::Command& command : about_members_.wait(kAdminWait)) {
             if (about_members_.closed()) return;
-            changes_members_.store(true);
+            const bool changes = command.asked.kind != OperatorCommand::Kind::members_list;
+            if (changes) needs_connections_until_.store(Instant{INT64_MAX});
             command.answer(membership_after(layout_, command.asked));
-            changes_members_.store(false);
+            if (changes) needs_connections_until_.store(boot_now() + kAnswerIsRead);
         }
     }
 }

@@ -37,8 +37,8 @@ class AdminCommands {
     int answers_fd() const { return to_network_->fd(); }
     void send_answers(Link& link) { send_replies(link, *to_network_); }
     void wake_network() { to_network_->wake(); }  // any thread
-    // True from before a command changes the members until its answer was given.
-    bool changes_members() const { return changes_members_.load(); }
+    // See RoleHost.
+    Instant needs_connections_until() const { return needs_connections_until_.load(); }
 
   private:
     // An answer on its way to the thread that owns the link.
@@ -63,7 +63,7 @@ class AdminCommands {
     const Replies to_socket_ = std::make_shared<Mailbox<Reply>>();
     std::thread socket_thread_;
     Mailbox<node_order::Command> about_members_;
-    std::atomic<bool> changes_members_{false};
+    std::atomic<Instant> needs_connections_until_{Instant{0}};
     std::once_flag members_begun_;  // the thread starts with the first command
     std::thread members_thread_;
 };

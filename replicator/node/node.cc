@@ -95,6 +95,7 @@ void Node::check_log_key() {
 Status Node::bind() {
     limit_heap_growth(kHeapGrowthBytesMax);
     TANIST_TRY(peer_auth_.open());
+    peer_auth_.link().delay_closing([this] { return needs_connections_until(); });
     for (const std::string& endpoint : options_.settings.listen) {
         endpoints_.push_back(TANIST_TRY(peer_auth_.bind(endpoint)));
     }

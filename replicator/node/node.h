@@ -75,7 +75,7 @@ class Node final : RoleHost {
     bool serve(const Incoming& incoming, const Envelope& envelope) override;
     int answers_fd() const override { return commands_.answers_fd(); }
     void send_answers() override;
-    bool changes_members() const override { return commands_.changes_members(); }
+    Instant needs_connections_until() const override { return commands_.needs_connections_until(); }
     EpochGuard& epoch_guard() override { return epoch_guard_; }
     // If this node votes, a higher epoch takes effect only with its token.
     void superseded(const Superseded& news) override {

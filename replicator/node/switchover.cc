@@ -40,7 +40,9 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
 // A hand-over loses its messages if connections close, as they do when a key leaves the list. With
 // manual failover a rotation may also change a key at any moment. Each of its steps writes the
 // list, so one that is stuck blocks nothing.
-bool keys_may_be_changing(const Layout& layout, const MemberList& list) {
+bool keys_may_be_changing(const Layout& layout, const RoleHost& host, const MemberList& list) {
+    if (list.has_keys() && boot_now() - host.needs_connections_until() < kReconnectsWithin)
+        return true;
     const auto rotates = [](const Member& member) { return !member.old_key.is_zero(); };
     const bool is_rotating = list.voters.empty() && std::ranges::any_of(list.nodes, rotates);
     const Result<FileStat> file = stat_path(layout.members());
@@ -85,7 +87,7 @@ Status Handover::begin_switchover(PendingCommand& begun) {
                        " is no primary that takes writes; run this on "
                        "the primary");
     }
-    if (!asked.dry_run && keys_may_be_changing(site_.layout, elections_.list()))
+    if (!asked.dry_run && keys_may_be_changing(site_.layout, site_.host, elections_.list()))
         return begun.not_yet("the members or their keys have changed a moment ago");
     auto target = TANIST_TRY(elections_.successor(asked.to));
     const Member* voter = elections_.host()->list().at(target.endpoint);

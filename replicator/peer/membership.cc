@@ -5,9 +5,11 @@
 #include "replicator/config/state/audit.h"
 #include "replicator/members/node_address.h"
 #include "replicator/members/setup.h"
+#include "replicator/os/event.h"
 #include "replicator/peer/call.h"
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/peer/peer_auth.h"
+#include "replicator/peer/status_poll.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {
@@ -181,18 +183,51 @@ Status change_as_primary(const Layout& layout, const OperatorCommand& command) {
     });
 }
 
+constexpr Nanos kListSpreadsWithin = 3s;
+constexpr Nanos kListPoll = 50ms;
+
+// Returns one who has yet to obey `list`: the engine, or a member that streams. "": nobody.
+std::string who_lacks(const MemberList& list, const std::vector<Member>& members,
+                      const Layout& layout, const Control& control) {
+    std::vector<Member> streaming;
+    for (const Member& member : members) {
+        const std::optional<PeerReport> report = control.peer_at(member.endpoint);
+        if (!report) return "the daemon";
+        if (report->state == PeerState::streaming) streaming.push_back(member);
+    }
+    if (control->peers.load() != members.size()) return "the daemon";
+    for (const PolledStatus& said : poll_status(layout, Settings{}, streaming, kPollPatience)) {
+        if (said.reached && said.list < std::pair(list.epoch, list.version)) return said.endpoint;
+    }
+    return "";
+}
+
+// A failover undoes a change that only the primary's file has.
+std::string await_list(const Layout& layout, const Control& control) {
+    const Result<MemberList> list = read_member_list(layout);
+    Result<std::vector<Member>> members = read_other_members(layout);
+    if (!list || !members) return "";
+    std::erase_if(*members, [](const Member& member) { return member.witness; });
+    const Instant give_up = boot_now() + kListSpreadsWithin;
+    for (; engine_lives(layout.ship_lock()); pause_for(kListPoll)) {
+        const std::string late = who_lacks(*list, *members, layout, control);
+        if (late.empty() || boot_now() >= give_up) return late;
+    }
+    return "";
+}
+
 }  // namespace
 
-Status change_membership(const Layout& layout, const OperatorCommand& command) {
-    if (command.kind == OperatorCommand::Kind::members_list) return ok_status();
+Result<std::string> change_membership(const Layout& layout, const OperatorCommand& command) {
+    if (command.kind == OperatorCommand::Kind::members_list) return std::string();
     const Status changed = change_as_primary(layout, command);
     audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
+    TANIST_TRY(changed);
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    if (!control) return std::string();
     // The removed member may have been the only replica with the records up to safe_lsn.
-    if (changed && command.kind == OperatorCommand::Kind::members_remove) {
-        if (const auto control = Control::open(layout.control(), false, false))
-            (*control)->safe_lsn = 0;
-    }
-    return changed;
+    if (command.kind == OperatorCommand::Kind::members_remove) (*control)->safe_lsn = 0;
+    return await_list(layout, *control);
 }
 
 // The list changes first. After a crash the remaining files keep the node from voting.

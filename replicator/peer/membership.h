@@ -7,9 +7,10 @@
 
 namespace tanist {
 
-// Carries out and audits a command about members. Adding a node waits some seconds at most.
-// refused: also if this node is not the primary. After an error the command can be repeated.
-Status change_membership(const Layout& layout, const OperatorCommand& command);
+// Carries out and audits a command about members. Then waits some seconds for the engine and the
+// streaming replicas, and returns one that still lacks the change; "": none. refused: also if this
+// node is not the primary. After an error the command can be repeated.
+Result<std::string> change_membership(const Layout& layout, const OperatorCommand& command);
 // Makes failover manual on this node. refused: its daemon runs.
 Status forget_voters(const Layout& layout);
 

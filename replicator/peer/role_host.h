@@ -46,8 +46,8 @@ class RoleHost {
     // any.
     virtual int answers_fd() const = 0;
     virtual void send_answers() = 0;
-    // True while a command changes the members and its answer is not sent yet.
-    virtual bool changes_members() const = 0;
+    // Until then an operator waits for the answer to a change of the members. Any thread.
+    virtual Instant needs_connections_until() const = 0;
     // The decisions of the election rules. Any thread.
     virtual EpochGuard& epoch_guard() = 0;
     virtual bool seeks_voters() const = 0;    // any thread; true: members are to be asked again

@@ -14,11 +14,6 @@ constexpr Nanos kKeepsPlaceFor = 1500ms;  // after its session; the ship thread 
 constexpr Nanos kShipWait = 1s;
 // If a member without a connection does not return within this time, stop() does not wait for it.
 constexpr Nanos kReturnsWithin = 2s;
-// When libzmq notices that a connection was cut, it drops what was received and not read yet. So an
-// operator gets kAnswerIsRead to read an answer. No answer keeps a removed key in force for longer
-// than kAnswerFirst.
-constexpr Nanos kAnswerIsRead = 500ms;
-constexpr Nanos kAnswerFirst = 3s;
 
 }  // namespace
 
@@ -176,16 +171,6 @@ size_t ShipLoop::free_slot() const {
     }
 }
 
-// Removing a key closes all connections. Delay it until the operator who ordered it has the answer.
-bool ShipLoop::may_take_list() {
-    const Instant now = boot_now();
-    if (options_.host != nullptr && options_.host->changes_members()) members_changing_ = now;
-    const bool awaited = now - members_changing_ < kAnswerIsRead;
-    if (awaited && now - list_polled_ < kAnswerFirst) return false;
-    list_polled_ = now;
-    return true;
-}
-
 // Sends the member list to members that lack it. A new key of this node restarts every session.
 void ShipLoop::maintain_keys() {
     const Instant now = boot_now();
@@ -206,7 +191,7 @@ void ShipLoop::maintain_keys() {
     if (options_.ships) {
         members.insert(members.end(), witnesses_.begin(), witnesses_.end());
         witness_links_->maintain(witnesses_, now);
-        if (may_take_list()) member_list_sender_->maintain(members, links);
+        member_list_sender_->maintain(members, links);
         members_kept_.store(member_list_sender_->kept_by_all(members));
     }
     if (options_.self.node == peer_auth_->identity().key()) return;

@@ -121,7 +121,6 @@ class ShipLoop {
     void send_posted();
     void send_apart(Peer& peer, Body message);
     void maintain_keys();
-    bool may_take_list();
     void receive_all();
     bool served_apart(Peer* peer, const Incoming& incoming, const Envelope& envelope);
     bool refuses_epoch(const Peer& peer, const Incoming& incoming, const Envelope& envelope) const;
@@ -181,14 +180,12 @@ class ShipLoop {
     bool has_members_ = false;
     DivergedOfMembers diverged_heard_;  // and not in the file yet; here zero is a value
     RateLimit member_polls_{500ms};
-    Instant list_polled_{0};
     RateLimit key_polls_{10ms};
     Instant news_waits_until_{0};           // see LogView
     Instant settled_at_{0};                 // when a commit that waits was last settled
     bool commits_are_close_ = true;         // the last commit came soon after `settled_at_`
     std::optional<Instant> expects_until_;  // as in the control block
     Lsn unexpected_after_;                  // the last commit after which none was expected
-    Instant members_changing_{0};           // when a command was last changing members
     SyncJob jobs_ = 0;
     std::deque<std::pair<Peer*, ReplicaProgressEvent>> pending_;  // events raised by actions
     Rearm rearm_;

@@ -86,10 +86,8 @@ void ShipLoop::reload_members() {
         });
         show_list_write(layout, stored);
     }
-    if (may_take_list()) {
-        peer_auth_->reload();
-        if (peer_auth_->list().version < list.version) members_file_.reset();  // its read failed
-    }
+    peer_auth_->reload();
+    if (peer_auth_->list().version < list.version) members_file_.reset();  // its read failed
     has_members_ = true;
     ship_to(list.others(peer_auth_->identity().key()));
 }

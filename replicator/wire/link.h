@@ -86,6 +86,9 @@ class Link {
     // connections; admitted peers can reconnect. After this call no message of a removed key is
     // delivered.
     virtual Status secure(const CurvePair& own, const Admission& admission) = 0;
+    // A removed key closes no connection before `until`, which the link asks again in each wait().
+    // The delay is five seconds at most. The key's messages are dropped meanwhile.
+    virtual void delay_closing(std::function<Instant()> until) = 0;
     // Like bind(), with CURVE, for admitted keys only. Requires: secure(). invalid: secure() was
     // not called, and nothing is bound.
     virtual Result<std::string> bind_secured(const std::string& endpoint) = 0;

@@ -33,6 +33,8 @@ namespace {
 
 constexpr Nanos kBindAgain = std::chrono::milliseconds(5);
 constexpr Nanos kLimiterPollEvery = std::chrono::milliseconds(50);
+constexpr Nanos kClosingDelayMax = 5s;
+constexpr Nanos kClosingPoll = 50ms;
 // After this many messages receive() returns nothing until the next wait(). So a peer that floods
 // this node delays its other work by some milliseconds at most.
 constexpr int kReceivedAtOnce = 512;
@@ -128,14 +130,17 @@ class ZmqLink final : public Link {
     Status secure(const CurvePair& own, const Admission& admission) override {
         TANIST_TRY(begin_to_check_keys());
         AllowedKeys list(admission);
-        const bool cut = own.open != own_.open || !list.keeps_all_of(allowed_keys_);
+        if (!list.keeps_all_of(allowed_keys_) && !closes_by_)
+            closes_by_ = boot_now() + kClosingDelayMax;
+        if (own.open != own_.open) closes_by_ = Instant{0};
         own_ = own;
         allowed_keys_ = std::move(list);
-        if (!cut) return ok_status();
-        for (size_t i = 0; i < binders_.size(); ++i) {
-            if (binders_[i].guard == Guard::keys) renew(i);
-        }
+        close_when_due();
         return ok_status();
+    }
+
+    void delay_closing(std::function<Instant()> until) override {
+        stays_open_until_ = std::move(until);
     }
 
     Result<LinkId> connect(const std::string& endpoint) override {
@@ -204,7 +209,7 @@ class ZmqLink final : public Link {
         polled_.clear();
         news_.clear();
         received_ = 0;
-        Nanos longest = watch_binders(std::max(timeout, Nanos(0)));
+        Nanos longest = watch_binders(std::clamp(timeout, Nanos(0), close_when_due()));
         if (zap_) watch(zap_->socket(), zap_news_, longest);
         const size_t first_announcement = polled_.size();
         for (const KeyAnnouncement& key : loopback_.announcements()) {
@@ -383,6 +388,18 @@ class ZmqLink final : public Link {
         }
     }
 
+    // Returns how long wait() may block.
+    Nanos close_when_due() {
+        if (!closes_by_) return Nanos::max();
+        if (stays_open_until_ && boot_now() < std::min(*closes_by_, stays_open_until_()))
+            return kClosingPoll;
+        closes_by_.reset();
+        for (size_t i = 0; i < binders_.size(); ++i) {
+            if (binders_[i].guard == Guard::keys) renew(i);
+        }
+        return Nanos::max();
+    }
+
     // Replaces the socket of an endpoint. All connections of the old socket are closed.
     void renew(size_t index) {
         Binder& binder = binders_[index];
@@ -503,6 +520,8 @@ class ZmqLink final : public Link {
     CurvePair own_;
     Loopback loopback_{fresh_curve_pair};
     AllowedKeys allowed_keys_;
+    std::optional<Instant> closes_by_;  // set while a removed key may still have connections
+    std::function<Instant()> stays_open_until_;
     std::string user_id_;  // of the last message that take_frames() read
     std::vector<Binder> binders_;
     std::map<LinkId, Connector> connectors_;

@@ -10,13 +10,22 @@ def keyed_voters(lab):
     keyed_cluster(lab, 'abc', *AUTOMATIC), eventually(lambda: voters(lab, 'b') == voters(lab, 'c') == 3), takes_writes(lab, 'a')
 
 
+def anna_comes_and_leaves(lab):
+    lab.must('members', 'add', 'a', lab.must('keys', 'make', 'anna')['key'], '--operator', '--name', 'anna')
+    eventually(lambda: lab.must('members', 'list', 'b')['operators'])
+    lab.must('members', 'remove', f'tanist://{lab.must("status", "a")["key"]}@{lab.endpoint("a")[6:]}', 'anna', '--as', 'anna')
+
+
 @case
 def a_script_removes_an_operator_and_switches_over(lab):
-    keyed_voters(lab), lab.must('members', 'add', 'a', lab.must('keys', 'make', 'anna')['key'], '--operator', '--name', 'anna')
-    has_anna = lambda: lab.must('members', 'list', 'b')['operators']
-    eventually(has_anna), (remote := (f'tanist://{lab.must("status", "a")["key"]}@{lab.endpoint("a")[6:]}', '--as', 'anna'))
-    lab.must('members', 'remove', remote[0], 'anna', *remote[1:]), lab.must('switchover', 'a', '--to', 'b')
-    assert not has_anna()
+    keyed_voters(lab), anna_comes_and_leaves(lab), lab.must('switchover', 'a', '--to', 'b')
+    assert not lab.must('members', 'list', 'b')['operators']
+
+
+@case
+def a_script_removes_an_operator_from_afar_and_kills_the_primary(lab):
+    keyed_cluster(lab), anna_comes_and_leaves(lab), lab.kill('a')
+    assert not lab.must('members', 'list', 'b')['operators']
 
 
 @case

@@ -5,49 +5,12 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/membership.h"
-#include "replicator/peer/status_poll.h"
-#include "replicator/shm/control_block.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
 
 constexpr Nanos kMembersPatience = 30s;
-constexpr Nanos kListSpreadsWithin = 3s;
-constexpr Nanos kListPoll = 50ms;
-
-// Returns one who has yet to obey `list`: the engine, or a member that streams. "": nobody.
-std::string who_lacks(const MemberList& list, const std::vector<Member>& members,
-                      const Layout& layout, const Control& control) {
-    std::vector<Member> streaming;
-    for (const Member& member : members) {
-        const std::optional<PeerReport> report = control.peer_at(member.endpoint);
-        if (!report) return "the daemon";
-        if (report->state == PeerState::streaming) streaming.push_back(member);
-    }
-    if (control->peers.load() != members.size()) return "the daemon";
-    for (const PolledStatus& said : poll_status(layout, Settings{}, streaming, kPollPatience)) {
-        if (said.reached && said.list < std::pair(list.epoch, list.version)) return said.endpoint;
-    }
-    return "";
-}
-
-// A failover undoes a change that only the primary's file has.
-void await_list(const Layout& layout) {
-    const Result<Control> control = Control::open(layout.control(), false, false);
-    const Result<MemberList> list = read_member_list(layout);
-    Result<std::vector<Member>> members = read_other_members(layout);
-    if (!control || !list || !members) return;
-    std::erase_if(*members, [](const Member& member) { return member.witness; });
-    const Instant give_up = boot_now() + kListSpreadsWithin;
-    for (; engine_lives(layout.ship_lock()); pause_for(kListPoll)) {
-        const std::string late = who_lacks(*list, *members, layout, *control);
-        if (late.empty()) return;
-        if (boot_now() < give_up) continue;
-        return note(NoteLevel::warning,
-                    late + " has not taken this change yet; a failover may undo it");
-    }
-}
 
 // On the primary's machine the files are changed. The daemon notices that, and need not run.
 Result<Json> carry_out(Options options, Kind kind) {
@@ -59,9 +22,10 @@ Result<Json> carry_out(Options options, Kind kind) {
     const Layout layout(options.target);
     options.kind = kind;
     options.who = local_user();
-    TANIST_TRY(change_membership(layout, options));
-    if (kind != Kind::members_list) await_list(layout);
-    return membership_json(layout);
+    const std::string late = TANIST_TRY(change_membership(layout, options));
+    Json membership = TANIST_TRY(membership_json(layout));
+    if (!late.empty()) membership["not_taken_by"] = late;
+    return membership;
 }
 
 Exit run(Options options, Kind kind, const char* done) {
@@ -74,6 +38,8 @@ Exit run(Options options, Kind kind, const char* done) {
          membership = carry_out(options, kind))
         pause_for(1s);
     if (!membership) return membership.error();
+    if (const std::string late = text(*membership, "not_taken_by"); !late.empty())
+        note(NoteLevel::warning, late + " has not taken this change yet; a failover may undo it");
     return print_done(*membership, target_of(options) + done, options.json);
 }
 
