@@ -340,7 +340,7 @@ Status Engine::State::run(const SqliteApi& api) {
                 verifier->take(endpoint, at, differing);
             },
             [this](const auto& endpoint, PeerState state) { verifier->heard(endpoint, state); },
-            began},
+            began, !options.leave_when_idle},
         *log, control, *capture);
     verifier = std::make_unique<Verifier>(
         api, layout, options.settings.verify_every,

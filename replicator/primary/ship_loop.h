@@ -48,6 +48,7 @@ struct ShipLoopOptions {
     // The epoch and the log's end before the last boot, or else at the engine's start. Nothing:
     // replicas are allowed to be ahead.
     std::optional<Position> began = {};
+    bool is_service = true;  // false: an application or a command has started this engine
 };
 
 class ShipLoop {

@@ -35,7 +35,9 @@ void ShipLoop::complete(MemberList& list) const {
             {.name = endpoint, .endpoint = endpoint, .plain = true, .of_settings = true});
     }
     const NodeKey& key = peer_auth_->identity().key();
-    const bool own_settings = enter_self(list, options_.layout, key).holds(list.author);
+    // Any program may start an engine, also one without the service's options or environment.
+    const bool own_settings = enter_self(list, options_.layout, key).holds(list.author) &&
+                              (options_.is_service || !replicas.empty());
     std::erase_if(list.nodes, [&](const Member& m) {
         if (!m.plain || m.holds(key) || m.endpoint.empty()) return false;
         return m.endpoint == own_endpoint_ || has(endpoints_, m.endpoint) ||

@@ -1,0 +1,27 @@
+"""Settings change during a cluster's life, or differ between its nodes."""
+import signal
+
+from groups import *
+from voter_cases import elect
+
+A = 'a/x.db'
+
+
+def restart(lab, node, *options):
+    lab.stop(node), lab.start(node, *options)
+
+
+def write_without_service(lab, script):
+    lab.stop('a')
+    with unittest.mock.patch.dict(os.environ, TANIST_SHIP='thread'):
+        lab.program(A, script)
+
+
+def name_replica_by_option(lab):
+    create(A), lab.must('init', A), os.mkdir('b'), lab.serve('b', '--db', 'b/x.db')
+    lab.serve('a', '--db', A, '--replicas', lab.endpoint('b')), shows('b/x.db')
+
+
+@case
+def replicas_of_an_option_outlast_the_service(lab):
+    name_replica_by_option(lab), write_without_service(lab, 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
