@@ -134,6 +134,12 @@ Status add_operator(const OperatorCommand& command, MemberList& list) {
     return add_member(list, std::move(fresh));
 }
 
+Error comes_back(const std::string& endpoint) {
+    return refused(endpoint +
+                   " stays a member while the setting `replicas` names it; remove it there, "
+                   "restart the primary's daemon, and repeat this if it is still listed");
+}
+
 Status apply_command(const Layout& layout, const OperatorCommand& command, MemberList& list,
                      const NodeKey& self) {
     if (command.kind == OperatorCommand::Kind::members_add) {
@@ -160,6 +166,10 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
         return refused(command.node + " is this primary; hand over first: tanist switchover " +
                        layout.db + " --to MEMBER");
     }
+    const Result<Settings> file = read_settings(layout.settings());
+    if (member->plain && !command.force && !engine_lives(layout.ship_lock()) && file &&
+        std::ranges::count(file->replicas, member->endpoint) != 0)
+        return comes_back(member->endpoint);
     const Member removed = *member;
     std::erase(list.nodes, removed);
     if (command.force) return ok_status();
@@ -226,8 +236,14 @@ Result<std::string> change_membership(const Layout& layout, const OperatorComman
     const Result<Control> control = Control::open(layout.control(), false, false);
     if (!control) return std::string();
     // The removed member may have been the only replica with the records up to safe_lsn.
-    if (command.kind == OperatorCommand::Kind::members_remove) (*control)->safe_lsn = 0;
-    return await_list(layout, *control);
+    const bool removes = command.kind == OperatorCommand::Kind::members_remove;
+    if (removes) (*control)->safe_lsn = 0;
+    std::string late = await_list(layout, *control);
+    // Only the engine knows its options and its environment.
+    Result<MemberList> list = read_member_list(layout);
+    const Member* again = removes && list ? list->named(command.node) : nullptr;
+    if (again != nullptr && again->of_settings) return comes_back(again->endpoint);
+    return late;
 }
 
 // The list changes first. After a crash the remaining files keep the node from voting.

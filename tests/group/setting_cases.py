@@ -25,3 +25,10 @@ def name_replica_by_option(lab):
 @case
 def replicas_of_an_option_outlast_the_service(lab):
     name_replica_by_option(lab), write_without_service(lab, 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
+
+
+@case
+def a_replica_of_the_settings_is_not_reported_as_removed(lab):
+    name_replica_by_option(lab)
+    assert 'setting `replicas`' in str(lab.tanist('members', 'remove', A, lab.endpoint('b')))
+    lab.stop('a'), lab.serve('a', '--db', A), eventually(lambda: len(lab.must('members', 'list', A)['members']) == 1)
