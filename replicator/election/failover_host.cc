@@ -126,7 +126,11 @@ void FailoverHost::run() {
 // They must not elect a second primary while they can reach the first.
 void FailoverHost::decide_whether_to_stand(Instant now) {
     const bool asks = now < asks_until_ && !link_.all_sent_their_lists();
-    const bool stands = !asks && !link_.is_outranked(Instant{now.ns - kListCountsFor.count()});
+    // The voters may not know this setting yet, and an election would end an apply_delay.
+    const bool declines = start_.settings.failover.nofailover &&
+                          static_cast<Role>(control_->role.load()) == Role::replica;
+    const bool stands =
+        !declines && !asks && !link_.is_outranked(Instant{now.ns - kListCountsFor.count()});
     if (std::exchange(stands_, stands) != stands) step(failover::event::MayStand{stands});
 }
 

@@ -32,3 +32,11 @@ def a_replica_of_the_settings_is_not_reported_as_removed(lab):
     name_replica_by_option(lab)
     assert 'setting `replicas`' in str(lab.tanist('members', 'remove', A, lab.endpoint('b')))
     lab.stop('a'), lab.serve('a', '--db', A), eventually(lambda: len(lab.must('members', 'list', A)['members']) == 1)
+
+
+@case
+def a_replica_with_a_new_delay_is_not_elected(lab):
+    elect(lab, 'abc', 'async'), lab.must('pause', 'a'), restart(lab, 'b', '--priority', '200'), lab.must('resume', 'a')
+    eventually(lambda: 200 in [one['priority'] for one in (lab.must('status', 'c')['failover'] or {}).get('voters', [])])
+    lab.leader(), lab.streams('a', 2), lab.kill('a', 'b'), lab.start('b', '--priority', '200', '--apply-delay', '1h')
+    assert lab.leader() == 'c'
