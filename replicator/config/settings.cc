@@ -397,6 +397,11 @@ Location ArchiveSettings::location_for(const std::string& db) const {
     return place;
 }
 
+uint64_t Settings::segment_bytes() const {
+    return std::min(log_segment_bytes,
+                    std::max(log_bytes_max / 4 / kLogBytesFloor, uint64_t{1}) * kLogBytesFloor);
+}
+
 Result<Settings> read_settings(const std::string& toml_path, Role role) {
     const std::vector<TomlEntry> entries = TANIST_TRY(read_toml(toml_path));
     Settings settings;

@@ -94,6 +94,9 @@ struct Settings {
     std::shared_ptr<const Settings> in_file;
     // The key as a daemon has read it at its start. Its file may have changed since.
     std::shared_ptr<const LogCipher> log_key;
+
+    // log_segment_bytes, or less if log_bytes_max would drop each segment as soon as it is closed.
+    uint64_t segment_bytes() const;
 };
 
 // An absent file gives the defaults. A setting without meaning in `role` is refused; Role::unknown

@@ -502,8 +502,8 @@ void CaptureLoop::maintain() {
 // none.
 Status CaptureLoop::retain() {
     const Lsn needed = needed_by_copies();
-    TANIST_TRY(log_.retain(std::min(needed, wal_floor_.needed()),
-                           options_.settings.log_segment_bytes * 4));
+    TANIST_TRY(
+        log_.retain(std::min(needed, wal_floor_.needed()), options_.settings.segment_bytes() * 4));
     const std::optional<LogDamage> damage = log_.damage();
     if (!damage || view_.lost_sync.load()) return ok_status();
     const Lsn in_doubt = log_.stat().in_doubt;

@@ -63,7 +63,7 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
             .group = log.group(),
             .keys = settings.encrypt_at_rest ? ArchiveKeys{key} : ArchiveKeys{},
             .database = std::make_unique<PrimaryDatabase>(api, layout.db, log, control, capture),
-            .primary = ArchivedLog{log, settings.log_segment_bytes,
+            .primary = ArchivedLog{log, settings.segment_bytes(),
                                    [&capture] { return capture.view().log_bytes.load(); },
                                    [&capture] { capture.request_epoch_record(); }}},
         control);

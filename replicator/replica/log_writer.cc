@@ -307,7 +307,7 @@ void LogWriter::retain() {
     const bool late = shared_.applies_late();
     const uint64_t most = shared_.settings.log_bytes_max;
     shared_.log->set_bytes_max(late ? UINT64_MAX : most);
-    const uint64_t keep = late && archives ? most : shared_.settings.log_segment_bytes * 4;
+    const uint64_t keep = late && archives ? most : shared_.settings.segment_bytes() * 4;
     if (archives && !late && needed.value != 0) needed = Lsn(1);
     // Until the log has a record of the primary's own epoch, it may have older records that the
     // primary lacks. They must be saved first (tail_check.h). The log does not grow before that.

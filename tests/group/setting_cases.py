@@ -40,3 +40,11 @@ def a_replica_with_a_new_delay_is_not_elected(lab):
     eventually(lambda: 200 in [one['priority'] for one in (lab.must('status', 'c')['failover'] or {}).get('voters', [])])
     lab.leader(), lab.streams('a', 2), lab.kill('a', 'b'), lab.start('b', '--priority', '200', '--apply-delay', '1h')
     assert lab.leader() == 'c'
+
+
+@case
+def a_log_below_one_usual_segment_is_archived(lab):
+    create(A), lab.must('init', A), os.mkdir('kept')
+    lab.serve('a', '--db', A, '--log-bytes-max', '4MiB', '--archive-command', f'cp %p {lab.folder}/kept')
+    db = lab.connect(A)
+    [insert(db, os.urandom(200_000)) for _ in range(10)], eventually(lambda: os.listdir('kept'))

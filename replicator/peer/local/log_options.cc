@@ -9,7 +9,7 @@ Result<LogOptions> log_options(const Layout& layout, const Settings& settings) {
     options.recent_bytes = 8u << 20;
     options.deltas = true;
     options.mark_every = std::chrono::milliseconds(10);
-    options.segment_bytes = settings.log_segment_bytes;
+    options.segment_bytes = settings.segment_bytes();
     options.bytes_max = settings.log_bytes_max;
     options.cipher = TANIST_TRY(log_cipher(layout, settings));
     options.seal = settings.encrypt_at_rest;
