@@ -48,13 +48,12 @@ void ArchiveCommand::on(const archive_event::Tick&, Instant now, Actions& out) {
 
 void ArchiveCommand::on(const archive_event::Found& event, Instant, Actions& out) {
     if (phase_ != Phase::finding) return;
-    if (!event.next) {
-        phase_ = Phase::idle;
-        return;
-    }
+    const std::optional<LogPoint> oldest = event.next ? event.next->previous : event.base;
+    phase_ = Phase::idle;
+    if (!oldest) return;
     // Records that the log drops from here on are a gap, also after a restart.
-    if (!kept_) return keep(event.next->previous, out);
-    const Lsn before = event.next->previous.position.lsn;
+    if (!kept_) return keep(*oldest, out);
+    const Lsn before = oldest->position.lsn;
     if (before > kept_->position.lsn) {
         const Lsn first_lost = kept_->position.lsn.next();
         view_.lost += before.value - kept_->position.lsn.value;
@@ -62,8 +61,10 @@ void ArchiveCommand::on(const archive_event::Found& event, Instant, Actions& out
             NoteLevel::error, "the archive has a gap",
             say_records(first_lost, before) + " left the log before they were archived"});
         // Each gap is reported and counted once.
-        kept_ = event.next->previous;
+        kept_ = oldest;
+        if (!event.next) return keep(*oldest, out);
     }
+    if (!event.next) return;
     if (event.is_damaged) {
         const Lsn last = event.next->last.position.lsn;
         view_.lost += last.value - before.value;

@@ -28,6 +28,7 @@ namespace archive_event {
 struct Found {
     std::optional<ClosedSegment> next;
     bool is_damaged = false;
+    std::optional<LogPoint> base = {};  // of the log; it counts if there is no segment
 };
 struct Ended {
     std::string failure;  // the command's failure in words; "": it took the segment

@@ -81,7 +81,7 @@ void ArchiveCommandLoop::perform(const archive_action::Find& action) {
     const std::optional<ClosedSegment> next = log_.lend(action.after, durable);
     const bool is_damaged =
         next && !log_.check(next->previous.position.lsn.next(), next->last.position.lsn);
-    events_.push_back(archive_event::Found{next, is_damaged});
+    events_.push_back(archive_event::Found{next, is_damaged, log_.base()});
 }
 
 void ArchiveCommandLoop::perform(const archive_action::Run& action) {

@@ -236,3 +236,10 @@ TEST_CASE("archive: a path that a shell would take apart is never put into a com
         CHECK_MESSAGE(archive_command_text("cp \"$TANIST_PATH\" /archive", facts).ok(), path);
     }
 }
+
+TEST_CASE("archive: a gap is counted although the log has no closed segment left") {
+    ArchiveCommand archive(point(10));
+    archive.step(archive_event::Tick{}, {});
+    archive.step(archive_event::Found{.next = {}, .base = point(25)}, {});
+    CHECK(archive.view().lost == 15);
+}
