@@ -223,15 +223,16 @@ void Engine::State::begin_acks() {
     for (ControlCommitLsn& entry : control->commit_lsn) entry.lsn.store(0);
 }
 
-// Only an engine that holds the epoch archives. Inside an application no process may be started, so
-// there the log only keeps what a tanistd must archive.
+// Only an engine that holds the epoch archives. Only a service is given a command, so another
+// engine keeps the log for that service.
 void Engine::State::open_archive_command() {
     control.set_archive(ArchiveKind::command, {});
-    const bool holds = options.holds_epoch;
-    if (options.settings.archive.command.empty() || !holds) return;
+    const bool has_command = !options.settings.archive.command.empty();
+    const bool stands_in = options.leave_when_idle && path_exists(layout.archived());
+    if (!(has_command || stands_in) || !options.holds_epoch) return;
     archive = std::make_unique<ArchiveCommandLoop>(
         ArchiveCommandLoopOptions{layout, options.settings.archive, node.epoch,
-                                  options.host != nullptr},
+                                  has_command && options.host != nullptr},
         *log, control);
 }
 

@@ -48,3 +48,10 @@ def a_log_below_one_usual_segment_is_archived(lab):
     lab.serve('a', '--db', A, '--log-bytes-max', '4MiB', '--archive-command', f'cp %p {lab.folder}/kept')
     db = lab.connect(A)
     [insert(db, os.urandom(200_000)) for _ in range(10)], eventually(lambda: os.listdir('kept'))
+
+
+@case
+def an_engine_without_the_archive_command_says_so(lab):
+    create(A), lab.must('init', A), lab.serve('a', '--db', A, '--archive-command', 'true %p')
+    eventually(lambda: os.path.exists(A + '-tanist/archived')), write_without_service(lab, 'INSERT INTO t VALUES(1)')
+    eventually(lambda: 'only a service runs archive_command' in lab.problems(A))

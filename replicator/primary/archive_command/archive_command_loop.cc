@@ -20,7 +20,8 @@ ArchiveCommandLoop::ArchiveCommandLoop(ArchiveCommandLoopOptions options, Log& l
     needs_.store(archive_.needs().value);
     publish(options_.runs_commands
                 ? ""
-                : "an engine inside an application runs no command; tanistd does");
+                : "only a service runs archive_command; start it, or if it has none any more, "
+                  "remove the node's file `archived` and end this engine");
 }
 
 // If the position is damaged or absent, the whole log is archived, perhaps a second time.
