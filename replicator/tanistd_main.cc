@@ -249,6 +249,8 @@ Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arg
     if (kept->encrypt_at_rest && !std::exchange(own->encrypt_at_rest, true))
         note(NoteLevel::info, "encrypts as before; --encrypt-at-rest false ends that");
     if (own->encrypt_at_rest_key.empty()) own->encrypt_at_rest_key = kept->encrypt_at_rest_key;
+    // The shorter one would delete backups.
+    own->archive.keep = std::max(own->archive.keep, kept->archive.keep);
     if (own->archive.location || !kept->archive.location) return own;
     for (const char* name : kArchiveSettings)
         TANIST_TRY(apply_setting(*own, name, setting_text(*kept, name)));

@@ -55,3 +55,9 @@ def an_engine_without_the_archive_command_says_so(lab):
     create(A), lab.must('init', A), lab.serve('a', '--db', A, '--archive-command', 'true %p')
     eventually(lambda: os.path.exists(A + '-tanist/archived')), write_without_service(lab, 'INSERT INTO t VALUES(1)')
     eventually(lambda: 'only a service runs archive_command' in lab.problems(A))
+
+
+@case
+def keep_of_an_option_is_remembered_beside_an_archive_of_the_file(lab):
+    create(A), lab.cluster('a', archive=lab.folder + '/kept'), restart(lab, 'a', '--keep', '365d'), restart(lab, 'a')
+    assert '365d' in open('a/.group-tanist/archive-rule').read()
