@@ -132,9 +132,15 @@ Result<milliseconds> parse_at_most_month(const std::string& text) {
     return duration;
 }
 
+// A huge value means "for ever". Nanoseconds overflow after 292 years.
+Result<milliseconds> parse_any_length(const std::string& text) {
+    const milliseconds duration = TANIST_TRY(parse_duration(text));
+    return std::min(duration, kKeepCeiling);
+}
+
 Result<milliseconds> parse_verify_every(const std::string& text) {
     if (text == "off") return milliseconds(0);
-    const milliseconds every = TANIST_TRY(parse_duration(text));
+    const milliseconds every = TANIST_TRY(parse_any_length(text));
     if (every < std::chrono::seconds(1)) return invalid(text + " is shorter than a second");
     return every;
 }
@@ -289,7 +295,7 @@ const Row kRows[] = {
      "\"0s\"", set_apply_delay},
     {"keep_removed", Role::unknown, false,
      "A replica of a group keeps a deleted database for this time, in its folder `removed`.",
-     "\"1h\"", store<parse_duration, &Settings::keep_removed>},
+     "\"1h\"", store<parse_any_length, &Settings::keep_removed>},
     {"failover", Role::unknown, false,
      "Who replaces a lost primary: \"manual\" (an operator), \"automatic\" (voters elect one, and "
      "the\n"

@@ -246,3 +246,8 @@ TEST_CASE("settings: a delayed replica is never elected, whatever follows in its
 TEST_CASE("settings: a priority may be a number") {
     CHECK(SettingsFile().read("priority = 7\n").ok());
 }
+
+TEST_CASE("settings: a duration that means for ever fits into nanoseconds") {
+    CHECK(SettingsFile().read("keep_removed = '999999d'\n")->keep_removed ==
+          std::chrono::days(36'500));
+}
