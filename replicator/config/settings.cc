@@ -237,7 +237,7 @@ const Row kRows[] = {
      "Whether anybody who reaches an endpoint may ask for the status; by default on ipc and\n"
      "# loopback only.",
      "true", store<parse_flag, &Settings::status_open>},
-    {"invite_expires", Role::replica, false,
+    {"invite_expires", Role::unknown, false,
      "How long the invitation that a new replica prints is good.", "\"1h\"",
      store<parse_at_most_month, &Settings::invite_expires>},
     {"http", Role::unknown, false,

@@ -61,3 +61,8 @@ def an_engine_without_the_archive_command_says_so(lab):
 def keep_of_an_option_is_remembered_beside_an_archive_of_the_file(lab):
     create(A), lab.cluster('a', archive=lab.folder + '/kept'), restart(lab, 'a', '--keep', '365d'), restart(lab, 'a')
     assert '365d' in open('a/.group-tanist/archive-rule').read()
+
+
+@case
+def a_promoted_node_starts_with_the_settings_of_a_new_replica(lab):
+    create(A), lab.cluster(), lab.set('b', invite_expires='2h'), lab.fail_over(), restart(lab, 'b')
