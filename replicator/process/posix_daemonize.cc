@@ -80,8 +80,9 @@ Result<int> open_stop_signals() {
         sigaddset(&stops, number);
         if (::sigaction(number, &plain, nullptr) != 0) return system_error("sigaction");
     }
-    // Each of them comes with an error of the call, which can be reported.
-    for (int number : {SIGPIPE, SIGXFSZ}) {
+    // The first two come with an error of the call, which can be reported. Operators and logrotate
+    // send SIGHUP for a reload.
+    for (int number : {SIGPIPE, SIGXFSZ, SIGHUP}) {
         if (::sigaction(number, &ignored, nullptr) != 0) return system_error("sigaction");
     }
     // The parent may have ignored SIGCHLD. Then the exit codes of hooks would be lost.

@@ -66,3 +66,8 @@ def keep_of_an_option_is_remembered_beside_an_archive_of_the_file(lab):
 @case
 def a_promoted_node_starts_with_the_settings_of_a_new_replica(lab):
     create(A), lab.cluster(), lab.set('b', invite_expires='2h'), lab.fail_over(), restart(lab, 'b')
+
+
+@case
+def a_reload_does_not_end_the_daemon(lab):
+    create(A), lab.cluster(), lab.nodes['b'].send_signal(signal.SIGHUP), insert(lab.waiting(A), 1)
