@@ -4,8 +4,10 @@
 #include <array>
 
 #include "replicator/base/choice.h"
+#include "replicator/base/hash.h"
 #include "replicator/base/limits.h"
 #include "replicator/base/text/number.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/config/host_name.h"
 #include "replicator/config/toml_text.h"
 #include "replicator/os/file.h"
@@ -416,6 +418,9 @@ Result<Settings> read_settings(const std::string& toml_path, Role role) {
         settings.commit.mode = CommitMode::pipelined;
     for (const TomlEntry& entry : entries) {
         TANIST_TRY(apply_entry(settings, toml_path, entry, role));
+        if (std::ranges::count(kCommitSettings, entry.key) != 0) continue;
+        settings.file_hash ^=
+            static_cast<uint32_t>(hash64(view_of(entry.key + "=" + plain_text(entry.value))));
     }
     settings.in_file = std::make_shared<Settings>(settings);
     return settings;

@@ -14,6 +14,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/find_newer_epoch.h"
+#include "replicator/process/daemonize.h"
 #include "replicator/status/status.h"
 #include "replicator/wire/limits/heap_guard.h"
 
@@ -72,6 +73,7 @@ Status Node::open() {
     TANIST_TRY(std::move(listening));
     const CommitPolicy& commit = options_.settings.commit;
     control_->ack_as_primary = commit.on_timeout == OnTimeout::degrade ? 0 : pack(commit.rule);
+    control_->settings_read = {static_cast<uint32_t>(process_id()), options_.settings.file_hash};
     return elections_.open(key);
 }
 

@@ -402,6 +402,11 @@ struct ControlBlock {
     std::atomic<uint32_t> file_changes;  // a replica adds 1 if its database may be another file
     std::atomic<uint32_t> installs;      // a replica adds 1 before a sync may take commits back
     std::atomic<LogSeal> log_seal;
+    struct alignas(8) SettingsRead {
+        uint32_t pid;        // of the daemon; an older one writes nothing here
+        uint32_t file_hash;  // see Settings
+    };
+    std::atomic<SettingsRead> settings_read;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

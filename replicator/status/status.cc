@@ -148,17 +148,31 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
            "; restart process " + std::to_string(control->engine_pid.load());
 }
 
-// "" unless tanist.toml has other commit settings than at the start of the service. A replica
-// would lead with the old ones.
+// "" unless tanist.toml is invalid, or has other commit settings than at the start of the service.
+// A replica would lead with the old ones.
 std::string why_rule_is_old(const Control& control, const Layout& layout, Role role) {
     const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
-    if (role == Role::witness || !runs || control->rule_follows_files.load() != 0) return "";
+    if (!runs) return "";
     const Result<Settings> wanted = read_settings(layout.settings());
+    const Status valid = wanted ? check_commit_mode(layout, wanted->commit) : wanted.error();
+    if (!valid && valid.error().code == Errc::invalid)
+        return "the next start or open will fail: " + valid.error().message;
+    if (role == Role::witness || control->rule_follows_files.load() != 0) return "";
     const uint64_t known = control->rule_of_file.load();
     if (!wanted || known == 0 || known == commit_settings_hash(*wanted)) return "";
     return "the settings for commits in " + layout.settings() +
            " have changed, and are not in force; restart process " +
            std::to_string(control->engine_pid.load());
+}
+
+// "" unless the other settings in tanist.toml have changed since the daemon's start.
+std::string describe_unread_settings(const Control& control, const Layout& layout) {
+    const ControlBlock::SettingsRead read = control->settings_read.load();
+    const Result<Settings> now = read_settings(layout.settings());
+    if (read.pid != control->engine_pid.load() || !now || now->file_hash == read.file_hash)
+        return "";
+    return layout.settings() + " has changed; restart process " + std::to_string(read.pid) +
+           " to put that in force";
 }
 
 // "" if the log is encrypted as the settings ask, and could be read after a restart.
@@ -436,6 +450,7 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     }
     add_problem(json, "archive", why_unarchived(control, layout, role));
     add_problem(json, "settings", why_rule_is_old(control, layout, role));
+    add_notice(json, describe_unread_settings(control, layout));
     add_problem(json, "encryption", why_unsealed(control, layout, role));
     add_problem(json, "failover", text(elections, "problem"));
     if (role == Role::primary) add_problem(json, "commits", why_commits_fail(json));

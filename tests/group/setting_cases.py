@@ -71,3 +71,12 @@ def a_promoted_node_starts_with_the_settings_of_a_new_replica(lab):
 @case
 def a_reload_does_not_end_the_daemon(lab):
     create(A), lab.cluster(), lab.nodes['b'].send_signal(signal.SIGHUP), insert(lab.waiting(A), 1)
+
+
+@case
+def an_edit_of_the_settings_shows_until_the_restart(lab):
+    create(A), lab.cluster(), lab.set('b', apply_delay='1h')
+    assert 'has changed; restart' in lab.must('status', 'b')['notice']
+    restart(lab, 'b')
+    assert not lab.must('status', 'b')['notice']
+    lab.set('b', ack_timeout='5 seconds'), eventually(lambda: 'next start or open will fail' in lab.problems('b'))
