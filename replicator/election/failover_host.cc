@@ -324,8 +324,8 @@ void FailoverHost::publish(Instant now) {
         {start_.list, link_, seen, self(), log_.value_or(failover::LogState{}), start_.endpoint,
          now - led_ > start_.list.config.timing.lease, following(now),
          start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
-         in_use, std::move(held),
-         leads && start_.settings.commit.rule.level >= AckLevel::durable}));
+         in_use, std::move(held), leads && start_.settings.commit.rule.level >= AckLevel::durable,
+         setting_not_in_force(start_.list.config, start_.settings)}));
 }
 
 }  // namespace tanist

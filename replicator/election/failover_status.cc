@@ -151,6 +151,11 @@ std::string problem_of(const FailoverFacts& facts) {
         return "an election may lose confirmed commits, because the voters were founded without "
                "`ack`; stop all daemons, and run `tanist members forget-voters` on each node";
     }
+    if (why.empty() && !facts.unused_setting.empty()) {
+        return facts.unused_setting +
+               " is not in force, because the voters have another value; remove the setting, or "
+               "stop all daemons and run `tanist members forget-voters` on each node";
+    }
     return why.empty() ? "" : "no automatic failover: " + why;
 }
 

@@ -24,6 +24,7 @@ struct FailoverFacts {
     size_t replicas_in_use = 0;        // leader: the most that a rule in force needs
     std::vector<NodeKey> held = {};    // leader: the voters that an operator holds
     bool commits_are_durable = false;  // leader: by its settings
+    std::string unused_setting = {};   // see setting_not_in_force()
 };
 
 std::string failover_status(const FailoverFacts& facts);

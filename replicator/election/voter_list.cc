@@ -34,6 +34,13 @@ Status take_commit_rule(const CommitPolicy& commit, uint32_t replicas, failover:
     return ok_status();
 }
 
+// A rule above k still falls back to k.
+bool degrades_in_vain(const failover::Config& config, const CommitPolicy& commit) {
+    if (commit.rule.majority || commit.rule.replicas > config.sync_k) return false;
+    return commit.on_timeout == OnTimeout::degrade && config.sync_k > 0 &&
+           config.on_unavailable != failover::OnUnavailable::degrade;
+}
+
 }  // namespace
 
 const Member* VoterList::find(const NodeKey& node) const {
@@ -127,6 +134,7 @@ std::optional<failover::Config> with_k_again(const failover::Config& now, const 
 }
 
 CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own) {
+    if (degrades_in_vain(config, own)) own.on_timeout = OnTimeout::fail;
     if (own.rule.majority || config.sync_k == 0) return own;
     const bool waited = own.rule.waits();
     own.rule.level = std::max(own.rule.level, AckLevel::durable);
@@ -137,6 +145,20 @@ CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own) 
             std::chrono::duration_cast<std::chrono::milliseconds>(config.timing.degrade_after);
     }
     return own;
+}
+
+std::string setting_not_in_force(const failover::Config& config, const Settings& settings) {
+    const FailoverSettings& own = settings.failover;
+    if (own.lag_commits_max && *own.lag_commits_max != config.lag_max_on_failover)
+        return "max_lag_on_failover";
+    if (degrades_in_vain(config, settings.commit)) return "on_timeout";
+    if (own.profile != FailoverSettings::Profile::standard &&
+        timing_of(settings).lease != config.timing.lease)
+        return "failover_profile";
+    if (own.release_on_app_exit && config.on_app_exit != failover::OnAppExit::release)
+        return "on_app_exit";
+    return own.writes_only && config.lease_mode != failover::LeaseMode::writes_only ? "lease_mode"
+                                                                                    : "";
 }
 
 Result<failover::Config> found_voters(const MemberList& list, const GroupId& group,

@@ -52,6 +52,9 @@ std::optional<failover::Config> with_k_again(const failover::Config& now, const 
 // Returns the commit policy for connections on the primary. Elections rely on the group's k. So if
 // the primary's own settings `own` ask for less, the group's rule applies.
 CommitPolicy commit_policy_of(const failover::Config& config, CommitPolicy own);
+// The name of a setting that asks for other rules than the voters have; "": none. A default asks
+// for nothing, because only the founder needs these settings.
+std::string setting_not_in_force(const failover::Config& config, const Settings& settings);
 
 // True if the last primary does not listen, so it is no voter of a manual group.
 bool is_primary_outside(const MemberList& list, const NodeKey& self);

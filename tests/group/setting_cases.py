@@ -80,3 +80,11 @@ def an_edit_of_the_settings_shows_until_the_restart(lab):
     restart(lab, 'b')
     assert not lab.must('status', 'b')['notice']
     lab.set('b', ack_timeout='5 seconds'), eventually(lambda: 'next start or open will fail' in lab.problems('b'))
+
+
+@case
+def settings_that_the_voters_lack_are_a_problem(lab):
+    elect(lab, 'abc', 'async')
+    for name, value in ('max_lag_on_failover', 'off'), ('on_app_exit', 'release'), ('failover_profile', 'wan'):
+        lab.options = '--' + name.replace('_', '-'), value
+        restart(lab, 'b'), eventually(lambda: name + ' is not in force' in lab.problems('b'))
