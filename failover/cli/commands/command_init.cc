@@ -1,5 +1,6 @@
 #include "failover/cli/groups.h"
 #include "replicator/group/whole_group.h"
+#include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/sqlite/foreign_writers.h"
@@ -28,6 +29,13 @@ Status prepare_database(const Options& options, const Layout& layout) {
     }
     if (!options.patterns.empty() || options.target.ends_with('/'))
         return invalid(options.target + " is no directory; a group needs one that exists");
+    const Result<std::vector<Member>> others = read_other_members(layout);
+    if (!path_exists(layout.db) && others && !others->empty()) {
+        return refused(
+            layout.db +
+            " is missing, and an empty one would empty its replicas; promote a replica or restore "
+            "the file, or to begin anew let the application make it");
+    }
     if (!path_exists(layout.db) && !options.create) {
         return Error{Errc::not_found, layout.db +
                                           " does not exist; let the application make it "
