@@ -10,3 +10,13 @@ from sync_cases import A, set_up
 def a_repeated_init_does_not_empty_the_replicas(lab):
     create(A), set_up(lab), lab.stop('a'), os.remove(A)
     assert 'would empty its replicas' in str(lab.tanist('init', A, '--create')) and not os.path.exists(A)
+
+
+@case
+def an_init_beside_a_fence_leaves_its_mark(lab):
+    create(A), set_up(lab)
+    for _ in range(20):
+        init = beside(lab.tanist, 'init', A)
+        lab.must('fence', A), init.result()
+        assert is_read_only(A)
+        lab.must('unfence', A)

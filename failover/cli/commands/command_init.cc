@@ -49,6 +49,16 @@ Status prepare_database(const Options& options, const Layout& layout) {
     return ok_status();
 }
 
+// A fence writes the role before it takes WRITE for its mark, so the role is read under that lock.
+Result<bool> unmark_unless_fenced(const Layout& layout) {
+    if (!TANIST_TRY(is_marked_read_only(linked_sqlite(), layout.db))) return false;
+    WriteHold hold = TANIST_TRY(WriteHold::take(linked_sqlite(), layout.db, kUnmarkPatience));
+    const Result<NodeFile> node = read_node_file(layout.node());
+    if (!node && node.error().code != Errc::not_found) return node.error();
+    if (node && (node->role != Role::primary || node->mark_pending)) return false;
+    return hold.set_writable(true);
+}
+
 }  // namespace
 
 Exit run_init(const Options& options) {
@@ -74,12 +84,7 @@ Exit run_init(const Options& options) {
     std::string unsafe = why_file_system_is_unsafe(layout.db);
     if (!unsafe.empty()) return invalid(unsafe);
     TANIST_TRY(prepare_database(options, layout));
-    // A fenced primary keeps its read-only mark until `tanist unfence`.
-    Result<bool> mended = false;
-    if (!before || before->role == Role::primary) {
-        mended = unmark_read_only(linked_sqlite(), layout.db, kUnmarkPatience);
-        if (!mended) return mended.error();
-    }
+    const bool mended = TANIST_TRY(unmark_unless_fenced(layout));
     NodeFile node = TANIST_TRY(set_up_primary(layout));
     if (options.json) {
         print_json({{"database", layout.named()},
@@ -88,13 +93,13 @@ Exit run_init(const Options& options) {
                     {"cluster", to_string(node.cluster)},
                     {"group", to_string(node.group)},
                     {"directory", layout.directory},
-                    {"was_read_only", *mended},
+                    {"was_read_only", mended},
                     {"set_aside", set_aside},
                     {"already", before.ok()}});
         return kExitDone;
     }
     print_line(layout.named() + (before.ok() ? " was set up already" : " is set up as a primary"));
-    if (*mended) print_line("  It was marked read-only, as a copy of a replica is; now it is not.");
+    if (mended) print_line("  It was marked read-only, as a copy of a replica is; now it is not.");
     if (!set_aside.empty()) {
         print_line("  " + layout.directory + " was copied here and is " + set_aside + " now.");
     }

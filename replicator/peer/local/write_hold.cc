@@ -90,11 +90,4 @@ Result<bool> is_marked_read_only(const SqliteApi& api, const std::string& db) {
     return has_mark(*handle);
 }
 
-Result<bool> unmark_read_only(const SqliteApi& api, const std::string& db, Nanos patience) {
-    Result<bool> marked = is_marked_read_only(api, db);
-    if (!marked || !*marked) return marked;
-    auto hold = TANIST_TRY(WriteHold::take(api, db, patience));
-    return hold.set_writable(true);
-}
-
 }  // namespace tanist

@@ -42,7 +42,5 @@ Status mark_read_only(const SqliteApi& api, const std::string& db, Nanos patienc
 
 // True if `db` is marked read-only.
 Result<bool> is_marked_read_only(const SqliteApi& api, const std::string& db);
-// Removes the mark from a copy of a replica or fenced database. True: it had the mark.
-Result<bool> unmark_read_only(const SqliteApi& api, const std::string& db, Nanos patience);
 
 }  // namespace tanist
