@@ -68,6 +68,15 @@ Status check_majority_can_shrink(const Layout& layout, const MemberList& rest,
                                  "them, or add a replica first"};
 }
 
+// Call it again under the list's lock. A list that a former primary signs has the epoch and the
+// version of its successor's next list, which this node would then refuse.
+Status check_is_primary(const Layout& layout) {
+    const NodeFile node = TANIST_TRY(read_set_up_node(layout));
+    if (node.role == Role::primary) return ok_status();
+    return refused(layout.db + " is " + (node.role == Role::fenced ? "" : "a ") +
+                   to_string(node.role) + "; its members are kept by the primary, run it there");
+}
+
 constexpr Nanos kJoinPatience = std::chrono::seconds(8);
 
 // Hands `list` to a node that printed an invitation. There is no second attempt: the node may have
@@ -104,6 +113,7 @@ Status add_by_address(const Layout& layout, const OperatorCommand& command) {
     MemberList list = TANIST_TRY(draft_member_list(layout, add));
     const Joined joined = TANIST_TRY(join(layout, command.who, address, list));
     return change_member_list(layout, [&](MemberList& next, const NodeKey& self) -> Status {
+        TANIST_TRY(check_is_primary(layout));
         TANIST_TRY(add(next, self));
         // An earlier version answers with a path.
         if (!command.name.empty() || !is_member_name(joined.name) || joined.name[0] == '/' ||
@@ -180,15 +190,11 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
 }
 
 Status change_as_primary(const Layout& layout, const OperatorCommand& command) {
-    const NodeFile node = TANIST_TRY(read_set_up_node(layout));
-    if (node.role != Role::primary) {
-        return refused(layout.db + " is " + (node.role == Role::fenced ? "" : "a ") +
-                       to_string(node.role) +
-                       "; its members are kept by the primary, run it there");
-    }
+    TANIST_TRY(check_is_primary(layout));
     if (command.kind == OperatorCommand::Kind::members_add && is_node_address(command.node))
         return add_by_address(layout, command);
-    return change_member_list(layout, [&](MemberList& list, const NodeKey& self) {
+    return change_member_list(layout, [&](MemberList& list, const NodeKey& self) -> Status {
+        TANIST_TRY(check_is_primary(layout));
         return apply_command(layout, command, list, self);
     });
 }
@@ -239,6 +245,12 @@ Result<std::string> change_membership(const Layout& layout, const OperatorComman
     const bool removes = command.kind == OperatorCommand::Kind::members_remove;
     if (removes) (*control)->safe_lsn = 0;
     std::string late = await_list(layout, *control);
+    if (!check_is_primary(layout)) {
+        return Error{
+            Errc::unknown_outcome,
+            layout.named() +
+                " has lost its role meanwhile; check `tanist members list` on the primary"};
+    }
     // Only the engine knows its options and its environment.
     Result<MemberList> list = read_member_list(layout);
     const Member* again = removes && list ? list->named(command.node) : nullptr;

@@ -20,3 +20,12 @@ def an_init_beside_a_fence_leaves_its_mark(lab):
         lab.must('fence', A), init.result()
         assert is_read_only(A)
         lab.must('unfence', A)
+
+
+@case
+def an_add_that_a_switchover_overtakes_is_refused(lab):
+    keyed_cluster(lab, 'ab'), lab.start('d'), lab.nodes['d'].stdout.readline()
+    address = lab.nodes['d'].stdout.readline().split("'")[1]
+    lab.nodes['d'].send_signal(signal.SIGSTOP), (add := beside(lab.tanist, 'members', 'add', 'a', address))
+    lab.must('switchover', 'a'), lab.nodes['d'].send_signal(signal.SIGCONT)
+    assert 'error' in add.result() and len(lab.must('members', 'list', 'a')['members']) == 2
