@@ -29,7 +29,12 @@ Result<Json> carry_out(Options options, Kind kind) {
 }
 
 Exit run(Options options, Kind kind, const char* done) {
+    const std::string typed = options.node;
     if (kind != Kind::members_add) TANIST_TRY(expand_member_name(options, options.node));
+    // After `remove anna`, the same command would mean anna.smith.
+    if (kind == Kind::members_remove && options.node != typed)
+        return Error{Errc::not_found, "no member is named " + typed + "; to remove " +
+                                          options.node + ", give that whole name"};
     Result<Json> membership = carry_out(options, kind);
     // The voters drop one member at a time.
     for (const Instant give_up = boot_now() + kMembersPatience;
