@@ -29,3 +29,9 @@ def an_add_that_a_switchover_overtakes_is_refused(lab):
     lab.nodes['d'].send_signal(signal.SIGSTOP), (add := beside(lab.tanist, 'members', 'add', 'a', address))
     lab.must('switchover', 'a'), lab.nodes['d'].send_signal(signal.SIGCONT)
     assert 'error' in add.result() and len(lab.must('members', 'list', 'a')['members']) == 2
+
+
+@case
+def a_fenced_primary_keeps_its_key(lab):
+    create(A), lab.cluster(), lab.must('fence', 'a'), lab.stop('a')
+    assert 'unfence it first' in str(lab.tanist('keys', 'rotate', 'a'))

@@ -86,6 +86,9 @@ Status replace_identity(const Layout& layout, const Identity& fresh, NodeFile no
             "this voter would lose its vote, and its key protects nothing in a cluster on one "
             "machine; keep that key");
     }
+    if (node.role == Role::fenced)
+        return refused(
+            "a new key needs a new epoch, which a fenced node must not begin; unfence it first");
     if (engine_lives(layout.ship_lock())) {
         return Error{Errc::busy, "a tanistd or engine serves " + layout.named() +
                                      " under the old key; stop it first"};
