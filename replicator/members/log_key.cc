@@ -21,8 +21,13 @@ Status make_log_key(const std::string& path) {
     LogKey key;
     random_bytes(key.bytes.data(), key.bytes.size());
     // The key must be durable before the first record that it encrypts.
-    Status written = write_key_file(path, kLogKeyPrefix, key.bytes);
+    // Of two processes, the later one must not replace a key that is in use by then.
+    const std::string fresh = path + ".new-" + std::to_string(random_u64());
+    Status written = write_key_file(fresh, kLogKeyPrefix, key.bytes);
     wipe(key.bytes.data(), key.bytes.size());
+    if (written) written = rename_to_new(fresh, path);
+    if (written) written = sync_directory(directory_of(path));
+    if (!written) static_cast<void>(remove_path(fresh));
     if (!written.ok()) return Error(written.error()).in("the log's key cannot be made");
     return make_private(path);
 }

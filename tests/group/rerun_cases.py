@@ -35,3 +35,10 @@ def an_add_that_a_switchover_overtakes_is_refused(lab):
 def a_fenced_primary_keeps_its_key(lab):
     create(A), lab.cluster(), lab.must('fence', 'a'), lab.stop('a')
     assert 'unfence it first' in str(lab.tanist('keys', 'rotate', 'a'))
+
+
+@case
+def of_two_new_keys_only_one_is_made(lab):
+    for number, words in enumerate([('log', 'make-key'), ('keys', 'make')] * 10):
+        both = [beside(lab.tanist, *words, f'{lab.folder}/{number}') for _ in range(2)]
+        assert sum('error' in one.result() for one in both) == 1

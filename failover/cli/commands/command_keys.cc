@@ -172,10 +172,9 @@ Exit run_keys_show(const Options& options) {
 // An operator's key: an identity like a node's, in a directory that nobody else can enter.
 Exit run_keys_make(const Options& options) {
     const std::string path = options.target + "/identity";
-    if (path_exists(path)) {
-        return refused(path + " is there already");
-    }
     TANIST_TRY(make_directory(options.target));
+    const File lock = TANIST_TRY(lock_directory(options.target));
+    if (path_exists(path)) return refused(path + " is there already");
     if (const Result<FileStat> stat = stat_path(options.target); stat && (stat->mode & 077) != 0) {
         return refused(options.target + " can be entered by others; run: chmod 700 " +
                        options.target);
