@@ -9,6 +9,7 @@
 #include "replicator/log/log.h"
 #include "replicator/members/log_key.h"
 #include "replicator/os/file.h"
+#include "replicator/process/unfinished_file.h"
 #include "replicator/sqlite/sqlite_handle.h"
 #include "replicator/sqlite/sqlite_query.h"
 #include "replicator/sync/page_reader.h"
@@ -279,10 +280,12 @@ Status export_diverged(const Layout& layout, const std::string& directory,
     TANIST_TRY(database->run("BEGIN"));
     TANIST_TRY(database->run("PRAGMA schema_version"));
     TANIST_TRY(present.freeze());
-    // Mode 0600, whatever the umask: the export holds data of the database.
-    TANIST_TRY(File::open(path, File::Mode::create_new));
-    std::unique_ptr<SqliteHandle> out = TANIST_TRY(SqliteHandle::open(
-        linked_sqlite(), path, {.create = true, .switch_to_wal = true, .busy_timeout_ms = 0}));
+    // A half export would look as if no row differed.
+    const std::unique_ptr<UnfinishedFile> file = TANIST_TRY(UnfinishedFile::create(path));
+    std::unique_ptr<SqliteHandle> out = TANIST_TRY(
+        SqliteHandle::open(linked_sqlite(), file->file().path(),
+                           {.create = true, .switch_to_wal = true, .busy_timeout_ms = 0}));
+    TANIST_TRY(out->run("PRAGMA journal_mode=OFF"));
     TANIST_TRY(out->run(kSchema));
     TANIST_TRY(out->run("BEGIN"));
     TANIST_TRY(write_commits(*out, *tail.log, tail.last));
@@ -291,8 +294,8 @@ Status export_diverged(const Layout& layout, const std::string& directory,
     TANIST_TRY(write_rows(*out, pages, tail.last, understood));
     TANIST_TRY(write_pages(*out, pages, tail.last, understood));
     TANIST_TRY(out->run("COMMIT"));
-    // Leaves a single file, without a WAL.
-    return out->run("PRAGMA journal_mode=DELETE");
+    out.reset();
+    return file->finish();
 }
 
 }  // namespace tanist
