@@ -153,10 +153,12 @@ Status refuse_stale_pack(const Layout& layout) {
 Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&)>& write_pack) {
     while (copy.out.size() > 1 && copy.out.ends_with('/')) copy.out.pop_back();
     TANIST_TRY(refuse_taken_name(copy.out));
-    const std::string directory =
-        real_path(copy.out) + ".unfinished-" + std::to_string(random_u64());
+    const std::string prefix = real_path(copy.out) + ".unfinished-";
+    const std::string directory = prefix + std::to_string(random_u64());
     std::optional<ActingAsOwner> owner(directory_of(directory));
+    remove_leftovers(prefix);
     TANIST_TRY(make_directory(directory));
+    const File lock = TANIST_TRY(lock_directory(directory));
     owner.reset();
     Status done = write_pack(directory + Layout::kPack);
     owner.emplace(directory_of(directory));

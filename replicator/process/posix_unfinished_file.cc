@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <climits>
+#include <filesystem>
 
 #include "replicator/os/owner.h"
 #include "replicator/os/random.h"
@@ -42,7 +43,8 @@ void remove_on_signals(const std::string& path) {
     }
 }
 
-// Removes the partial files of killed processes. A running process holds a lock on its file.
+}  // namespace
+
 void remove_leftovers(const std::string& prefix) {
     const std::string directory = directory_of(prefix);
     const Result<std::vector<std::string>> names = list_directory(directory);
@@ -53,11 +55,10 @@ void remove_leftovers(const std::string& prefix) {
             continue;
         Result<File> left = File::open_unchecked(path, File::Mode::read);
         const Result<bool> free = left ? left->try_lock(true) : Result<bool>(false);
-        if (free && *free) static_cast<void>(remove_path(path));
+        std::error_code ignored;
+        if (free && *free) std::filesystem::remove_all(path, ignored);
     }
 }
-
-}  // namespace
 
 Status refuse_taken_name(const std::string& out) {
     for (const char* suffix : {"", "-wal", "-journal"}) {

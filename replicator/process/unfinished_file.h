@@ -16,6 +16,10 @@ namespace tanist {
 // refused: `out` exists, or a WAL or journal that SQLite would replay into it.
 Status refuse_taken_name(const std::string& out);
 
+// Removes the files and directories of killed processes, whose paths are `prefix` and a number. A
+// running process holds a lock on its own.
+void remove_leftovers(const std::string& prefix);
+
 class UnfinishedFile {
   public:
     // Errors: as refuse_taken_name(); io.

@@ -42,3 +42,9 @@ def of_two_new_keys_only_one_is_made(lab):
     for number, words in enumerate([('log', 'make-key'), ('keys', 'make')] * 10):
         both = [beside(lab.tanist, *words, f'{lab.folder}/{number}') for _ in range(2)]
         assert sum('error' in one.result() for one in both) == 1
+
+
+@case
+def a_backup_of_a_group_removes_what_an_interrupted_one_left(lab):
+    create(A), lab.cluster('a'), os.makedirs('out.unfinished-17/more'), lab.must('backup', 'a', 'out')
+    assert glob.glob('out*') == ['out']
