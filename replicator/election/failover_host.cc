@@ -325,7 +325,8 @@ void FailoverHost::publish(Instant now) {
          now - led_ > start_.list.config.timing.lease, following(now),
          start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
          in_use, std::move(held), leads && start_.settings.commit.rule.level >= AckLevel::durable,
-         setting_not_in_force(start_.list.config, start_.settings)}));
+         setting_not_in_force(start_.list.config, start_.settings),
+         !leads && start_.settings.failover.nofailover}));
 }
 
 }  // namespace tanist

@@ -16,7 +16,7 @@ std::string why_not_eligible(const FailoverFacts& facts) {
     const failover::Member* me = facts.list.config.find(facts.self);
     if (me == nullptr) return "it is no voter";
     if (me->witness) return "a witness holds no data";
-    if (me->nofailover) return "nofailover is set, or its key may not lead";
+    if (me->nofailover || facts.nofailover) return "nofailover is set, or its key may not lead";
     if (facts.view.lost_hard_state) return "its ballot is lost; it asks the other voters";
     if (facts.view.suspect) return "its log may lack what it had acknowledged";
     if (!facts.log.whole)

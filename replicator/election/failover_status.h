@@ -25,6 +25,7 @@ struct FailoverFacts {
     std::vector<NodeKey> held = {};    // leader: the voters that an operator holds
     bool commits_are_durable = false;  // leader: by its settings
     std::string unused_setting = {};   // see setting_not_in_force()
+    bool nofailover = false;           // by this node's settings, which the voters may not know yet
 };
 
 std::string failover_status(const FailoverFacts& facts);
