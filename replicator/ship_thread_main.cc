@@ -104,8 +104,10 @@ Status start(const SqliteApi& api, const std::string& path) {
     settings.listen.clear();             // an application never listens
     limit_heap_growth(kHeapGrowthBytesMax);
     SignalsBlocked quiet;
-    auto engine = TANIST_TRY(Engine::start(
-        api, {.db_path = path, .settings = std::move(settings), .leave_when_idle = true}));
+    auto engine = TANIST_TRY(Engine::start(api, {.db_path = path,
+                                                 .settings = std::move(settings),
+                                                 .stands_in = true,
+                                                 .leave_when_idle = true}));
     auto item = std::make_unique<Hosted>();
     item->engine = std::move(engine);
     Hosted* mine = item.get();

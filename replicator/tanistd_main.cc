@@ -295,11 +295,11 @@ int run_until_stopped(std::unique_ptr<Node> node, NodeOptions options, int stop_
     std::string reason;
     const bool ended_itself = node->finished(&reason);
     if (node->lost_its_directory())
-        leave_moved_directory(reason, node->new_place(), options.leave_when_idle);
+        leave_moved_directory(reason, node->new_place(), options.stands_in);
     if (!ended_itself) node->hand_over(kHandOverPatience);
     node->stop(kDrainPatience);
     note(NoteLevel::info, "stopped", {{"reason", ended_itself ? reason : "asked by a signal"}});
-    return ended_itself && !options.leave_when_idle ? kExitFailed : kExitDone;
+    return ended_itself && !options.stands_in ? kExitFailed : kExitDone;
 }
 
 // Null: HTTP is not enabled.
@@ -398,7 +398,7 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
                         .settings = settings,
                         .patterns = arguments.patterns.value_or(Patterns()),
                         .replace = arguments.replace,
-                        .leave_when_idle = arguments.engine};
+                        .stands_in = arguments.engine};
     Result<std::unique_ptr<Node>> node = arguments.engine ? start_in_turn(layout, options, stop_fd)
                                                           : start_service(layout, options, stop_fd);
     if (!node) return fail(node.error());

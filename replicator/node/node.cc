@@ -216,7 +216,7 @@ Refuse Node::refusal_of(const Hello& hello, Epoch theirs, Epoch ours) {
 
 void Node::hand_over(Nanos patience) {
     const bool is_asked_to = options_.settings.failover.hand_over_on_stop != false &&
-                             !endpoints().empty() && !options_.leave_when_idle;
+                             !endpoints().empty() && !options_.stands_in;
     if (!(epoch_guard_.votes() || is_asked_to) || role() != Role::primary) return;
     for (const Instant give_up = boot_now() + patience; boot_now() < give_up;) {
         const auto given = std::make_shared<std::promise<bool>>();
@@ -234,9 +234,10 @@ void Node::stop(Nanos patience) {
     if (thread_.joinable()) thread_.join();
     commands_.stop();
     // The end of the lease begins an election, which discards what has not been shipped. The
-    // engine's stop reports a failure.
+    // engine's stop reports a failure. A service that takes over ships the rest itself.
     const Instant began = boot_now();
-    if (patience > Nanos(0) && epoch_guard_.votes() && role_.engine())
+    const bool makes_way = options_.stands_in && line_.service_waits(layout_.ship_lock());
+    if (patience > Nanos(0) && epoch_guard_.votes() && role_.engine() && !makes_way)
         static_cast<void>(role_.engine()->await_replicas(patience * 3 / 4));
     elections_.stop(true);
     role_.stop(std::max(patience - (boot_now() - began), patience / 4));
@@ -245,7 +246,11 @@ void Node::stop(Nanos patience) {
     ship_lock_.release();
 }
 
-bool Node::finished(std::string* reason) const {
+bool Node::finished(std::string* reason) {
+    if (options_.stands_in && line_.service_waits(layout_.ship_lock())) {
+        *reason = "a service takes over";
+        return true;
+    }
     if (!lost_its_directory()) return role_.finished(reason);
     *reason = layout_.directory + " was moved, replaced or deleted";
     return true;

@@ -31,8 +31,8 @@ class Node final : RoleHost {
     // replica does. Returns when this is decided, or after `patience`.
     void hand_over(Nanos patience);
     void stop(Nanos patience);  // ships or applies the records received so far; idempotent
-    // True if the node has ended: idle (leave_when_idle), or by an error. `reason` says which.
-    bool finished(std::string* reason) const;
+    // True if the node has ended: idle, for a service, or by an error. `reason` says which.
+    bool finished(std::string* reason);
     // True if the node's directory was moved, replaced or deleted. Nothing may be written at its
     // old path. The process must end as if it were killed.
     bool lost_its_directory() const { return !ship_lock_.is_in_place(); }
@@ -89,6 +89,7 @@ class Node final : RoleHost {
     NodeOptions options_;  // constant once a thread runs
     const Layout layout_{options_.db_path};
     ShipLock ship_lock_;
+    LineWatch line_;
     Control control_;
     std::vector<std::string> endpoints_;
     PeerAuth peer_auth_{layout_, options_.settings};

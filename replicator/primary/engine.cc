@@ -31,7 +31,6 @@ namespace {
 
 constexpr Nanos kSyncPatience = 5s;
 constexpr Nanos kSyncPoll = 200us;
-constexpr Nanos kServiceStays = 300ms;
 constexpr Nanos kSettingsSettle = std::chrono::seconds(1);
 
 // A new boot of the machine starts a new epoch: the log's unsynced tail may be gone, and its LSNs
@@ -76,7 +75,7 @@ struct Engine::State {
     bool log_was_cut = false;       // the log ends before a record that was synced
     std::optional<Position> began;  // see ShipLoopOptions
     Instant idle_since{0};
-    Instant in_line_since{0};          // since when another engine waits in line; 0: none
+    LineWatch line;
     int64_t settings_changed_ns = -1;  // of tanist.toml, when it was last read
     bool has_rule_file = false;        // this service has written Layout::rule()
     bool owes_rules = false;           // keep_rules() has failed
@@ -93,7 +92,6 @@ struct Engine::State {
     Status open_archiver(const SqliteApi& api);
     bool may_lack_own_commits() const;
     bool idle_long_enough();
-    bool makes_way();
     void hear_of(const Superseded& news);
     void fence(const Superseded& news);
 };
@@ -228,8 +226,8 @@ void Engine::State::begin_acks() {
 void Engine::State::open_archive_command() {
     control.set_archive(ArchiveKind::command, {});
     const bool has_command = !options.settings.archive.command.empty();
-    const bool stands_in = options.leave_when_idle && path_exists(layout.archived());
-    if (!(has_command || stands_in) || !options.holds_epoch) return;
+    const bool keeps_log = options.stands_in && path_exists(layout.archived());
+    if (!(has_command || keeps_log) || !options.holds_epoch) return;
     archive = std::make_unique<ArchiveCommandLoop>(
         ArchiveCommandLoopOptions{layout, options.settings.archive, node.epoch,
                                   has_command && options.host != nullptr},
@@ -341,7 +339,7 @@ Status Engine::State::run(const SqliteApi& api) {
                 verifier->take(endpoint, at, differing);
             },
             [this](const auto& endpoint, PeerState state) { verifier->heard(endpoint, state); },
-            began, !options.leave_when_idle},
+            began, !options.stands_in},
         *log, control, *capture);
     verifier = std::make_unique<Verifier>(
         api, layout, options.settings.verify_every,
@@ -374,19 +372,6 @@ bool Engine::State::idle_long_enough() {
                 control.nobody_present();
     if (!idle) idle_since = now;
     return now - idle_since >= options.settings.engine_idle_exit;
-}
-
-// An engine that an application started yields to a service. Only a service stays in line for the
-// lock; another application's engine leaves the line at once.
-bool Engine::State::makes_way() {
-    if (!options.leave_when_idle) return false;
-    const Instant now = boot_now();
-    if (!engine_is_in_line(layout.ship_lock())) {
-        in_line_since = Instant{0};
-    } else if (in_line_since.ns == 0) {
-        in_line_since = now;
-    }
-    return in_line_since.ns != 0 && now - in_line_since >= kServiceStays;
 }
 
 // On the ship thread.
@@ -486,7 +471,8 @@ bool Engine::finished(std::string* reason) const {
         return true;
     }
     state_->follow_settings_file();
-    if (state_->makes_way()) {
+    if (state_->options.host == nullptr && state_->options.stands_in &&
+        state_->line.service_waits(state_->layout.ship_lock())) {
         *reason = "a service takes over";
         return true;
     }

@@ -29,7 +29,8 @@ struct EngineOptions {
     std::string db_path;
     Settings settings;
     Patterns configured_patterns = {};  // see Packer
-    bool leave_when_idle = false;       // started by the extension
+    bool stands_in = false;             // no service: the extension or a command has started it
+    bool leave_when_idle = false;       // it stands in, and has no vote
     // The host lends its link and flock; null: the engine has its own. Must outlive the engine.
     RoleHost* host = nullptr;
     // Just promoted: see CaptureOptions. The engine then leaves the role in the control block as it

@@ -17,6 +17,11 @@ def write_without_service(lab, script):
         lab.program(A, script)
 
 
+def stand_in(lab, target, *options):
+    """An engine as the extension starts it, but as a child of this process."""
+    return lab.spawn([lab.build + '/tanistd', '--engine', '--detached', '--db', target, *options], 'engine.log')
+
+
 def name_replica_by_option(lab):
     create(A), lab.must('init', A), os.mkdir('b'), lab.serve('b', '--db', 'b/x.db')
     lab.serve('a', '--db', A, '--replicas', lab.endpoint('b')), shows('b/x.db')
@@ -88,3 +93,10 @@ def settings_that_the_voters_lack_are_a_problem(lab):
     for name, value in ('max_lag_on_failover', 'off'), ('on_app_exit', 'release'), ('failover_profile', 'wan'):
         lab.options = '--' + name.replace('_', '-'), value
         restart(lab, 'b'), eventually(lambda: name + ' is not in force' in lab.problems('b'))
+
+
+@case
+def an_engine_that_votes_makes_way_for_the_service(lab):
+    elect(lab, 'abc', 'durable:1'), lab.stop('b'), lab.must('pause', 'a'), lab.stop('a')
+    engine = stand_in(lab, 'a/', '--listen', lab.endpoint('a'))
+    lab.streams('a'), lab.start('a'), engine.wait(), lab.leader(), insert(lab.waiting(A), 1)

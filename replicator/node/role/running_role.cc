@@ -49,7 +49,8 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     keys.reload();
     if (const auto config = config_of(keys.list()); config && !keys.list().voters.empty())
         start.settings.commit = commit_policy_of(*config, start.settings.commit);
-    start.leave_when_idle = site_.options.leave_when_idle && !votes;
+    start.stands_in = site_.options.stands_in;
+    start.leave_when_idle = start.stands_in && !votes;
     start.host = &site_.host;
     start.database_is_at_log_end = database_is_at_log_end;
     start.database_has_log = was_cut_short();

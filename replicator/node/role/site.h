@@ -16,9 +16,9 @@ namespace tanist {
 struct NodeOptions {
     std::string db_path;
     Settings settings;
-    Patterns patterns = {};        // of a group in --config
-    bool replace = false;          // a new replica may overwrite a database that is not a replica
-    bool leave_when_idle = false;  // for an engine that the extension started
+    Patterns patterns = {};  // of a group in --config
+    bool replace = false;    // a new replica may overwrite a database that is not a replica
+    bool stands_in = false;  // no service: the extension or a command has started it
 };
 
 struct Site {

@@ -8,6 +8,7 @@
 
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/process/signals.h"
+#include "replicator/shm/control_block.h"
 
 namespace tanist {
 namespace {
@@ -83,6 +84,17 @@ Result<std::optional<File>> take_place_in_line(const std::string& path) {
     if (::fcntl(file.fd(), F_OFD_SETLK, &lock) == 0) return std::optional(std::move(file));
     if (errno == EAGAIN || errno == EACCES) return std::optional<File>();
     return Error{Errc::io, path + ": cannot be locked: " + std::strerror(errno)};
+}
+
+bool LineWatch::service_waits(const std::string& path) {
+    constexpr Nanos kServiceStays = 300ms;
+    const Instant now = boot_now();
+    if (!engine_is_in_line(path)) {
+        since_ = Instant{0};
+    } else if (since_.ns == 0) {
+        since_ = now;
+    }
+    return since_.ns != 0 && now - since_ >= kServiceStays;
 }
 
 bool wait_readable(int fd, Nanos timeout) {

@@ -41,6 +41,16 @@ class ShipLock {
 // the flock. A forked child keeps it. Returns nothing if another process holds the lock.
 Result<std::optional<File>> take_place_in_line(const std::string& path);
 
+// Tells an engine that is no service when to make way. Only a service stays in line; another
+// application's engine leaves the line at once. One thread asks regularly.
+class LineWatch {
+  public:
+    bool service_waits(const std::string& path);
+
+  private:
+    Instant since_{0};  // 0: nobody is in line
+};
+
 // True if the descriptor became readable within the time.
 bool wait_readable(int fd, Nanos timeout);
 
