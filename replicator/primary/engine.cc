@@ -226,6 +226,12 @@ void Engine::State::begin_acks() {
 void Engine::State::open_archive_command() {
     control.set_archive(ArchiveKind::command, {});
     const bool has_command = !options.settings.archive.command.empty();
+    // The position outlasts a service without the command, so that a later one reports the gap.
+    if (has_command && !path_exists(layout.archived())) {
+        static_cast<void>(rename_path(layout.archived_earlier(), layout.archived()));
+    } else if (!has_command && !options.stands_in) {
+        static_cast<void>(rename_path(layout.archived(), layout.archived_earlier()));
+    }
     const bool keeps_log = options.stands_in && path_exists(layout.archived());
     if (!(has_command || keeps_log) || !options.holds_epoch) return;
     archive = std::make_unique<ArchiveCommandLoop>(

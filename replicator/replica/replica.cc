@@ -85,6 +85,7 @@ Status Replica::State::open(bool replace) {
     shared.control.set_archive(ArchiveKind::command, {});
     // When this node becomes primary again, it archives everything that its log has then.
     TANIST_TRY(remove_path(shared.layout.archived()));
+    TANIST_TRY(remove_path(shared.layout.archived_earlier()));
     TANIST_TRY(remove_path(shared.layout.verified()));  // valid only on a primary
     if (shared.node.group.is_zero()) return ok_status();
     const bool has_lost_intent = TANIST_TRY(intent_is_lost(shared.layout));

@@ -60,6 +60,7 @@ def an_engine_without_the_archive_command_says_so(lab):
     create(A), lab.must('init', A), lab.serve('a', '--db', A, '--archive-command', 'true %p')
     eventually(lambda: os.path.exists(A + '-tanist/archived')), write_without_service(lab, 'INSERT INTO t VALUES(1)')
     eventually(lambda: 'only a service runs archive_command' in lab.problems(A))
+    lab.serve('a', '--db', A), lab.stop('a'), stand_in(lab, A), eventually(lambda: not lab.problems(A))
 
 
 @case
