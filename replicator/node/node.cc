@@ -115,6 +115,7 @@ Status Node::start_threads() {
             TANIST_TRY(join_handler_.invite(endpoints_, options_.settings.invite_expires));
     }
     TANIST_TRY(change_.start());
+    role_.run_missed_hooks();
     // The log has accepted the key, so `tanist` and later starts may use it. A primary's engine
     // writes this file itself, and reports a failure.
     if (role_.role() == Role::replica)

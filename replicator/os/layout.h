@@ -43,6 +43,7 @@
 //   copies        replica: refused copies of the primary    replica/receive/copy_detector.h
 //   synced        replica: how far the primary had synced   config/primary_synced.h
 //   led           replica: its last epoch as the primary    config/state/led.h
+//   missed-hook   the role has changed without a service    node/role/running_role.h
 //   engine.log    messages of an engine that the extension started
 //
 // A directory of databases is a group. Its node's database is the pack, `<directory>/.group`.
@@ -122,6 +123,7 @@ struct Layout {
     std::string reached_at() const { return directory + "/reached-at"; }
     std::string copies() const { return directory + "/copies"; }
     std::string primary_synced() const { return directory + "/synced"; }
+    std::string missed_hook() const { return directory + "/missed-hook"; }
     std::string led() const { return directory + "/led"; }
     std::string engine_log() const { return directory + "/engine.log"; }
     std::string patterns() const { return directory + "/patterns"; }

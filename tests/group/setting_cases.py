@@ -101,3 +101,11 @@ def an_engine_that_votes_makes_way_for_the_service(lab):
     elect(lab, 'abc', 'durable:1'), lab.stop('b'), lab.must('pause', 'a'), lab.stop('a')
     engine = stand_in(lab, 'a/', '--listen', lab.endpoint('a'))
     lab.streams('a'), lab.start('a'), engine.wait(), lab.leader(), insert(lab.waiting(A), 1)
+
+
+@case
+def the_service_runs_the_hooks_that_another_engine_missed(lab):
+    create(A), lab.cluster(), lab.fail_over(), stand_in(lab, 'a/').wait()
+    for _ in range(2):
+        lab.start('a', *(f'--on-{event}=echo {event} >>{lab.folder}/hooks' for event in ('fence', 'demote'))), lab.stop('a')
+    assert open('hooks').read().split() == ['fence', 'demote']

@@ -135,6 +135,9 @@ void RunningRole::end_daemon_without_role(const Error& why) {
 void RunningRole::run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                            uint64_t lost_commits) {
     is_announced_ = event == HookEvent::promote;
+    // Only a service has hooks. A full disk must not stop a change of role.
+    if (site_.options.stands_in)
+        static_cast<void>(File::open(site_.layout.missed_hook(), File::Mode::create));
     hooks_.post({.event = event,
                  .database = site_.layout.named(),
                  .epoch = file_.epoch,
@@ -143,6 +146,16 @@ void RunningRole::run_hook(HookEvent event, const std::string& primary, const st
                  .primary = primary,
                  .reason = reason,
                  .lost_commits = lost_commits});
+}
+
+// A voter runs on_promote after its election.
+void RunningRole::run_missed_hooks() {
+    if (site_.options.stands_in || !path_exists(site_.layout.missed_hook())) return;
+    if (file_.role != Role::primary) run_hook(HookEvent::fence, "", "missed", 0);
+    if (file_.role == Role::replica) run_hook(HookEvent::demote, "", "missed", 0);
+    if (file_.role == Role::primary && !site_.host.epoch_guard().votes())
+        run_hook(HookEvent::promote, site_.host.own_endpoint(), "missed", 0);
+    static_cast<void>(remove_path(site_.layout.missed_hook()));
 }
 
 // -- any thread

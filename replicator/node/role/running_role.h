@@ -61,6 +61,8 @@ class RunningRole {
     // Runs the operator's hook with this node's present state.
     void run_hook(HookEvent event, const std::string& primary, const std::string& reason,
                   uint64_t lost_commits);
+    // For a service, if the role has changed under an engine that stood in for it.
+    void run_missed_hooks();
     // True if the last hook was on_promote. An earlier daemon may have run that.
     bool is_announced() const { return is_announced_; }
 
