@@ -103,6 +103,8 @@ const char* to_string(LastCommit last) {
 
 int CommitWait::may_begin(DatabaseFile& file) {
     file.obey_engine();
+    // The connection may have been opened on a replica. After an error the next write tries again.
+    if (file.role() == Role::primary) static_cast<void>(keep_archive_settings(file));
     if (const int rc = start_checks_.await(file); rc != SQLITE_OK) return rc;
     return file.settings.commit.rule.waits() ? may_wait(file) : SQLITE_OK;
 }

@@ -55,25 +55,6 @@ Error explain(const Layout& layout, Error cause) {
                                     "chown -R --reference=" + layout.db + " " + layout.directory};
 }
 
-Status add_given_replicas(const DatabaseFile& file) {
-    const auto add = [&](MemberList& list, const NodeKey&) -> Status {
-        for (const std::string& endpoint : file.settings.replicas) {
-            TANIST_TRY(check_endpoint(endpoint));
-            const Member* known = list.named(endpoint);
-            if (known != nullptr && !known->of_settings) continue;
-            TANIST_TRY(add_member(
-                list,
-                {.endpoint = endpoint, .key = known ? known->key : NodeKey{}, .plain = true}));
-        }
-        return ok_status();
-    };
-    // Most connections add nothing, and take no lock.
-    MemberList held = TANIST_TRY(read_member_list(file.layout));
-    MemberList wanted = held;
-    TANIST_TRY(add(wanted, {}));
-    return wanted == held ? ok_status() : change_member_list(file.layout, add);
-}
-
 // The environment applies to every file that the program opens, even the output of VACUUM INTO. So
 // it restores a file only from a history of the same path.
 Status restore_if_missing(DatabaseFile& file) {
@@ -133,7 +114,8 @@ Status apply_choices(DatabaseFile& file, const UriSource& uri) {
     for (const char* name : {"replicas", "ship", "restore_if_missing"}) TANIST_TRY(apply_uri(name));
     for (const char* name : kArchiveSettings) {
         TANIST_TRY(apply_uri(name));
-        file.sets_archive |= uri(name) || from_environment(environment_name(name));
+        if (uri(name) || from_environment(environment_name(name)))
+            file.given_for_archive.push_back(name);
     }
     if (file.settings.archive.location && (uri("archive") || from_environment("TANIST_ARCHIVE")))
         file.own_archive = to_string(file.settings.archive.location_for(file.layout.db));
@@ -179,7 +161,7 @@ void activate_reader(DatabaseFile& file) {
         !path_exists(file.layout.node()))
         return;
     file.settings.replicas.clear();
-    file.sets_archive = false;
+    file.given_for_archive.clear();
     file.own_archive.clear();
     if (const Status done = activate_files(file); !done) log_line(file, done.error().message);
 }
@@ -547,7 +529,7 @@ Status activate_files(DatabaseFile& file) {
     }
     if (file.node_role != Role::replica) {
         TANIST_TRY(add_given_replicas(file));
-        if (file.sets_archive) TANIST_TRY(keep_archive_rule(file.layout, file.settings));
+        TANIST_TRY(keep_archive_settings(file));
     }
     auto control = Control::open(file.layout.control(), true, file.node_role == Role::primary);
     if (control.ok()) {

@@ -47,7 +47,8 @@ struct DatabaseFile {
     bool is_copy = false;  // its directory was copied here: read-only, and the settings are ignored
     bool only_if_main = false;  // only the environment asks for its replication
     bool is_main = false;       // a connection was opened on it; it was not attached
-    bool sets_archive = false;  // the URI or the environment has one of kArchiveSettings
+    // Those of kArchiveSettings that the URI or the environment has, until they are stored.
+    std::vector<const char*> given_for_archive;
     std::string own_archive;    // the archive, if the URI or the environment names it
     bool not_restored = false;  // it is missing, and the archive has a database of another path
     bool writable = false;
@@ -157,6 +158,12 @@ void record_given_name(const char* name);
 // The database at `path`, if it has a node file or replicas are given. Null: pass through. Errors:
 // a setting is wrong, or this process cannot read or trust the files.
 Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, const UriSource& uri);
+
+// On a primary, enters the connection's `replicas` into the member list.
+Status add_given_replicas(const DatabaseFile& file);
+// On a primary, stores the connection's kArchiveSettings, once. refused: they would replace the
+// node's key by a file that does not exist.
+Status keep_archive_settings(DatabaseFile& file);
 
 // Sets up everything that the first use needs without SQL: directory, node file, members, control
 // block, engine. Idempotent.

@@ -246,6 +246,7 @@ Result<Settings> gather_settings(const Layout& layout, Role role, Arguments& arg
     if (arguments.engine) return kept;
     Result<Settings> own = apply_given(read_settings(layout.settings(), role), arguments);
     if (!own || !kept) return own;
+    own->archive_rule = kept->archive_rule;
     if (kept->encrypt_at_rest && !std::exchange(own->encrypt_at_rest, true))
         note(NoteLevel::info, "encrypts as before; --encrypt-at-rest false ends that");
     if (own->encrypt_at_rest_key.empty()) own->encrypt_at_rest_key = kept->encrypt_at_rest_key;

@@ -33,6 +33,12 @@ Status apply_rule(const std::string& path, Names names, Settings& settings) {
     return ok_status();
 }
 
+std::string read_archive_rule(const Layout& layout) {
+    constexpr uint64_t kRuleBytesMax = 64 << 10;
+    const Result<Bytes> bytes = read_file(layout.archive_rule(), kRuleBytesMax);
+    return bytes ? std::string(as_text(*bytes)) : "";
+}
+
 Settings file_of(const Settings& given) { return given.in_file ? *given.in_file : Settings{}; }
 
 Status keep_differences(const std::string& path, Names names, const Settings& given,
@@ -73,6 +79,7 @@ std::string setting_text(const Settings& settings, const std::string& name) {
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
     Settings settings = TANIST_TRY(read_settings(layout.settings(), role));
     TANIST_TRY(apply_rule(layout.rule(), kCommitSettings, settings));
+    settings.archive_rule = read_archive_rule(layout);
     TANIST_TRY(apply_rule(layout.archive_rule(), kArchiveSettings, settings));
     return settings;
 }
@@ -85,6 +92,12 @@ Status keep_archive_rule(const Layout& layout, const Settings& settings) {
     const std::string hash = toml_quote(std::to_string(archive_settings_hash(file_of(settings))));
     return keep_differences(layout.archive_rule(), kArchiveSettings, settings,
                             kFileHashKey + (" = " + hash + "\n"));
+}
+
+Status keep_archive_rule_unless_newer(const Layout& layout, const Settings& settings) {
+    const std::string now = read_archive_rule(layout);
+    const bool is_newer = !now.empty() && settings.archive_rule && now != *settings.archive_rule;
+    return is_newer ? ok_status() : keep_archive_rule(layout, settings);
 }
 
 uint64_t commit_settings_hash(const Settings& settings) {

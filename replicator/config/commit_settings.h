@@ -32,6 +32,9 @@ Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role:
 Status keep_rule(const Layout& layout, const Settings& service);
 // The same for the settings of the archive.
 Status keep_archive_rule(const Layout& layout, const Settings& settings);
+// The same, unless the file was written since `settings` were read. The status then asks for a
+// restart.
+Status keep_archive_rule_unless_newer(const Layout& layout, const Settings& settings);
 
 // A hash over all of kCommitSettings, as tanist.toml had them when `settings` were read.
 uint64_t commit_settings_hash(const Settings& settings);

@@ -93,6 +93,8 @@ struct Settings {
     // What tanist.toml had when it was read; null: it was not read. It may have changed since.
     std::shared_ptr<const Settings> in_file;
     uint32_t file_hash = 0;  // of the entries of that file, without kCommitSettings
+    // The file archive-rule as it was read; nothing: it was not read.
+    std::optional<std::string> archive_rule;
     // The key as a daemon has read it at its start. Its file may have changed since.
     std::shared_ptr<const LogCipher> log_key;
 

@@ -259,7 +259,7 @@ void Engine::State::publish_rule() {
 }
 
 void Engine::State::keep_rules() {
-    const Status archive_kept = keep_archive_rule(layout, options.settings);
+    const Status archive_kept = keep_archive_rule_unless_newer(layout, options.settings);
     Status kept = options.leave_when_idle ? ok_status() : keep_rule(layout, options.settings);
     if (kept) kept = archive_kept;
     has_rule_file = !options.leave_when_idle && path_exists(layout.rule());

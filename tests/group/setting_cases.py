@@ -109,3 +109,12 @@ def the_service_runs_the_hooks_that_another_engine_missed(lab):
     for _ in range(2):
         lab.start('a', *(f'--on-{event}=echo {event} >>{lab.folder}/hooks' for event in ('fence', 'demote'))), lab.stop('a')
     assert open('hooks').read().split() == ['fence', 'demote']
+
+
+@case
+def an_archive_of_a_connection_to_a_promoted_replica_is_not_forgotten(lab):
+    create(A), lab.cluster()
+    with unittest.mock.patch.dict(os.environ, TANIST_ARCHIVE=lab.folder + '/kept'):
+        db = lab.connect('b/x.db')
+    lab.must('switchover', 'a'), lab.streams('b'), insert(db, 1), lab.must('switchover', 'b'), lab.streams('a'), lab.must('switchover', 'a')
+    assert 'nothing is archived' in lab.problems('b')
