@@ -107,23 +107,12 @@ class SpawnPlan {
     posix_spawnattr_t attributes;
 };
 
-// The daemon's environment lacks LD_PRELOAD, which would put the VFS into the engine. It also lacks
-// this application's settings for commits, because the engine serves all applications. The
-// archive's settings come from a file, in which the URI has overridden the environment. The
-// replicas come from the member list, because TANIST_REPLICAS may mean another database.
 std::vector<char*> daemon_environment() {
     static char path[] = "PATH=/usr/local/bin:/usr/bin:/bin";
     if (exceeds_caller()) return {path, nullptr};
-    std::vector<std::string> without = {"LD_PRELOAD=", "TANIST_REPLICAS="};
-    for (const char* name : kCommitSettings) without.push_back(environment_name(name) + "=");
-    for (const char* name : kArchiveSettings) without.push_back(environment_name(name) + "=");
     std::vector<char*> out;
     for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
-        const std::string_view text = *entry;
-        if (std::none_of(without.begin(), without.end(),
-                         [&](const std::string& name) { return text.starts_with(name); })) {
-            out.push_back(*entry);
-        }
+        if (is_for_engine(*entry)) out.push_back(*entry);
     }
     out.push_back(nullptr);
     return out;

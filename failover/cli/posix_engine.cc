@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "failover/cli/node_command.h"
+#include "replicator/config/commit_settings.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 
@@ -24,9 +25,12 @@ Status start_engine(const std::string& db) {
     const std::string daemon = daemon_path();
     std::string words[] = {daemon, "--engine", "--db", db};
     char* argv[] = {words[0].data(), words[1].data(), words[2].data(), words[3].data(), nullptr};
+    std::vector<char*> environment = environment_for_daemon();
+    std::erase_if(environment,
+                  [](char* entry) { return entry != nullptr && !is_for_engine(entry); });
     pid_t child = 0;
-    const int failed = ::posix_spawnp(&child, daemon.c_str(), nullptr, nullptr, argv,
-                                      environment_for_daemon().data());
+    const int failed =
+        ::posix_spawnp(&child, daemon.c_str(), nullptr, nullptr, argv, environment.data());
     if (failed != 0) {
         return Error{Errc::unreachable, "cannot start " + daemon + ": " + std::strerror(failed)};
     }

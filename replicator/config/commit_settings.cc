@@ -76,6 +76,14 @@ std::string setting_text(const Settings& settings, const std::string& name) {
     return to_string(settings.max_lag);
 }
 
+bool is_for_engine(std::string_view variable) {
+    const std::string_view name = variable.substr(0, variable.find('='));
+    const auto sets = [&](const char* setting) { return name == environment_name(setting); };
+    return name != "LD_PRELOAD" && !sets("replicas") &&
+           std::ranges::none_of(kCommitSettings, sets) &&
+           std::ranges::none_of(kArchiveSettings, sets);
+}
+
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role) {
     Settings settings = TANIST_TRY(read_settings(layout.settings(), role));
     TANIST_TRY(apply_rule(layout.rule(), kCommitSettings, settings));

@@ -25,6 +25,10 @@ constexpr std::array<const char*, 6> kArchiveSettings = {
     "archive", "archive_every", "base_every", "keep", "encrypt_at_rest", "encrypt_at_rest_key"};
 // Requires: `name` is in one of these lists. Returns the text that apply_setting() accepts.
 std::string setting_text(const Settings& settings, const std::string& name);
+// Whether an engine may inherit this "NAME=value" from the program that starts it. The engine
+// serves all programs, so commits, archive and replicas follow its files. LD_PRELOAD would give it
+// the VFS.
+bool is_for_engine(std::string_view variable);
 // Reads tanist.toml, then the files `rule` and `archive-rule`.
 Result<Settings> read_settings_with_rule(const Layout& layout, Role role = Role::unknown);
 // Writes the commit settings in which `service` differs from the tanist.toml that it has read. If

@@ -118,3 +118,13 @@ def an_archive_of_a_connection_to_a_promoted_replica_is_not_forgotten(lab):
         db = lab.connect('b/x.db')
     lab.must('switchover', 'a'), lab.streams('b'), insert(db, 1), lab.must('switchover', 'b'), lab.streams('a'), lab.must('switchover', 'a')
     assert 'nothing is archived' in lab.problems('b')
+
+
+@case
+def a_command_passes_no_ack_to_the_engine_that_it_starts(lab):
+    create(A), lab.must('init', A)
+    with unittest.mock.patch.dict(os.environ, TANIST_ACK='async'):
+        lab.must('fence', A)
+    inherited = open(f'/proc/{(pid := lab.must("status", A)["engine"]["pid"])}/environ').read()
+    os.kill(pid, signal.SIGKILL)
+    assert 'TANIST_ACK' not in inherited
