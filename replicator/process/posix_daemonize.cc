@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -46,6 +47,13 @@ Status leave_caller(const std::string& log_path, int kept) {
     if (!close_all_but(kept)) return system_error("cannot close inherited descriptors");
     bound_stderr();
     ::umask(077);
+    // The engine outlives the job that has these limits, and serves other programs.
+    for (const auto resource : {RLIMIT_FSIZE, RLIMIT_CPU}) {
+        if (rlimit limit{}; ::getrlimit(resource, &limit) == 0) {
+            limit.rlim_cur = limit.rlim_max;
+            ::setrlimit(resource, &limit);
+        }
+    }
     ::prctl(PR_SET_NAME, program_invocation_short_name);  // "exe" after run_instead()
     if (::chdir("/") != 0) return system_error("cannot change the working directory to /");
     return ok_status();
