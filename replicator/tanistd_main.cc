@@ -406,7 +406,9 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
     if (*node == nullptr) return kExitDone;
     place.reset();
     Result<std::unique_ptr<HttpServer>> http = serve_http(layout, settings);
-    if (!http) return fail(http.error());
+    if (!http && !arguments.engine) return fail(http.error());
+    if (!http)
+        note(NoteLevel::error, "replicates without HTTP", {{"reason", http.error().message}});
     const std::string endpoints = plain_text((*node)->endpoints());
     const Role serves = (*node)->role();
     if (serves == Role::replica || serves == Role::witness) {
@@ -421,7 +423,7 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
         say_ready("engine of " + layout.named() + " ready, process " +
                   std::to_string(process_id()) + (endpoints.empty() ? "" : ", on " + endpoints));
     }
-    if (*http) say_ready("HTTP on " + (*http)->address());
+    if (http && *http) say_ready("HTTP on " + (*http)->address());
     return run_until_stopped(std::move(node).value(), std::move(options), stop_fd);
 }
 

@@ -1,5 +1,6 @@
 """Settings change during a cluster's life, or differ between its nodes."""
 import signal
+import socket
 
 from groups import *
 from voter_cases import elect
@@ -128,3 +129,10 @@ def a_command_passes_no_ack_to_the_engine_that_it_starts(lab):
     inherited = open(f'/proc/{(pid := lab.must("status", A)["engine"]["pid"])}/environ').read()
     os.kill(pid, signal.SIGKILL)
     assert 'TANIST_ACK' not in inherited
+
+
+@case
+def an_engine_replicates_although_its_http_port_is_taken(lab):
+    create(A), lab.cluster(), lab.stop('a')
+    with socket.create_server(('127.0.0.1', 0)) as taken:
+        stand_in(lab, 'a/', '--http', '%s:%d' % taken.getsockname()), lab.streams('a'), insert(lab.waiting(A), 1)
