@@ -146,6 +146,8 @@ std::string base_name(const std::string& path);     // what follows the last sla
 std::string link_target(const std::string& path);   // "": it is no symbolic link
 Result<std::vector<std::string>> list_directory(const std::string& path);
 std::vector<std::string> process_directories();  // "/proc/123" for each process that is visible
+// As for SQLite, one byte counts as empty: `echo > FILE` leaves it. False if that is not known.
+bool is_missing_or_empty(const std::string& path);
 Status rename_path(const std::string& from, const std::string& to);
 // The same, but never replaces a file. refused: `to` exists.
 Status rename_to_new(const std::string& from, const std::string& to);

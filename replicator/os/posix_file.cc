@@ -404,6 +404,11 @@ std::vector<std::string> process_directories() {
     return found;
 }
 
+bool is_missing_or_empty(const std::string& path) {
+    const Result<FileStat> file = stat_if_there(path);
+    return file && file->bytes <= 1;
+}
+
 Status rename_path(const std::string& from, const std::string& to) {
     if (::rename(from.c_str(), to.c_str()) == 0) return ok_status();
     return os_error("rename", from + " to " + to, errno);

@@ -360,7 +360,8 @@ bool CaptureLoop::is_wanted() {
     const uint32_t closes = control_->last_closes.load();
     const bool in_use = is_in_use();
     auto found = stat_path(db);
-    if (!found) return false;
+    // A reader of a truncated file must not make the engine begin an empty database in it.
+    if (!found || (in_use && is_missing_or_empty(db) && control_.nobody_present())) return false;
     if (in_use) {
         left_in_use_ = same_file_state(*found, left_stat_);
         return true;
@@ -452,7 +453,7 @@ bool CaptureLoop::wal_is_of_file() {
 // Whether a file that no program has open as a database is complete.
 bool CaptureLoop::has_settled(const FileStat& found) {
     file_lock_.release();
-    if (found.bytes == 0) return false;  // created, but no database begun yet
+    if (is_missing_or_empty(options_.layout.db)) return false;  // no database is begun yet
     const Instant now = boot_now();
     if (changed_at_.ns == 0 || !same_file_state(found, changed_to_)) {
         changed_to_ = found;

@@ -566,7 +566,8 @@ Json status_document(const Layout& layout) {
         const bool absent = control.error().code == Errc::not_found;
         add_problem(json, "stopped", absent ? "no engine has run yet" : control.error().message);
     }
-    if (node->role == Role::primary && !layout.is_group() && !path_exists(layout.db)) {
+    const bool leads = node->role == Role::primary || node->role == Role::fenced;
+    if (leads && !layout.is_group() && is_missing_or_empty(layout.db)) {
         add_problem(json, "directory",
                     layout.db +
                         " is missing; restore it or promote a replica, before a program makes an "

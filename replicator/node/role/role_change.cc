@@ -33,6 +33,21 @@ Error replica_has_no_fence(const Layout& layout) {
             layout.db + " is a replica, so writes are refused here already; fence its primary"};
 }
 
+// An engine makes a missing database, and the replicas and the archive would follow it. Only a
+// program may begin anew. The error is no refusal, so that a service manager tries again.
+Status check_database_is_there(const Site& site) {
+    const Layout& layout = site.layout;
+    if (layout.is_group() || !is_missing_or_empty(layout.db)) return ok_status();
+    // A program that is present without a file still has the deleted one open.
+    if (path_exists(layout.db) && !site.control.nobody_present()) return ok_status();
+    const Result<std::vector<Member>> others = read_other_members(layout);
+    if (others && others->empty() && !site.settings.archive.location) return ok_status();
+    return Error{Errc::not_found,
+                 layout.db +
+                     " is missing or empty, and its copies would become empty, too; restore it, or "
+                     "let a replica take over, or to begin anew let the application make it"};
+}
+
 }  // namespace
 
 // -- the start
@@ -46,6 +61,8 @@ Status RoleChange::start() {
             TANIST_TRY(find_newer_epoch(site_.layout, site_.settings, role_.file(), &furthest));
         // If this node votes, a higher epoch takes effect only with its token.
         if (news && !site_.host.epoch_guard().votes()) return demote(*news);
+        // If a member has records of a later epoch, this node will follow.
+        if (furthest.end.epoch <= role_.file().epoch) TANIST_TRY(check_database_is_there(site_));
     }
     if (role_.file().superseded_by.value != 0) {
         TANIST_TRY(become_replica(std::nullopt));
@@ -265,7 +282,8 @@ void RoleChange::cannot_follow(const std::string& why, const Error& error) {
     if (std::exchange(demotion_logged_, error.message) != error.message) {
         note(NoteLevel::error, "cannot become a replica yet", {{"reason", error.message}});
     }
-    site_.control.set_problem("it is to become a replica (" + why + "), but " + error.message);
+    site_.control.set_problem("it is to become a replica (" + why + "), but " + error.message +
+                              (is_missing_or_empty(site_.layout.db) ? "; restart its daemon" : ""));
     role_.end_daemon_without_role(error);
 }
 

@@ -1,0 +1,21 @@
+"""Somebody deletes or overwrites a database, and wants it back."""
+from groups import *
+from sync_cases import A, B, set_up, start
+
+
+@case
+def a_daemon_makes_no_empty_database_in_the_place_of_a_deleted_one(lab):
+    create(A, 1), set_up(lab), lab.stop('a'), (rows := values(B))
+    for lose in lambda: os.truncate(A, 1), lambda: os.truncate(A, 0), lambda: os.remove(A):
+        lose()
+        assert 'missing or empty' in lab.refusal('--db', A) and 'error' in lab.tanist('init', A)
+    lab.fail_over('a', B), start(lab, 'a'), shows(A, *rows)
+
+
+@case
+def a_reader_of_a_truncated_database_empties_no_replica(lab):
+    create(A, 1), set_up(lab), eventually(lambda: not os.path.exists(A + '-wal')), os.truncate(A, 0)
+    with stock(A, 'ro') as db:
+        db.executescript('BEGIN; SELECT * FROM sqlite_master'), lab.tanist('verify', A)
+    [lab.tanist('doctor', A) for _ in range(10)]
+    assert 'is missing' in lab.problems(A) and values(B)
