@@ -504,6 +504,9 @@ Status FileCopy::remove(Pack& pack) {
 
 Status FileCopy::set_aside(const std::string& folder) {
     const std::string to = TANIST_TRY(dated_path(folder, name_));
+    // The pack cannot repair this copy after a power cut. A file that cannot be synced must go,
+    // too.
+    static_cast<void>(sync_database(path_));
     if (Status moved = move_with_wal(path_, to); !moved) {
         static_cast<void>(remove_path(to + "-wal"));  // the next try has another name
         return moved;

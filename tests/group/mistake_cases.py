@@ -19,3 +19,11 @@ def a_reader_of_a_truncated_database_empties_no_replica(lab):
         db.executescript('BEGIN; SELECT * FROM sqlite_master'), lab.tanist('verify', A)
     [lab.tanist('doctor', A) for _ in range(10)]
     assert 'is missing' in lab.problems(A) and values(B)
+
+
+@case
+def the_copy_of_a_deleted_database_survives_a_power_cut(lab):
+    create(A), lab.own_machine('b'), lab.cluster(), create('a/y.db', 7), shows('b/y.db', 7), os.remove('a/y.db')
+    eventually(lambda: glob.glob('b/.group-tanist/removed/*')), os.fsync(folder := os.open('b/.group-tanist/removed', os.O_RDONLY))
+    os.close(folder), lab.cut_power('b')
+    assert removed('b') == [[7]]
