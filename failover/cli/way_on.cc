@@ -96,6 +96,8 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     if (!best.may_lead || !best.said.whole) {
         return way(why + ", begin a new cluster with a copy", best, "backup", " new.db");
     }
+    if (best.said.late)
+        why += " (this ends the lag of " + best.name + "; `tanist backup` there saves that state)";
     if (best.said.held) return way(why + ", first", best, "hold --release", "");
     const bool is_longest = std::ranges::none_of(answering, [&](const Asked& node) {
         const bool heard_more =
