@@ -194,15 +194,18 @@ Exit run_restore(const Options& options) {
     const OpenArchive archive = TANIST_TRY(open_source(options));
     if (options.list) return list_archive(archive, options.json);
     const HistorySpan* const span = TANIST_TRY(history_for(archive.histories, *target));
-    const Result<RestorePlan> plan = carry_out(options, *span, *target);
+    Result<RestorePlan> plan = carry_out(options, *span, *target);
     const std::string list = "tanist restore --list '" + options.target + "'";
     if (!plan && plan.error().code == Errc::not_found) {
         return refused(plan.error().message + "; choose a moment from: " + list);
     }
     if (!plan) return plan.error();
+    if (!options.to_time.empty() && plan->target == span->end) {
+        plan->remarks.push_back(
+            "That is the last commit in this history. A running primary may have more from "
+            "before that time; it archives them within archive_every.");
+    }
     print_restored(options, *span, *plan);
-    if (!options.to_time.empty() && plan->target == span->end && !options.json)
-        print_line("That is the last commit in this history.");
     if (archive.histories.size() > 1 && !options.json) {
         print_line("The archive has the histories of other clusters, too: " + list);
     }
