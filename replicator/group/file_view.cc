@@ -130,6 +130,7 @@ Status FileView::refresh() {
     }
     if (is_open_) TANIST_TRY(read_wal_state());
     if (place_.wal.max_frame == 0) TANIST_TRY(read_file_state(users));
+    place_.in_rollback_mode = !is_wal_mode_;
     indexed_after_ = place_.wal.max_frame;
     const Result<FileStamp> after = stamp_of(path_);
     if (!after || after->inode != stamp->inode) return changed();

@@ -34,7 +34,8 @@ struct FilePlace {
     uint32_t backfilled = 0;
     uint32_t backfill_attempted = 0;
     Instant seen;
-    uint64_t index_id = 0;  // random, for each life of the wal-index; 0: unknown
+    uint64_t index_id = 0;          // random, for each life of the wal-index; 0: unknown
+    bool in_rollback_mode = false;  // false also if that is not known
 };
 
 // A quick test that succeeds only for a file without a WAL.

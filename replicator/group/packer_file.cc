@@ -135,7 +135,9 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         job = PackJob::begin(*pack_, view, name, known, work.suspects);
         if (!job) return job.error();
     }
-    if (work.overwritten && view.is_wal_mode()) job->take_for_other();
+    // With journal_mode MEMORY or OFF, each commit looks like a cp.
+    if (work.overwritten && (view.is_wal_mode() || !known.place.in_rollback_mode))
+        job->take_for_other();
     work.job = std::move(*job);
     work.changed = false;
     work.covered.merge(work.asked);

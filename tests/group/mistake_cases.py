@@ -1,4 +1,6 @@
 """Somebody deletes or overwrites a database, and wants it back."""
+import shutil
+
 from groups import *
 from sync_cases import A, B, set_up, start
 
@@ -27,3 +29,10 @@ def the_copy_of_a_deleted_database_survives_a_power_cut(lab):
     eventually(lambda: glob.glob('b/.group-tanist/removed/*')), os.fsync(folder := os.open('b/.group-tanist/removed', os.O_RDONLY))
     os.close(folder), lab.cut_power('b')
     assert removed('b') == [[7]]
+
+
+@case
+def a_file_with_a_journal_that_is_copied_over_a_database_leaves_a_copy(lab):
+    create(A, 1), create('other', journal='delete'), run('other', 'INSERT INTO t VALUES(7);' * 5), lab.cluster()
+    shutil.copyfile('other', A), shows(B, *[7] * 5)
+    assert removed('b') == [[1]]
