@@ -5,6 +5,7 @@
 #include "failover/core/values/message.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/host_name.h"
+#include "replicator/group/file_copy.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
@@ -264,9 +265,15 @@ std::string Node::new_place() const {
 
 void Node::wait_finished(int wake_fd) {
     std::string reason;
+    RateLimit sweeps{10s};
     while (!wait_readable(wake_fd, 500ms)) {
         if (finished(&reason)) return;
         check_log_key();  // here, because the disk of a secret must not hold up an election
+        // A group's packer or unpacker does this. After an error the next call tries again.
+        const Settings& settings = options_.settings;
+        if (!layout_.is_group() && !options_.stands_in && sweeps.allows(boot_now()))
+            static_cast<void>(
+                delete_removed(layout_, std::max(settings.keep_removed, settings.apply_delay)));
     }
 }
 

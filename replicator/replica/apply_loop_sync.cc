@@ -1,12 +1,38 @@
 // The apply thread's part of a delta sync, and of a comparison with the primary.
 #include <utility>
 
+#include "replicator/group/file_copy.h"
 #include "replicator/os/notes.h"
 #include "replicator/replica/apply_loop.h"
 #include "replicator/shm/outdated_schemas.h"
 #include "replicator/sync/page_hashes.h"
 
 namespace tanist {
+namespace {
+
+// Returns the path of a writable copy in Layout::removed().
+Result<std::string> save_database(SqliteHandle& database, const Layout& layout) {
+    constexpr uint64_t kPartBytes = 1u << 20;
+    PageReader pages = TANIST_TRY(PageReader::open(database));
+    const uint64_t bytes = uint64_t{pages.db_pages()} * pages.page_bytes();
+    if (TANIST_TRY(free_bytes(layout.directory)) < 2 * bytes)
+        return Error{Errc::no_space, "it needs twice its size of free space"};
+    const auto fill = [&](File& out) -> Status {
+        Bytes part;
+        for (uint64_t at = 0; at < bytes; at += part.size()) {
+            part.resize(std::min(kPartBytes, bytes - at));
+            TANIST_TRY(pages.read(static_cast<uint32_t>(at / pages.page_bytes() + 1), part));
+            TANIST_TRY(out.write_at(at, part));
+        }
+        return ok_status();
+    };
+    std::string path = TANIST_TRY(dated_path(layout.removed(), base_name(layout.db)));
+    delete_unfinished_copies(layout);
+    TANIST_TRY(write_new_file(path, true, fill));
+    return path;
+}
+
+}  // namespace
 
 // From here on the database must not change, because the sync relies on pages that it finds in
 // place.
@@ -95,6 +121,21 @@ void ApplyLoop::sync_failed(const Error& error) {
     shared_.to_net.put(receiver_event::SyncFailed{error.message});
 }
 
+// A sync ends the lag, and its cause may be the very mistake, such as a deleted file. Commits may
+// wait for this replica, so the sync goes on without a copy.
+void ApplyLoop::save_delayed_state() {
+    const Layout& layout = shared_.layout;
+    if (shared_.settings.apply_delay == 0s || layout.is_group() || !applier_ ||
+        shared_.installing.load() || std::exchange(saved_at_, applied()) == applied())
+        return;
+    const Result<std::string> copy = save_database(applier_->handle(), layout);
+    const std::string sentence =
+        "a sync has ended the lag of this replica; its state before " +
+        (copy ? "is kept for a while as " + *copy : "could not be saved: " + copy.error().message);
+    note(NoteLevel::warning, sentence);
+    shared_.control.set_notice(sentence);
+}
+
 // The sync's log must be durable up to the end of the copy before the database may reach that
 // point.
 void ApplyLoop::try_install() {
@@ -107,6 +148,7 @@ void ApplyLoop::try_install() {
     if (!end_) return;
     Lsn durable{shared_.sync_durable_lsn.load()};
     if (durable < end_->end.lsn) return;
+    save_delayed_state();
     unpacker_.reset();
     shared_.control.set_shown(Lsn(0));
     shared_.installing.store(true);

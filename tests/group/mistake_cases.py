@@ -36,3 +36,13 @@ def a_file_with_a_journal_that_is_copied_over_a_database_leaves_a_copy(lab):
     create(A, 1), create('other', journal='delete'), run('other', 'INSERT INTO t VALUES(7);' * 5), lab.cluster()
     shutil.copyfile('other', A), shows(B, *[7] * 5)
     assert removed('b') == [[1]]
+
+
+@case
+def a_delayed_replica_keeps_its_state_when_the_primary_begins_anew(lab):
+    create(A, 1, megabytes=2), set_up(lab), lab.stop('b'), start(lab, 'b', '--apply-delay', '1h')
+    lab.stop('a'), os.remove(A), create(A, 2), start(lab, 'a'), shows(B, 2)
+    copy, = glob.glob(B + '-tanist/removed/*')
+    assert values(copy) == [1] and not is_read_only(copy) and copy in lab.must('status', B)['notice']
+    lab.stop('b'), open(B + '-tanist/tanist.toml', 'a').write('keep_removed = "1ms"'), start(lab, 'b')
+    eventually(lambda: not os.path.exists(copy))
