@@ -51,6 +51,8 @@ Status open_once(File& file, const std::string& path, File::Mode mode) {
     return opened || opened.error().code == Errc::not_found ? ok_status() : opened.error();
 }
 
+}  // namespace
+
 // Only a checkpoint writes the file, and it says so in the wal-index first.
 bool was_overwritten(const FilePlace& known, const FilePlace& now) {
     const bool no_checkpoint = known.wal.salt == now.wal.salt &&
@@ -58,8 +60,6 @@ bool was_overwritten(const FilePlace& known, const FilePlace& now) {
                                known.backfilled == now.backfill_attempted;
     return no_checkpoint && known.stamp_counts && known.stamp != now.stamp;
 }
-
-}  // namespace
 
 bool is_at_rest(const std::string& path, const FilePlace& place) {
     if (!place.stamp_counts || place.backfilled != place.wal.max_frame) return false;

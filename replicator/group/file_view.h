@@ -38,6 +38,8 @@ struct FilePlace {
     bool in_rollback_mode = false;  // false also if that is not known
 };
 
+// True if the file has changed beside the same WAL, and not by a checkpoint.
+bool was_overwritten(const FilePlace& known, const FilePlace& now);
 // A quick test that succeeds only for a file without a WAL.
 bool is_at_rest(const std::string& path, const FilePlace& place);
 Status remove_wal_of(const std::string& path);

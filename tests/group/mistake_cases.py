@@ -46,3 +46,18 @@ def a_delayed_replica_keeps_its_state_when_the_primary_begins_anew(lab):
     assert values(copy) == [1] and not is_read_only(copy) and copy in lab.must('status', B)['notice']
     lab.stop('b'), open(B + '-tanist/tanist.toml', 'a').write('keep_removed = "1ms"'), start(lab, 'b')
     eventually(lambda: not os.path.exists(copy))
+
+
+@case
+def commits_without_a_journal_leave_no_copies(lab):
+    create(A, journal='delete'), lab.cluster()
+    for value in range(4):
+        run(A, f'PRAGMA journal_mode=MEMORY; INSERT INTO t VALUES({value})'), shows(B, *range(value + 1))
+    assert len(removed('b')) <= 1
+
+
+@case
+def a_database_that_is_cut_beside_its_wal_leaves_a_copy(lab):
+    create(A, megabytes=2), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(1)'), shows(B, 1), (whole := digest(B))
+    os.truncate(A, 1 << 20)
+    assert digest(*eventually(lambda: glob.glob('b/.group-tanist/removed/*.db'))) == whole
