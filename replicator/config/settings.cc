@@ -296,7 +296,7 @@ const Row kRows[] = {
      "# beyond log_bytes_max. Such a node is not elected.",
      "\"0s\"", set_apply_delay},
     {"keep_removed", Role::unknown, false,
-     "A replica of a group keeps a deleted database for this time, in its folder `removed`.",
+     "A replica keeps a deleted or replaced database for this time, in its folder `removed`.",
      "\"1h\"", store<parse_any_length, &Settings::keep_removed>},
     {"failover", Role::unknown, false,
      "Who replaces a lost primary: \"manual\" (an operator), \"automatic\" (voters elect one, and "

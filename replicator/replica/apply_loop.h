@@ -50,7 +50,7 @@ class ApplyLoop {
     void apply_failed(const Error& error, Lsn target);
     Lsn due();
     void ask_more();
-    void save_delayed_state();
+    void save_former_state();
     void try_install();
     void install_failed(const Error& error);
     void sync_failed(const Error& error);
@@ -95,7 +95,7 @@ class ApplyLoop {
     bool compares_all_ = false;  // at the next poll: another program has run a checkpoint
     bool syncing_ = false;
     bool stuck_ = false;              // the net thread was told that a sync is needed
-    LogPoint saved_at_;               // by save_delayed_state()
+    LogPoint saved_at_;               // by save_former_state()
     bool hold_stopped_sync_ = false;  // the problem says so
     bool retry_ = false;              // the last apply failed, but may succeed later
     bool maintain_failed_ = false;    // the last maintain() or settle() failed

@@ -10,13 +10,21 @@
 namespace tanist {
 namespace {
 
-// Returns the path of a writable copy in Layout::removed().
-Result<std::string> save_database(SqliteHandle& database, const Layout& layout) {
+// Commits may wait for the sync. So a larger database is copied only if the sync changes a quarter.
+constexpr uint64_t kAlwaysSavedBytes = 256u << 20;
+
+uint64_t bytes_of(const PageReader& pages) {
+    return uint64_t{pages.db_pages()} * pages.page_bytes();
+}
+
+// Returns the path of a writable copy in Layout::removed(). It leaves room for the install of
+// `new_bytes`, and for the log.
+Result<std::string> save_database(PageReader& pages, const Layout& layout, uint64_t new_bytes) {
+    constexpr uint64_t kSpareBytes = 256u << 20;
     constexpr uint64_t kPartBytes = 1u << 20;
-    PageReader pages = TANIST_TRY(PageReader::open(database));
-    const uint64_t bytes = uint64_t{pages.db_pages()} * pages.page_bytes();
-    if (TANIST_TRY(free_bytes(layout.directory)) < 2 * bytes)
-        return Error{Errc::no_space, "it needs twice its size of free space"};
+    const uint64_t bytes = bytes_of(pages);
+    if (TANIST_TRY(free_bytes(layout.directory)) < 2 * (bytes + new_bytes) + kSpareBytes)
+        return Error{Errc::no_space, "the disk has too little room"};
     const auto fill = [&](File& out) -> Status {
         Bytes part;
         for (uint64_t at = 0; at < bytes; at += part.size()) {
@@ -121,19 +129,28 @@ void ApplyLoop::sync_failed(const Error& error) {
     shared_.to_net.put(receiver_event::SyncFailed{error.message});
 }
 
-// A sync ends the lag, and its cause may be the very mistake, such as a deleted file. Commits may
-// wait for this replica, so the sync goes on without a copy.
-void ApplyLoop::save_delayed_state() {
-    const Layout& layout = shared_.layout;
-    if (shared_.settings.apply_delay == 0s || layout.is_group() || !applier_ ||
-        shared_.installing.load() || std::exchange(saved_at_, applied()) == applied())
+// The cause of a sync may be an accident with the primary's file, and this may be the last good
+// state. Commits may wait for this replica, so the sync goes on without a copy.
+void ApplyLoop::save_former_state() {
+    const bool is_delayed = shared_.settings.apply_delay != 0s;
+    if (shared_.layout.is_group() || !applier_ || shared_.installing.load() ||
+        (!is_delayed && shared_.settings.keep_removed == 0s))
         return;
-    const Result<std::string> copy = save_database(applier_->handle(), layout);
+    Result<PageReader> pages = PageReader::open(applier_->handle());
+    if (!pages) return;  // the sync repairs that
+    const SyncProgress sync = sink_->progress();
+    const uint64_t bytes = bytes_of(*pages);
+    const uint64_t changed = sync.bytes_received + bytes - std::min(bytes, sync.bytes_total);
+    const bool is_worth =
+        is_delayed || (changed != 0 && bytes <= std::max(kAlwaysSavedBytes, 4 * changed));
+    if (!is_worth || std::exchange(saved_at_, applied()) == applied()) return;
+    const Result<std::string> copy = save_database(*pages, shared_.layout, sync.bytes_total);
     const std::string sentence =
-        "a sync has ended the lag of this replica; its state before " +
-        (copy ? "is kept for a while as " + *copy : "could not be saved: " + copy.error().message);
-    note(NoteLevel::warning, sentence);
-    shared_.control.set_notice(sentence);
+        "the state before the sync " +
+        (copy ? "is kept for a while as " + *copy : "is not kept: " + copy.error().message);
+    note(is_delayed ? NoteLevel::warning : NoteLevel::info, sentence);
+    if (is_delayed)
+        shared_.control.set_notice("a sync has ended the lag of this replica; " + sentence);
 }
 
 // The sync's log must be durable up to the end of the copy before the database may reach that
@@ -148,7 +165,7 @@ void ApplyLoop::try_install() {
     if (!end_) return;
     Lsn durable{shared_.sync_durable_lsn.load()};
     if (durable < end_->end.lsn) return;
-    save_delayed_state();
+    save_former_state();
     unpacker_.reset();
     shared_.control.set_shown(Lsn(0));
     shared_.installing.store(true);

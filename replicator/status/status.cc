@@ -417,7 +417,6 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
         json["notice"] = "a database is behind on " + peer["endpoint"].get<std::string>() +
                          ", and `applied` waits for it; see the status there";
     }
-    add_notice(json, describe_removed(layout));
     json["databases"] = {{"count", group.databases.load()},
                          {"pending", group.pending.load()},
                          {"with_problem", group.problems.load()},
@@ -509,6 +508,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     if (role == Role::primary && live) count_verified(json);
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);
+    if (live) add_notice(json, describe_removed(layout));
     // A silent engine does not know of the commits since it last read the WAL.
     if (!silence.empty() && json.contains("data_at_risk")) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);

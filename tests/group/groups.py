@@ -140,7 +140,7 @@ def digest(path):
 
 def digests(node):
     return {name: digest(f'{node}/{name}')
-            for name in glob.glob('**/*.db', root_dir=node, recursive=True)}
+            for name in glob.glob('**/*.db', root_dir=node, recursive=True) if '-tanist/' not in name}
 
 
 def become_equal(first, *others):

@@ -61,3 +61,10 @@ def a_database_that_is_cut_beside_its_wal_leaves_a_copy(lab):
     create(A, megabytes=2), lab.cluster(), lab.program(A, 'INSERT INTO t VALUES(1)'), shows(B, 1), (whole := digest(B))
     os.truncate(A, 1 << 20)
     assert digest(*eventually(lambda: glob.glob('b/.group-tanist/removed/*.db'))) == whole
+
+
+@case
+def a_replica_keeps_its_state_before_it_follows_a_damaged_file(lab):
+    create(A, 1, megabytes=2), set_up(lab), lab.stop('a'), (whole := digest(B)), (size := os.path.getsize(A))
+    os.truncate(A, size // 2), os.truncate(A, size), start(lab, 'a')
+    assert digest(*eventually(lambda: glob.glob(B + '-tanist/removed/*'))) == whole
