@@ -55,7 +55,8 @@ std::string why_unequal(const Json& status) {
         if (pages == 0) continue;
         return "the database of " + endpoint + " differs from this one in " +
                std::to_string(pages) + (pages == 1 ? " page" : " pages") +
-               "; to repair it: tanist resync " + text(status, "database") + " " + endpoint;
+               "; if this one passes PRAGMA integrity_check, to repair it: tanist resync " +
+               text(status, "database") + " " + endpoint;
     }
     return "";
 }
