@@ -197,6 +197,10 @@ Status Engine::State::open(const SqliteApi& api) {
     const Lsn end = log->end().position.lsn;
     log_was_cut |= end == Lsn(0) || Lsn(control->durable_lsn.load()) > end;
     if (options.elected && log_was_cut) TANIST_TRY(options.host->suspect_log());
+    const bool will_follow =
+        node.superseded_by.value != 0 || options.furthest.end.epoch > node.epoch;
+    if (!will_follow && !options.database_is_at_log_end && !layout.is_group())
+        TANIST_TRY(refuse_removed_wal(api, layout, *log, Lsn(control->committed_lsn.load())));
     begin_acks();
     return ok_status();
 }

@@ -321,6 +321,27 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
     return TANIST_TRY(find_own_place(log, wal, shows, more)).kind != OwnPlace::Kind::unknown;
 }
 
+// A checkpoint and a restore both change the file after the commit.
+Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log, Lsn committed) {
+    constexpr Nanos kFileClockLag = 20ms;
+    if (!path_exists(layout.waited()) || !is_missing_or_empty(layout.db + "-wal"))
+        return ok_status();
+    const std::unique_ptr<LogReader> reader = log.reader();
+    const Result<RecordHeader> last = reader->header_of(committed);
+    const Result<FileStat> file = stat_path(layout.db);
+    if (!last || last->kind != RecordKind::commit || !file ||
+        Nanos(last->commit_time_ns - file->changed_ns) < kFileClockLag)
+        return ok_status();
+    const auto handle = SqliteHandle::open(api, layout.db, {});
+    const Result<bool> shown = handle ? shows_commit(**handle, *reader, *last) : handle.error();
+    if (!shown || *shown || !is_missing_or_empty(layout.db + "-wal")) return ok_status();
+    return corrupt(layout.db +
+                   " has lost commits with its -wal, and replicas have confirmed them; let a "
+                   "replica take over, "
+                   "or to give those commits up on all nodes remove " +
+                   layout.waited());
+}
+
 Result<Replayed> replay_local_log(const SqliteApi& api, const Layout& layout, Log& log) {
     if (!log.last() || TANIST_TRY(was_left_at_log_end(layout, log))) return Replayed();
     const std::optional<WalBegun> begun = TANIST_TRY(read_wal_begun(layout));

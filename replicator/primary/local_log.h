@@ -64,6 +64,10 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
 Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log& log,
                           std::span<const RecordHeader> more, std::span<const Bytes> payloads);
 
+// corrupt: the record `committed` was in a WAL that somebody has removed, and commits have waited
+// for replicas. A sync would take it from them, too. If anything cannot be read, there is no error.
+Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log, Lsn committed);
+
 // Call it once in each boot, before anybody may write. Replays the commits that the database lacks
 // as one commit, and returns where the WAL ends then. Nothing: no replay was needed. If no commit
 // has ever waited, most errors are only logged. corrupt: the database's place in the log is

@@ -68,3 +68,11 @@ def a_replica_keeps_its_state_before_it_follows_a_damaged_file(lab):
     create(A, 1, megabytes=2), set_up(lab), lab.stop('a'), (whole := digest(B)), (size := os.path.getsize(A))
     os.truncate(A, size // 2), os.truncate(A, size), start(lab, 'a')
     assert digest(*eventually(lambda: glob.glob(B + '-tanist/removed/*'))) == whole
+
+
+@case
+def a_removed_wal_takes_no_confirmed_commit_from_the_replica(lab):
+    create(A), set_up(lab), lab.program(A, "PRAGMA tanist_ack='applied:1'; INSERT INTO t VALUES(1)"), (program := lab.processes[-1])
+    lab.kill('a'), program.kill(), program.wait(), os.remove(A + '-wal')
+    assert all('has lost commits with its -wal' in lab.refusal('--db', A) for _ in range(2))
+    lab.fail_over('a', B), start(lab, 'a'), shows(A, 1)
