@@ -467,6 +467,18 @@ EXPORTED int rename(const char* from, const char* to) noexcept {
     return result;
 }
 
+// Only for rename_to_new(), which passes AT_FDCWD.
+EXPORTED int renameat2(int from_at, const char* from, int to_at, const char* to,
+                       unsigned flags) noexcept {
+    static const auto next = real<int(int, const char*, int, const char*, unsigned)>("renameat2");
+    if (!is_tracked(from) || !is_tracked(to)) return next(from_at, from, to_at, to, flags);
+    plain_step(kStepFile, "rename", relative(from));
+    const Locked locked;
+    const int result = next(from_at, from, to_at, to, flags);
+    if (result == 0) enter(Op::rename, 0, 0, relative(from), relative(to));
+    return result;
+}
+
 EXPORTED int unlink(const char* path) noexcept {
     if (!is_tracked(path) || ::access(path, F_OK) != 0) return libc().unlink(path);
     plain_step(kStepFile, "unlink", relative(path));
