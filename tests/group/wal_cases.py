@@ -54,3 +54,15 @@ def a_recovery_finds_each_commit_after_a_spilled_savepoint_was_rolled_back(lab):
             INSERT INTO t VALUES({value}); COMMIT""")
         subprocess.run(['cp', DB + '-wal', DB, '.'], check=True)
         assert values('x.db') == list(range(value + 1))
+
+
+@case
+def a_long_wal_file_is_cut_although_its_last_frames_are_not_written_back(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db'), lab.serve('a', '--db', 'a/x.db')
+    db, reader = lab.connect('a/x.db'), lab.connect('a/x.db')
+    reader.executescript('BEGIN; SELECT * FROM t'), db.execute('PRAGMA wal_autocheckpoint=0')
+    for _ in range(50):  # slowly, so that the engine leaves the WAL to this program
+        insert(db, bytes(100_000)), lab.must('status', 'a/x.db')
+    reader.executescript('BEGIN; SELECT * FROM t'), insert(db, 1), db.execute('PRAGMA wal_checkpoint').fetchall()
+    reader.execute('COMMIT'), os.truncate('a/x.db-wal', 100 << 20)
+    eventually(lambda: os.path.getsize('a/x.db-wal') < 64 << 20)

@@ -157,10 +157,11 @@ Result<bool> Capturer::State::restart_is_due(Instant now) {
         return false;
     }
     if (wal_bytes() > options.wal_bytes_max) return true;
-    if (wal_file_is_too_long && max_frame < kHoldFrames) return true;
+    const uint32_t left = max_frame - info.backfilled;
+    // A busy writer soon restarts the WAL, which makes the cut cheap. An idle one never does.
+    if (wal_file_is_too_long && (writer_is_idle ? left : max_frame) < kHoldFrames) return true;
     if (!writer_writes_back(now)) return hold_checkpoint(now, info);
     // With many concurrent writers the WAL is never quite written back.
-    const uint32_t left = max_frame - info.backfilled;
     if (left <= kFewFrames && max_frame >= kLongFrames) return true;
     if (left != 0) {
         restartable_since = {};
@@ -363,6 +364,7 @@ void Capturer::State::record_wal_file(Instant now) {
     file_poll_not_before = now + kFilePollEvery;
     Result<FileStat> file = stat_path(handle.path() + "-wal");
     wal_file_is_too_long = file.ok() && file->bytes > options.wal_bytes_max;
+    writer_is_idle = std::exchange(change_at_file_poll, known.wal.change) == known.wal.change;
 }
 
 // A RESTART or TRUNCATE checkpoint of another program keeps writers waiting until it has the pin's

@@ -255,6 +255,8 @@ struct Capturer::State {
     Instant waiters_seen_at;  // when a commit last waited for a confirmation
     Instant checkpoint_held_since;
     bool wal_file_is_too_long = false;
+    bool writer_is_idle = false;  // no commit between the last two polls of the file
+    uint32_t change_at_file_poll = 0;
     Instant file_poll_not_before;
     Instant others_polled_at;
     bool others_checkpoint = false;  // another process holds CHECKPOINT now
