@@ -326,6 +326,8 @@ Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log, 
     constexpr Nanos kFileClockLag = 20ms;
     if (!path_exists(layout.waited()) || !is_missing_or_empty(layout.db + "-wal"))
         return ok_status();
+    if (const Result<bool> clean = was_left_at_log_end(layout, log); !clean || *clean)
+        return ok_status();
     const std::unique_ptr<LogReader> reader = log.reader();
     const Result<RecordHeader> last = reader->header_of(committed);
     const Result<FileStat> file = stat_path(layout.db);
@@ -336,9 +338,8 @@ Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log, 
     const Result<bool> shown = handle ? shows_commit(**handle, *reader, *last) : handle.error();
     if (!shown || *shown || !is_missing_or_empty(layout.db + "-wal")) return ok_status();
     return corrupt(layout.db +
-                   " has lost commits with its -wal, and replicas have confirmed them; let a "
-                   "replica take over, "
-                   "or to give those commits up on all nodes remove " +
+                   " has lost commits with its -wal, which replicas may have confirmed; let a "
+                   "replica take over, or to give those commits up on all nodes remove " +
                    layout.waited());
 }
 

@@ -76,3 +76,12 @@ def a_removed_wal_takes_no_confirmed_commit_from_the_replica(lab):
     lab.kill('a'), program.kill(), program.wait(), os.remove(A + '-wal')
     assert all('has lost commits with its -wal' in lab.refusal('--db', A) for _ in range(2))
     lab.fail_over('a', B), start(lab, 'a'), shows(A, 1)
+
+
+@case
+def an_older_file_after_a_clean_stop_is_no_removed_wal(lab):
+    create(A, 1), os.mkdir('older', 0o700), create('older/x.db', 3), set_up(lab)
+    insert(db := lab.waiting(A), 2), db.close()
+    eventually(lambda: not os.path.exists(A + '-wal')), lab.stop('a')
+    os.rename(A + '-tanist', 'older/x.db-tanist'), os.rename('a', 'newer'), os.rename('older', 'a')
+    start(lab, 'a'), shows(B, 3)
