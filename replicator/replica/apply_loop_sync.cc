@@ -140,7 +140,7 @@ void ApplyLoop::save_former_state() {
     if (!pages) return;  // the sync repairs that
     const SyncProgress sync = sink_->progress();
     const uint64_t bytes = bytes_of(*pages);
-    const uint64_t changed = sync.bytes_received + bytes - std::min(bytes, sync.bytes_total);
+    const uint64_t changed = sink_->differing_bytes() + bytes - std::min(bytes, sync.bytes_total);
     const bool is_worth =
         is_delayed || (changed != 0 && bytes <= std::max(kAlwaysSavedBytes, 4 * changed));
     if (!is_worth || std::exchange(saved_at_, applied()) == applied()) return;
@@ -148,7 +148,7 @@ void ApplyLoop::save_former_state() {
     const std::string sentence =
         "the state before the sync " +
         (copy ? "is kept for a while as " + *copy : "is not kept: " + copy.error().message);
-    note(is_delayed ? NoteLevel::warning : NoteLevel::info, sentence);
+    note(is_delayed || !copy ? NoteLevel::warning : NoteLevel::info, sentence);
     if (is_delayed)
         shared_.control.set_notice("a sync has ended the lag of this replica; " + sentence);
 }

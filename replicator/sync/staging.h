@@ -32,6 +32,7 @@ class Staging {
     bool has(uint32_t pgno) const;
     bool has_any(uint32_t first, uint32_t count) const;
     bool empty() const { return staged_ == 0; }
+    uint64_t page_count() const { return staged_; }
     // The pages may come in any order. A run of consecutive pages is one write.
     Status put(std::span<const uint32_t> pages, ByteView images);
     // Reads whole pages from `first` on. Pages that are not staged are zeros. corrupt: the seal of

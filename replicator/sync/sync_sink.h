@@ -74,6 +74,10 @@ class SyncSink {
     // True: install() has replaced the database file, and handles on the old file must be closed.
     bool replaced_database() const { return replaces_; }
     SyncProgress progress() const { return progress_; }
+    // Counts the pages of interrupted attempts, too. Page 1 is always sent, so it does not count.
+    uint64_t differing_bytes() const {
+        return (staging_.page_count() - (staging_.has(1) ? 1 : 0)) * began_.page_bytes;
+    }
 
   private:
     struct Range {

@@ -85,3 +85,10 @@ def an_older_file_after_a_clean_stop_is_no_removed_wal(lab):
     eventually(lambda: not os.path.exists(A + '-wal')), lab.stop('a')
     os.rename(A + '-tanist', 'older/x.db-tanist'), os.rename('a', 'newer'), os.rename('older', 'a')
     start(lab, 'a'), shows(B, 3)
+
+
+@case
+def a_sync_that_changes_nothing_leaves_no_copy(lab):
+    create(A, 1), set_up(lab), lab.stop('a'), os.utime(A), start(lab, 'a')
+    eventually(lambda: open('b.log').read().count('done at') == 2)
+    assert not glob.glob(B + '-tanist/removed/*')
