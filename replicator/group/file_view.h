@@ -78,6 +78,7 @@ class FileView {
     Result<std::optional<PageList>> changed_since(const FilePlace& known);
     // Page 1 is that of a writable database in WAL mode, whatever the file says.
     Status read(uint32_t pgno, MutableBytes image);
+    bool was_read_from_wal(uint32_t pgno) const { return frames_.contains(pgno); }  // by read()
     Result<bool> is_marked();  // read-only for SQLite, as a replica is
     // As given to commit_moved(); 0 from an earlier version. Nothing: the database was not moved.
     Result<std::optional<int64_t>> successor();

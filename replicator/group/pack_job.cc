@@ -47,6 +47,7 @@ Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name, con
                     (identity != job.file_.identity && identity != known.place.stamp.identity());
     job.is_unwritten_ = known.tag == tag_of_earlier_boot(job.file_.tag) &&
                         known.place.stamp == view.place().stamp && view.place().wal.max_frame == 0;
+    job.is_touched_ = known.place.wal.max_frame != 0 && was_overwritten(known.place, view.place());
     const bool resumes = earlier.tag == job.file_.tag && earlier.tag == known.tag;
     KnownFile from = known;
     if (resumes) from.place = earlier.place;
@@ -76,6 +77,7 @@ Status PackJob::compare(Pack& pack, FileView& view) {
             // A restore in place keeps the identity. SQLite only raises this counter.
             is_other_ |= pgno == 1 && load_be32(&image[kChangeCountersAt[0]]) <
                                           load_be32(&packed[kChangeCountersAt[0]]);
+            is_other_ |= is_touched_ && !view.was_read_from_wal(pgno);
         }
         TANIST_TRY(keep(pack, pgno, image));
     }

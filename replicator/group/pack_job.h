@@ -50,6 +50,7 @@ class PackJob {
     bool is_new_ = false;
     bool is_damaged_ = false;
     bool is_unwritten_ = false;
+    bool is_touched_ = false;  // beside its WAL: by a foreign write, or only by chmod or touch
     bool is_other_ = false;
     bool is_tidy_ = false;
     bool has_staged_ = false;

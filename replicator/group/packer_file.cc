@@ -138,8 +138,6 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     // With journal_mode MEMORY or OFF, each commit looks like a cp.
     if (work.overwritten && (view.is_wal_mode() || !known.place.in_rollback_mode))
         job->take_for_other();
-    if (known.place.wal.max_frame != 0 && was_overwritten(known.place, view.place()))
-        job->take_for_other();
     work.job = std::move(*job);
     work.changed = false;
     work.covered.merge(work.asked);

@@ -92,3 +92,11 @@ def a_sync_that_changes_nothing_leaves_no_copy(lab):
     create(A, 1), set_up(lab), lab.stop('a'), os.utime(A), start(lab, 'a')
     eventually(lambda: open('b.log').read().count('done at') == 2)
     assert not glob.glob(B + '-tanist/removed/*')
+
+
+@case
+def chmod_of_a_busy_database_is_no_replacement(lab):
+    create(A, megabytes=2), lab.cluster(), (db := lab.waiting(A, 'applied:1'))
+    for value in range(10):
+        insert(db, value), lab.must('verify', 'a'), os.chmod(A, 0o600)
+    assert not removed('b')
