@@ -468,9 +468,7 @@ std::string default_settings_file() {
     for (const Row& row : kRows) {
         if (is_command(row)) continue;
         text += "\n# " + std::string(row.help);
-        if (row.only != Role::unknown) {
-            text += row.only == Role::primary ? " (primary)" : " (replica)";
-        }
+        if (row.only == Role::primary) text += " (primary)";
         text += "\n#" + std::string(row.name) + " = " + row.fallback + "\n";
     }
     return text;
