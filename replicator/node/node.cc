@@ -54,6 +54,7 @@ Status Node::open() {
     ship_lock_ = TANIST_TRY(ShipLock::take(layout_.ship_lock()));
     // A killed process may have renamed files here. They must be durable from now on.
     TANIST_TRY(sync_directory(layout_.directory));
+    delete_unfinished_copies(layout_);
     // Another process may have changed the file before this one got the lock.
     TANIST_TRY(role_.read_again());
     TANIST_TRY(load_or_create_identity(layout_.identity()));

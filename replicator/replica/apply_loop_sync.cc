@@ -35,7 +35,6 @@ Result<std::string> save_database(PageReader& pages, const Layout& layout, uint6
         return ok_status();
     };
     std::string path = TANIST_TRY(dated_path(layout.removed(), base_name(layout.db)));
-    delete_unfinished_copies(layout);
     TANIST_TRY(write_new_file(path, true, fill));
     return path;
 }
