@@ -50,6 +50,7 @@ Status ShipLoop::start() {
 
 void ShipLoop::stop(Nanos patience, bool rests) {
     if (!thread_.joinable()) return;
+    capture_has_stopped_.store(true);
     Instant give_up = boot_now() + patience;
     // A sync cannot end any more: capture, for which it waits, has stopped.
     const Instant away_give_up = boot_now() + kReturnsWithin;
@@ -62,6 +63,8 @@ void ShipLoop::stop(Nanos patience, bool rests) {
         std::atomic<uint32_t> word{0};
         futex_wait(&word, 0, 5ms);
     }
+    if (patience > Nanos(0) && lacks(present_served_to_) && boot_now() >= give_up)
+        note(NoteLevel::warning, "the stop has waited in vain for a replica to apply the log");
     control_->hears_wake_pipe.store(0, std::memory_order_release);
     stopping_.store(true);
     wake_.signal();

@@ -208,6 +208,7 @@ class ShipLoop {
     // The same, except for members that are being synced, or are away and have the log durably.
     std::atomic<uint64_t> served_to_{0};
     std::atomic<uint64_t> present_served_to_{0};  // the same, except for all that are away
+    std::atomic<bool> capture_has_stopped_{false};
     std::thread thread_;
 };
 

@@ -35,7 +35,9 @@ void ShipLoop::publish_views() {
     control_->ship_beat_ns.store(now.ns, std::memory_order_relaxed);
     const bool is_held = control_->problem_topic == Topic::capture;
     capture_held_since_ = is_held ? capture_held_since_.value_or(now) : std::optional<Instant>();
-    const Lsn end = log_view().end.position.lsn;
+    const bool is_final = capture_has_stopped_.load();
+    const LogView log = log_view();
+    const Lsn end = log.end.position.lsn;
     Lsn needed = end;
     bool shipped = true;
     bool served = true;
@@ -48,7 +50,9 @@ void ShipLoop::publish_views() {
     for (size_t i = 0; i < peers_.size(); ++i) {
         ReplicaProgressView view = peers_[i]->progress->view();
         const bool streams = view.state == PeerState::streaming;
-        const bool behind = !streams || view.reached() < end;
+        // Only the next engine can settle a commit that is still held back.
+        const bool has_settled = is_final && view.durable >= end && view.applied >= log.committed;
+        const bool behind = !streams || (view.reached() < end && !has_settled);
         if (behind) shipped = false;
         if (behind && streams) present_served = false;
         const bool away_with_all = !streams && acks.point[peers_[i]->slot].durable >= end;
@@ -115,7 +119,7 @@ void ShipLoop::warn_of_replicas_behind() const {
     const AckPoints acks = control_.acks();
     for (const auto& peer : peers_) {
         const ReplicaProgressView view = peer->progress->view();
-        const Lsn has = std::max(view.reached(), acks.point[peer->slot].durable);
+        const Lsn has = std::max({view.reached(), view.durable, acks.point[peer->slot].durable});
         if (has >= end && view.state != PeerState::syncing) continue;
         note(NoteLevel::warning, "a replica may lack commits until this primary starts again",
              {{"name", peer->member.name}, {"state", to_string(view.state)}});

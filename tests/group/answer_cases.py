@@ -107,3 +107,14 @@ def the_successor_takes_writes_when_a_switchover_returns(lab):
     for old, new in ['ab', 'ba'] * 4:
         lab.streams(old, 2), lab.must('switchover', old, '--to', lab.endpoint(new))
         assert not failure(lab.connect(new + '/x.db'), 'INSERT INTO t VALUES(1)')
+
+
+@case
+def a_stop_does_not_wait_for_the_apply_of_a_held_back_commit(lab):
+    create(A), set_up(lab), os.mkdir('c'), lab.serve('c', '--db', 'c/x.db'), lab.add(A, 'c'), shows('c/x.db'), lab.stop('c')
+    end = lambda: lab.must('status', B)['log']['end']
+    before = end()
+    lab.spawn(['env', f'LD_PRELOAD={lab.build}/tanist.so', 'TANIST_ACK=durable:2', 'TANIST_ON_TIMEOUT=wait', sys.executable, '-c',
+               f'import sqlite3; sqlite3.connect("{A}").executescript("INSERT INTO t VALUES(1)")'], 'program.log')
+    eventually(lambda: end() != before), lab.stop('a')
+    assert 'in vain' not in open('a.log').read() and values(B) == []
