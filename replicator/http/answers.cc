@@ -38,7 +38,8 @@ std::string why_no_primary(const Json& status) {
     if (failover.is_object() && text(failover, "gate") != "open") {
         return "its gate is " + text(failover, "gate");
     }
-    return "";
+    // If the file is missing, the next client would make an empty one.
+    return text(at(status, "problems"), "directory");
 }
 
 std::string why_no_replica(const Json& status, std::optional<double> lag_most) {

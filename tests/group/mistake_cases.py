@@ -100,3 +100,12 @@ def chmod_of_a_busy_database_is_no_replacement(lab):
     for value in range(10):
         insert(db, value), lab.must('verify', 'a'), os.chmod(A, 0o600)
     assert not removed('b')
+
+
+@case
+def no_client_is_sent_to_a_primary_that_has_lost_its_file(lab):
+    create(A, 1), lab.must('init', A), start(lab, 'a', '--http', '127.0.0.1:*')
+    probe = ['curl', '-sfo/dev/null', lab.nodes['a'].stdout.readline().split()[-1] + '/primary']
+    eventually(lambda: subprocess.call(probe) == 0), os.rename(A, 'aside')
+    assert subprocess.call(probe) != 0
+    os.rename('aside', A), eventually(lambda: subprocess.call(probe) == 0)
