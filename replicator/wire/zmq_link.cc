@@ -112,7 +112,7 @@ class ZmqLink final : public Link {
         if (reason != 0) return bind_error(endpoint, reason, std::strerror(reason));
         try {
             binder.socket = make_binder(binder);
-            TANIST_TRY(check_room_for_descriptors(1));  // libzmq aborts if getifaddrs() gets none
+            TANIST_TRY(check_before_bind(binder));
             binder.socket.bind(endpoint);
             binder.endpoint = binder.socket.get(zmq::sockopt::last_endpoint);
             binders_.push_back(std::move(binder));
@@ -446,10 +446,17 @@ class ZmqLink final : public Link {
             try_bind(binder);
     }
 
+    // libzmq looks a host up among the interfaces, and aborts if it cannot list them.
+    static Status check_before_bind(const Binder& binder) {
+        const bool looks_up = !binder.limiter && binder.endpoint.starts_with("tcp://") &&
+                              !binder.endpoint.starts_with("tcp://*");
+        return looks_up ? check_interface_list() : check_room_for_descriptors(1);
+    }
+
     static bool try_bind(Binder& binder) {
         ++binder.tries;
         binder.news.taken = true;
-        if (path_in_the_way(binder) || !check_room_for_descriptors(1)) return false;
+        if (path_in_the_way(binder) || !check_before_bind(binder)) return false;
         try {
             binder.socket.bind(binder.endpoint);
             binder.bound = true;

@@ -17,5 +17,7 @@ Status try_thread(const std::function<void()>& start);
 // take the room at once.
 Status check_room_for_descriptors(size_t count);
 Status check_room_for_threads(size_t count);
+// io: this process cannot list the network interfaces.
+Status check_interface_list();
 
 }  // namespace tanist

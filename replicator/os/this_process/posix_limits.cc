@@ -1,7 +1,9 @@
+#include <ifaddrs.h>
 #include <sys/eventfd.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <system_error>
 #include <thread>
 #include <vector>
@@ -28,6 +30,20 @@ Status check_room_for_descriptors(size_t count) {
         return Error{
             Errc::io,
             "this process has too many open files; raise its limit (LimitNOFILE, ulimit -n)"};
+    }
+    return ok_status();
+}
+
+// A kernel without that list says EINVAL or EOPNOTSUPP, and callers get along with that.
+Status check_interface_list() {
+    TANIST_TRY(check_room_for_descriptors(1));
+    ifaddrs* list = nullptr;
+    if (::getifaddrs(&list) == 0) {
+        ::freeifaddrs(list);
+    } else if (errno != EINVAL && errno != EOPNOTSUPP) {
+        return Error{Errc::io,
+                     "this process cannot list the network interfaces; allow it AF_NETLINK "
+                     "(RestrictAddressFamilies)"};
     }
     return ok_status();
 }
