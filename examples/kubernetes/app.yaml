@@ -97,7 +97,14 @@ spec:
           securityContext: *confined
           volumeMounts: *data
           env: [{name: LD_PRELOAD, value: /usr/local/lib/tanist.so}]
-          command: [python3, /usr/local/lib/notes.py, /srv/app.db]
+          # Keep the first line. On a new volume, a program that comes before tanistd would open a
+          # database that is not replicated, and obey neither `ack` nor the lease.
+          command:
+            - bash
+            - -c
+            - |
+              until [ -e /srv/app.db-tanist/node ] && [ -s /srv/app.db ]; do sleep 0.1; done
+              exec python3 /usr/local/lib/notes.py /srv/app.db
         # If the primary's pod is deleted, SIGTERM makes tanistd hand the role over.
         - name: tanistd
           image: *image
