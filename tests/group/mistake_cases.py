@@ -109,3 +109,12 @@ def no_client_is_sent_to_a_primary_that_has_lost_its_file(lab):
     eventually(lambda: subprocess.call(probe) == 0), os.rename(A, 'aside')
     assert subprocess.call(probe) != 0
     os.rename('aside', A), eventually(lambda: subprocess.call(probe) == 0)
+
+
+@case
+def doctor_names_a_daemon_that_an_upgrade_has_left_running(lab):
+    lab.must('init', 'a'), subprocess.run(['cp', lab.build + '/tanistd', '.'], check=True)
+    (daemon := lab.spawn(['./tanistd', '--db', 'a'], 'a.log', stdout=subprocess.PIPE)).stdout.readline()
+    assert 'still runs' not in str(lab.tanist('doctor', 'a'))
+    os.remove('tanistd')
+    assert f'process {daemon.pid}, still runs a former' in str(lab.tanist('doctor', 'a'))

@@ -45,6 +45,7 @@ struct Program {
     bool through_tanist = false;
     int sqlites_at_work = 0;
     bool loaded_tanist = false;
+    std::string replaced;  // a file of Tanist that it runs, and that is no longer installed
     std::set<std::string> sqlites;  // loaded files that contain a copy of SQLite
 };
 
@@ -132,7 +133,10 @@ void read_mapped_code(const fs::path& process, Program& program) {
         files.insert(line.substr(slash));
     }
     for (const std::string& file : files) {
-        if (fs::path(file).filename() == "tanist.so") {
+        const std::string path = file.substr(0, file.rfind(" (deleted)"));
+        const std::string name = fs::path(path).filename();
+        if (path != file && (name == "tanist.so" || name == "tanistd")) program.replaced = path;
+        if (name == "tanist.so") {
             program.loaded_tanist = true;
         } else if (contains_sqlite(file)) {
             program.sqlites.insert(file);
@@ -245,10 +249,15 @@ void find_processes(const Layout& layout, Findings& findings) {
     for (const std::string& process : process_directories()) {
         Program program;
         read_open_files(process, layout, files, program);
-        if (program.database.empty()) continue;
-        ++seen;
+        if (program.database.empty() && !program.through_tanist) continue;
         program.name = name_of(process);
         read_mapped_code(process, program);
+        if (!program.replaced.empty()) {
+            findings.warns("processes", program.name + " still runs a former " + program.replaced,
+                           "restart it, as docs/tasks/upgrade.md says");
+        }
+        if (program.database.empty()) continue;
+        ++seen;
         findings.push_back(judge(program, layout, now));
     }
     const ForeignWriters foreign = find_foreign_writers_of(dbs, true);
