@@ -1,4 +1,5 @@
 """Somebody deletes or overwrites a database, and wants it back."""
+import http.client
 import shutil
 
 from groups import *
@@ -105,10 +106,13 @@ def chmod_of_a_busy_database_is_no_replacement(lab):
 @case
 def no_client_is_sent_to_a_primary_that_has_lost_its_file(lab):
     create(A, 1), lab.must('init', A), start(lab, 'a', '--http', '127.0.0.1:*')
-    probe = ['curl', '-sfo/dev/null', lab.nodes['a'].stdout.readline().split()[-1] + '/primary']
-    eventually(lambda: subprocess.call(probe) == 0), os.rename(A, 'aside')
-    assert subprocess.call(probe) != 0
-    os.rename('aside', A), eventually(lambda: subprocess.call(probe) == 0)
+    address = lab.nodes['a'].stdout.readline().split()[-1]
+    def probe():
+        (server := http.client.HTTPConnection(address)).request('GET', '/primary')
+        return server.getresponse().status
+    eventually(lambda: probe() == 200), os.rename(A, 'aside')
+    assert probe() == 503
+    os.rename('aside', A), eventually(lambda: probe() == 200)
 
 
 @case
