@@ -212,7 +212,7 @@ TEST_CASE("security: a removed member is cut, everywhere and at once") {
     REQUIRE(cluster.tanist("members remove app.db c").code == 0);
     REQUIRE(eventually([&] { return cluster.list_of(stays.db) == cluster.list_of(cluster.db); }));
     connected.say(StatusAsk{});
-    CHECK(connected.is_silent());
+    CHECK(connected.gets_nothing());                      // it may have connected again
     CHECK(cluster.tanist(ask).says("for members only"));  // a stranger, as long as one is invited
     cluster.insert(2);
     CHECK(cluster.equal_soon(stays.db));
