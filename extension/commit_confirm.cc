@@ -63,6 +63,7 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     const Status named = ticket == 0 || wal_name_synced_
                              ? ok_status()
                              : sync_directory(directory_of(file.opened_as));
+    const Instant began = boot_now();
     const bool met = await_rule(file);
     if (ticket != 0 && wal_syncs_->await(ticket, sync) != 0) {
         last_ = LastCommit::unconfirmed;
@@ -77,7 +78,8 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     }
     wal_name_synced_ |= ticket != 0;
     if (met) return SQLITE_OK;
-    file.last_error = sentence(policy_, "committed here, not confirmed by the replicas");
+    const bool timed_out = boot_now() >= deadline_from(began, file.control);
+    file.last_error = sentence(policy_, "committed here, not confirmed by the replicas", timed_out);
     return kCommittedUnconfirmed;
 }
 

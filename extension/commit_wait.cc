@@ -73,9 +73,11 @@ void CommitWait::await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, 
     report_policy(file.control, file.settings.commit, boot_now());
 }
 
-std::string CommitWait::sentence(const CommitPolicy& policy, const std::string& how_it_ended) {
-    return how_it_ended + ": " + to_string(policy.rule) + " was not met within " +
-           duration_text(policy.timeout);
+std::string CommitWait::sentence(const CommitPolicy& policy, const std::string& how_it_ended,
+                                 bool timed_out) {
+    const std::string unmet = how_it_ended + ": " + to_string(policy.rule);
+    if (timed_out) return unmet + " was not met within " + duration_text(policy.timeout);
+    return unmet + " was not met before a fence, an election or a fault ended the wait";
 }
 
 // If the voters decide, their degrade begins after the timeout and takes a moment.
@@ -356,11 +358,14 @@ int CommitWait::decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_byt
         end = End::unconfirmed;
     }
     if (end == End::refused) {
+        const bool timed_out = boot_now() >= deadline;
         file.control.wake_engine(true);
         const std::string fault = await_abort(file) ? "the loss of this node"
                                                     : "a power cut here, or the loss of this node,";
-        file.last_error = sentence(policy_, "rolled back here; whether it survives " + fault +
-                                                " before the replicas hear of that is not known");
+        file.last_error = sentence(policy_,
+                                   "rolled back here; whether it survives " + fault +
+                                       " before the replicas hear of that is not known",
+                                   timed_out);
         word_ = 0;
         return synced == SQLITE_OK ? kNotConfirmed : synced;
     }
