@@ -100,6 +100,7 @@ bool CommitWait::await_rule(DatabaseFile& file) {
     Lsn asked;
     while (true) {
         const uint32_t tick = control->ack_tick.load(std::memory_order_seq_cst);
+        const bool gets_no_acks = file.role() == Role::replica;
         // An old commit gets the log's present end as its LSN, which must not move with each look.
         commit.lsn = lsn_of(control, commit).value_or(Lsn(0));
         const bool lacks_log = needs_log_ && Lsn(control->durable_lsn.load()) < commit.lsn;
@@ -119,6 +120,7 @@ bool CommitWait::await_rule(DatabaseFile& file) {
             last_ = LastCommit::confirmed;
             return true;
         }
+        if (!end && gets_no_acks) return false;
         const Nanos left = deadline - boot_now();
         if (end || passes_unconfirmed(control, left.count() <= 0)) break;
         if (left.count() <= 0) return false;
