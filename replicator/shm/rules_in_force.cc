@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "replicator/os/event.h"
+
 namespace tanist {
 namespace {
 
@@ -129,6 +131,25 @@ std::string unmet_rule(const Control& control, Instant now) {
     const LagBound bound = unpack_lag_bound(control->max_lag);
     const bool brakes = control->peers != 0 && used_percent(bound, control.at_risk({}, now)) >= 100;
     return brakes && fails(kRuleOfMaxLag) ? "max_lag" : "";
+}
+
+void await_confirmations(const Control& control, Nanos patience) {
+    constexpr Nanos kWaitersLeaveWithin = 20ms;  // a killed one stays counted
+    const Instant began = boot_now();
+    std::vector<AckRule> rules = rules_in_force(control, began);
+    rules.push_back(policy_of_node(control).rule);
+    const auto is_owed = [&](const AckRule& rule) {
+        const Lsn end = control.captured().position.lsn;
+        return rule.waits() && control->following.load().meet(rule, control->peers) &&
+               !satisfied(rule, control.acks().all(), control->peers, end);
+    };
+    for (Instant owed_at = began; boot_now() - began < patience; pause_for(200us)) {
+        if (std::ranges::any_of(rules, is_owed)) {
+            owed_at = boot_now();
+        } else if (control->ack_waiters == 0 || boot_now() - owed_at > kWaitersLeaveWithin) {
+            return;
+        }
+    }
 }
 
 bool is_order_needless(const Control& control, ReplicaCounts counts, Instant now) {

@@ -35,6 +35,11 @@ Nanos shortest_timeout(const Control& control, Instant now);
 // A rule at which commits fail now, or "max_lag"; "" if there is none.
 std::string unmet_rule(const Control& control, Instant now);
 
+// Waits until the captured commits have their confirmations, if enough replicas follow for that.
+// Call it before an epoch ends on purpose: no acknowledgement counts afterwards. Requires: writers
+// are held.
+void await_confirmations(const Control& control, Nanos patience);
+
 constexpr AckRule kRuleOfMaxLag{AckLevel::durable, 1, false};
 
 // True if `counts` has all members, and meets every rule. While a member is missing, a connection

@@ -13,6 +13,7 @@
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/peer/local/log_options.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -289,10 +290,13 @@ void RoleChange::cannot_follow(const std::string& why, const Error& error) {
 
 Status RoleChange::drain(Nanos patience) {
     if (!role_.engine()) return refused("this node is no primary");
+    const Instant give_up = boot_now() + patience;
     TANIST_TRY(role_.engine()->drain_files(patience));
     drained_ = TANIST_TRY(site_.hold_writers(patience));
     TANIST_TRY(all_is_captured(*drained_));
-    return role_.engine()->sync_log();
+    TANIST_TRY(role_.engine()->sync_log());
+    await_confirmations(site_.control, (give_up - boot_now()) / 2);
+    return ok_status();
 }
 
 void RoleChange::resume() {
