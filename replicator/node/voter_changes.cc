@@ -8,6 +8,7 @@
 #include "replicator/node/role/own_voters.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -283,19 +284,27 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
         if (std::ranges::count(present, voter) == 0 || list_.node_of(voter) == nullptr)
             staying = with_voter(staying, voter, {});
     }
-    auto hold = TANIST_TRY(site_.hold_writers(kHoldPatience));
     const bool removes = next.members.size() < now.members.size();
-    const bool relies_on_more = next.sync_k > now.sync_k;
-    if ((removes || relies_on_more) &&
-        (failover::k_max(staying) < next.sync_k || !all_hold_the_log(staying))) {
-        return Error{Errc::busy, removes
-                                     ? "a removal waits until enough replicas hold the whole log"
-                                     : "commits wait for more replicas again as soon as all "
-                                       "of them hold the whole log"};
-    }
-    TANIST_TRY(adopt(next, self_));
-    own_ = next.id;
-    return ok_status();
+    const bool needs_copies = removes || next.sync_k > now.sync_k;
+    const Error too_early{Errc::busy,
+                          removes ? "a removal waits until enough replicas hold the whole log"
+                                  : "commits wait for more replicas again as soon as all "
+                                    "of them hold the whole log"};
+    if (needs_copies && failover::k_max(staying) < next.sync_k) return too_early;
+    const auto change = [&]() -> Status {
+        const Result<WriteHold> hold = site_.hold_writers(kHoldPatience);
+        if (!hold) return hold.error();
+        if (needs_copies && !all_hold_the_log(staying)) return too_early;
+        if (!lacks_replicas(now)) await_confirmations(site_.control, kHoldPatience / 2);
+        return adopt(next, self_);
+    };
+    // The hold covers only a group's pack. One busy or damaged file must not block the change.
+    if (!needs_copies || all_follow(staying, Lsn(0)))
+        static_cast<void>(role_.engine()->drain_files(kHoldPatience));
+    const Status changed = change();
+    role_.engine()->resume_files();
+    if (changed) own_ = next.id;
+    return changed;
 }
 
 // -- an operator's order instead of a majority
