@@ -293,7 +293,10 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
     if (needs_copies && failover::k_max(staying) < next.sync_k) return too_early;
     const auto change = [&]() -> Status {
         const Result<WriteHold> hold = site_.hold_writers(kHoldPatience);
-        if (!hold) return hold.error();
+        // A held-back commit may keep WRITE until the new voter confirms it. The election ends it.
+        const bool awaits_voter = !needs_copies && lacks_replicas(now) &&
+                                  phase_of(site_.control->prepare.word) == PreparePhase::posted;
+        if (!hold && !awaits_voter) return hold.error();
         if (needs_copies && !all_hold_the_log(staying)) return too_early;
         if (!lacks_replicas(now)) await_confirmations(site_.control, kHoldPatience / 2);
         return adopt(next, self_);

@@ -1,8 +1,6 @@
 """The primary or the voters change while commits wait."""
-import signal
-
 from groups import *
-from sync_cases import A, B, start
+from sync_cases import A, start
 from voter_cases import elect, voters
 
 
@@ -20,6 +18,17 @@ def begin_commit(lab, rule):
 
 @case
 def a_commit_waits_no_longer_than_its_node_is_the_primary(lab):
-    create(A), lab.cluster('abc'), lab.nodes['c'].send_signal(signal.SIGSTOP), (outcome := begin_commit(lab, 'durable:2'))
-    lab.must('switchover', 'a', '--to', 'b', '--force')
+    create(A), lab.cluster('abc'), lab.kill('c'), (outcome := begin_commit(lab, 'durable:2'))
+    lab.must('switchover', 'a', '--to', 'b')
     assert outcome() == UNCONFIRMED
+
+
+@case
+def a_commit_that_waits_for_a_dead_replica_does_not_block_its_successor(lab):
+    def join(node):
+        start(lab, node, *role_of(node)), lab.add(A, node)
+    create(A), lab.must('init', A), open(A + '-tanist/tanist.toml', 'a').write('ack = "durable:1"')
+    join('b'), join('w'), start(lab, 'a', *AUTOMATIC)
+    eventually(lambda: voters(lab, A) == 3), eventually(lambda: not failure(lab.waiting(A), 'INSERT INTO t VALUES(0)'))
+    lab.kill('b'), (outcome := begin_commit(lab, 'durable:1')), join('c'), outcome()
+    eventually(lambda: not failure(lab.waiting(A), 'INSERT INTO t VALUES(2)'))
