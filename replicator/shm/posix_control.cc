@@ -63,16 +63,42 @@ Result<ControlBlock*> map(const File& file) {
     return static_cast<ControlBlock*>(at);
 }
 
-enum class Fitness { fits, other_version, unmade };
+// Each process that uses the block shares a lock on this byte. No lock outlasts a boot.
+struct flock user_lock(short type) {
+    return {.l_type = type, .l_whence = SEEK_SET, .l_start = 1, .l_len = 1, .l_pid = 0};
+}
+
+// A failure only takes the check below from other processes.
+void show_use(const File& file) {
+    struct flock lock = user_lock(F_RDLCK);
+    ::fcntl(file.fd(), F_OFD_SETLK, &lock);
+}
+
+bool has_other_users(const File& file) {
+    struct flock lock = user_lock(F_WRLCK);
+    return ::fcntl(file.fd(), F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+enum class Fitness { fits, other_version, other_boot, unmade };
 
 Fitness fitness(const ControlBlock& block, const Id128<struct BootTag>& boot) {
     if (block.magic.load(std::memory_order_acquire) != kControlMagic) return Fitness::unmade;
     for (size_t i = 0; i < boot.bytes.size(); ++i) {
-        if (block.boot[i].load(std::memory_order_relaxed) != boot.bytes[i]) return Fitness::unmade;
+        if (block.boot[i].load(std::memory_order_relaxed) != boot.bytes[i])
+            return Fitness::other_boot;
     }
     return block.version.load(std::memory_order_relaxed) == kControlVersion
                ? Fitness::fits
                : Fitness::other_version;
+}
+
+// A container may have a boot id of its own. The lock is tested first: its holder may have made the
+// block a moment ago.
+Status refuse_two_boot_ids(const File& file, const ControlBlock& block, const BootId& boot) {
+    if (!has_other_users(file) || fitness(block, boot) != Fitness::other_boot) return ok_status();
+    return refused(file.path() +
+                   " is in use by a process that sees another boot id; run both in one container, "
+                   "and there without ProtectProc, ProtectKernelTunables and ProtectControlGroups");
 }
 
 // Requires: MakerLock. The magic is cleared first and set last. If this process is killed in
@@ -117,6 +143,7 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
     control.block_ = TANIST_TRY(map(control.file_));
 
     if (fitness(*control.block_, boot) != Fitness::fits) {
+        TANIST_TRY(refuse_two_boot_ids(control.file_, *control.block_, boot));
         if (!make) return Error{Errc::not_found, path + " is of another boot or version"};
         const MakerLock lock = TANIST_TRY(MakerLock::take(control.file_));
         const Fitness now = fitness(*control.block_, boot);
@@ -128,6 +155,7 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
         }
         if (now != Fitness::fits) make_block(*control.block_, boot);
     }
+    show_use(control.file_);
     if (presence) {
         control.came_first_ = control.nobody_present();
         auto taken = control.file_.try_lock(false);

@@ -1,5 +1,8 @@
 """Processes that lack something: threads, descriptors, standard streams, or a part of /proc."""
 import resource
+import socket
+import struct
+import uuid
 
 from groups import *
 
@@ -165,3 +168,12 @@ def output_to_a_closed_stream_does_not_reach_the_log(lab):
 def connections_that_share_a_cache_are_warned_of_their_one_rule(lab):
     create('a/x.db'), lab.cluster('a'), application(lab, "pool = [sqlite3.connect('file:a/x.db?cache=shared', uri=True) for _ in 'xy']")
     assert 'share one ack rule' in open('a/.group-tanist/engine.log').read()
+
+
+@case
+def an_application_with_another_boot_id_is_told_so_and_stops_no_other(lab):
+    without_boot_id(), single_pair(lab), pathlib.Path('box.boot').write_text(f'{uuid.uuid4()}\n')
+    pathlib.Path('a/x.db-tanist/tanist.toml').write_text('ack = "durable:1"'), lab.serve('a', '--db', 'a/x.db')
+    said = application(lab, 'commit(1); print(db.execute("SELECT tanist_status()").fetchall())', lambda: enter_machine('box'))
+    assert 'readonly' in said and 'another boot id' in said, said
+    insert(lab.connect('a/x.db'), 2), shows('b/x.db', 2)
