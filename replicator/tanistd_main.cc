@@ -27,6 +27,7 @@
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/owner.h"
+#include "replicator/os/this_process/limits.h"
 #include "replicator/os/this_process/program.h"
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/primary/last_close.h"
@@ -548,6 +549,10 @@ Result<int> serve(Arguments& arguments) {
         } else if (!TANIST_TRY(detach(layout.engine_log(), place->fd()))) {
             return kExitDone;
         }
+        if (has_system_call_filter())
+            note(NoteLevel::info,
+                 "if no line follows, the application's SystemCallFilter has killed this engine; "
+                 "allow @resources");
         // In a container the engine never exits when idle: process 1 may not reap it.
         if (in_container()) settings->engine_idle_exit = kForEver;
     }

@@ -546,7 +546,8 @@ class ZmqLink final : public Link {
 }  // namespace
 
 Result<std::unique_ptr<Link>> Link::create() {
-    // libzmq aborts the process if its threads cannot start, or get no descriptors.
+    // libzmq aborts the process if its threads cannot start, get descriptors or set their policy.
+    TANIST_TRY(check_scheduling());
     TANIST_TRY(check_room_for_descriptors(8));
     TANIST_TRY(check_room_for_threads(2));
     try {

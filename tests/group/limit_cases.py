@@ -177,3 +177,24 @@ def an_application_with_another_boot_id_is_told_so_and_stops_no_other(lab):
     said = application(lab, 'commit(1); print(db.execute("SELECT tanist_status()").fetchall())', lambda: enter_machine('box'))
     assert 'readonly' in said and 'another boot id' in said, said
     insert(lab.connect('a/x.db'), 2), shows('b/x.db', 2)
+
+
+def refusing(calls, first_argument):
+    """A filter fails one system call, whose number `calls` gives for each processor."""
+    if (call := calls.get(os.uname().machine)) is None:
+        raise Skipped('it must know the number of a system call')
+    load, if_equal, answer, eperm, allow = 0x20, 0x15, 6, 0x50001, 0x7fff0000
+    steps = [(load, 0, 0, 0), (if_equal, 0, 3, call), (load, 0, 0, 16), (if_equal, 0, first_argument is not None, first_argument or 0),
+             (answer, 0, 0, eperm), (answer, 0, 0, allow)]
+    code = ctypes.create_string_buffer(b''.join(struct.pack('HBBI', *step) for step in steps))
+    no_new_privs, set_seccomp = 38, 22
+    return lambda: (LIBC.prctl(no_new_privs, 1, None, None, None), LIBC.prctl(set_seccomp, 2, struct.pack('HP', len(steps), ctypes.addressof(code))))
+
+
+@case
+def a_daemon_names_the_system_calls_that_it_lacks(lab):
+    single_pair(lab)
+    for remedy, prepare in {'@resources': refusing({'x86_64': 144, 'aarch64': 119}, None),
+                            'AF_NETLINK': refusing({'x86_64': 41, 'aarch64': 198}, socket.AF_NETLINK)}.items():
+        done = subprocess.run([*engine_words(lab)[:-1], 'tcp://127.0.0.1:*'], capture_output=True, text=True, preexec_fn=prepare, timeout=PATIENCE)
+        assert done.returncode == 1 and remedy in done.stderr, done

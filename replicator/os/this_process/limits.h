@@ -19,5 +19,8 @@ Status check_room_for_descriptors(size_t count);
 Status check_room_for_threads(size_t count);
 // io: this process cannot list the network interfaces.
 Status check_interface_list();
+// io: a thread may not set its scheduling policy. A filter may kill the process instead.
+Status check_scheduling();
+bool has_system_call_filter();
 
 }  // namespace tanist

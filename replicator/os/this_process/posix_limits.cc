@@ -1,5 +1,7 @@
 #include <ifaddrs.h>
+#include <sched.h>
 #include <sys/eventfd.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -46,6 +48,17 @@ Status check_interface_list() {
                      "(RestrictAddressFamilies)"};
     }
     return ok_status();
+}
+
+bool has_system_call_filter() { return ::prctl(PR_GET_SECCOMP) > 0; }
+
+// The null pointer keeps the call from changing anything: the kernel itself says EINVAL.
+Status check_scheduling() {
+    if (::syscall(SYS_sched_setscheduler, 0, SCHED_OTHER, nullptr) == 0 || errno == EINVAL)
+        return ok_status();
+    return Error{Errc::io,
+                 "this process may not set the priority of its threads; allow it @resources "
+                 "(SystemCallFilter), or run tanistd as a service of its own"};
 }
 
 Status check_room_for_threads(size_t count) {
