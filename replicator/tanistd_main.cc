@@ -425,6 +425,10 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
                   std::to_string(process_id()) + (endpoints.empty() ? "" : ", on " + endpoints));
     }
     if (http && *http) say_ready("HTTP on " + (*http)->address());
+    // An application's engine would speak for the application's service.
+    if (const Status told = arguments.engine ? ok_status() : notify_ready(); !told)
+        note(NoteLevel::warning, "systemd is not told of the start",
+             {{"reason", told.error().message}});
     return run_until_stopped(std::move(node).value(), std::move(options), stop_fd);
 }
 

@@ -198,3 +198,10 @@ def a_daemon_names_the_system_calls_that_it_lacks(lab):
                             'AF_NETLINK': refusing({'x86_64': 41, 'aarch64': 198}, socket.AF_NETLINK)}.items():
         done = subprocess.run([*engine_words(lab)[:-1], 'tcp://127.0.0.1:*'], capture_output=True, text=True, preexec_fn=prepare, timeout=PATIENCE)
         assert done.returncode == 1 and remedy in done.stderr, done
+
+
+@case
+def systemd_hears_of_the_start_when_the_database_is_served(lab):
+    single_pair(lab), (systemd := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)).bind('notify'), systemd.settimeout(PATIENCE)
+    lab.spawn(['env', f'NOTIFY_SOCKET={lab.folder}/notify', *engine_words(lab)], 'a.log', stdout=subprocess.PIPE)
+    assert systemd.recv(99) == b'READY=1' and lab.must('status', 'a/x.db')['engine']['alive']

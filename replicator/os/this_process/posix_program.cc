@@ -1,11 +1,16 @@
 #include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
+#include <cstring>
 #include <exception>
 #include <system_error>
 
+#include "replicator/os/file.h"
 #include "replicator/os/this_process/limits.h"
 #include "replicator/os/this_process/program.h"
 
@@ -18,6 +23,21 @@ namespace {
 }
 
 }  // namespace
+
+Status notify_ready() {
+    constexpr std::string_view kReady = "READY=1";
+    const char* name = std::getenv("NOTIFY_SOCKET");
+    if (name == nullptr) return ok_status();
+    sockaddr_un to{.sun_family = AF_UNIX, .sun_path = {}};
+    const size_t length = std::string_view(name).copy(to.sun_path, sizeof to.sun_path);
+    if (name[0] == '@') to.sun_path[0] = 0;
+    const OwnedFd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    const ssize_t sent = ::sendto(socket.get(), kReady.data(), kReady.size(), MSG_NOSIGNAL,
+                                  reinterpret_cast<const sockaddr*>(&to),
+                                  static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length));
+    if (sent >= 0) return ok_status();
+    return Error{Errc::io, std::string(name) + ": " + std::strerror(errno)};
+}
 
 void prepare_process() {
     for (int fd = 0; fd <= STDERR_FILENO; ++fd) {
