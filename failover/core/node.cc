@@ -95,7 +95,8 @@ void Node::settle() {
         const auto& token = voter_.token();
         if (token && token->epoch() > followed_) {
             followed_ = token->epoch();
-            if (token->leader() != self()) {
+            // After a rotation, the stored token names the former key of a node that stands again.
+            if (token->leader() != self() && config_.find(token->leader()) != nullptr) {
                 candidate_.stop();
                 voter_.expect_leader(token->leader());
                 act(action::Follow{*token});

@@ -2,6 +2,7 @@
 import concurrent.futures
 
 from groups import *
+from member_cases import key, keyed_cluster
 from sync_cases import A, start
 from voter_cases import elect, voters
 
@@ -49,3 +50,10 @@ def a_change_of_the_voters_fails_no_commit_of_a_group(lab):
         while not added.done():
             insert(db, 1)
         added.result()
+
+
+@case
+def a_primary_keeps_its_role_when_it_rotates_its_key(lab):
+    keyed_cluster(lab, 'abc', *AUTOMATIC, ack='durable:1'), eventually(lambda: all(voters(lab, node) == 3 for node in 'abc'))
+    lab.leader(), (old := key(lab, 'a')), lab.must('keys', 'rotate', 'a'), eventually(lambda: key(lab, 'a') != old)
+    assert lab.leader() == 'a' and 'gives its primacy up' not in open('a.log').read()
