@@ -52,7 +52,7 @@ struct DatabaseFile {
     std::string own_archive;    // the archive, if the URI or the environment names it
     bool not_restored = false;  // it is missing, and the archive has a database of another path
     bool writable = false;
-    bool active = false;  // set up, control block mapped
+    bool active = false;  // set up; the control block is mapped if that was possible
     bool elects = false;  // its group elects the primary: no writes without a lease
     int without_wal = 0;  // result code of a write outside WAL mode: see wal_mode.h
     // Only in a group. `barred`: SQLite may have kept its EXCLUSIVE lock, so no gate would run.
@@ -92,6 +92,8 @@ struct DatabaseFile {
     // Checked at the moment a commit completes. A writer that began before a hand-over may still
     // finish.
     bool may_commit() const;
+    // Without a control block, only the file's read-only mark tells of a change of the role.
+    bool hides_mark() const { return !active || control; }
     // Call between transactions. If the control block's file was removed, maps the present one.
     void follow_control();
     // Takes over the engine's settings for commits, except those that this connection chose itself.

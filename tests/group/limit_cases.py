@@ -1,4 +1,5 @@
 """Processes that lack something: threads, descriptors, standard streams, or a part of /proc."""
+import concurrent.futures
 import resource
 import socket
 import struct
@@ -205,3 +206,13 @@ def systemd_hears_of_the_start_when_the_database_is_served(lab):
     single_pair(lab), (systemd := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)).bind('notify'), systemd.settimeout(PATIENCE)
     lab.spawn(['env', f'NOTIFY_SOCKET={lab.folder}/notify', *engine_words(lab)], 'a.log', stdout=subprocess.PIPE)
     assert systemd.recv(99) == b'READY=1' and lab.must('status', 'a/x.db')['engine']['alive']
+
+
+@case
+def an_application_without_a_control_block_writes_on_no_former_primary(lab):
+    single_pair(lab), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db')
+    code = 'commit(1); open("began", "w"); open("go").read()\n        try: db.execute("INSERT INTO t VALUES(2)")\n        except sqlite3.Error as error: print(error)'
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        os.mkfifo('go'), (said := pool.submit(application, lab, code, without_boot_id()))
+        eventually(lambda: os.path.exists('began')), lab.must('switchover', 'a/x.db'), open('go', 'w').close()
+    assert 'readonly' in said.result() and values('a/x.db') == [1]
