@@ -168,6 +168,7 @@ Status Engine::State::open(const SqliteApi& api) {
     identity = TANIST_TRY(load_or_create_identity(layout.identity()));
     if (options.host == nullptr) TANIST_TRY(convert_member_list(layout));
     control = TANIST_TRY(Control::open(layout.control(), true, false));
+    control.show_use();
     if (options.host == nullptr)
         TANIST_TRY(refuse_second_instance(layout, options.settings, identity, control));
     node = std::move(made);

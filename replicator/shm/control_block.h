@@ -174,6 +174,8 @@ class Control {
                                       Nanos patience = kWriterRunsWithin) const;
     // Engine: true when no client holds its presence flock.
     bool nobody_present();
+    // While this object lives, open() refuses a process that sees another boot id.
+    void show_use();
     // Client: true if no other client was present at open().
     bool came_first() const { return came_first_; }
     // True if the file was deleted or replaced. Other processes may then have mapped another block.

@@ -63,15 +63,9 @@ Result<ControlBlock*> map(const File& file) {
     return static_cast<ControlBlock*>(at);
 }
 
-// Each process that uses the block shares a lock on this byte. No lock outlasts a boot.
+// A running daemon has a shared lock on this byte. No lock outlasts a boot.
 struct flock user_lock(short type) {
     return {.l_type = type, .l_whence = SEEK_SET, .l_start = 1, .l_len = 1, .l_pid = 0};
-}
-
-// A failure only takes the check below from other processes.
-void show_use(const File& file) {
-    struct flock lock = user_lock(F_RDLCK);
-    ::fcntl(file.fd(), F_OFD_SETLK, &lock);
 }
 
 bool has_other_users(const File& file) {
@@ -155,7 +149,6 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
         }
         if (now != Fitness::fits) make_block(*control.block_, boot);
     }
-    show_use(control.file_);
     if (presence) {
         control.came_first_ = control.nobody_present();
         auto taken = control.file_.try_lock(false);
@@ -190,6 +183,12 @@ Control::~Control() { unmap(); }
 void Control::unmap() {
     if (block_ != nullptr) ::munmap(block_, kControlBytes);
     block_ = nullptr;
+}
+
+// A failure only takes the check from other processes.
+void Control::show_use() {
+    struct flock lock = user_lock(F_RDLCK);
+    ::fcntl(file_.fd(), F_OFD_SETLK, &lock);
 }
 
 bool Control::nobody_present() {
