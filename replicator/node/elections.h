@@ -104,7 +104,7 @@ class Elections {
     bool will_elect(const failover::Config& now, const failover::Config& next) const;
     bool lacks_replicas(const failover::Config& list) const;
     bool all_follow(const failover::Config& list, Lsn end) const;
-    bool all_hold_the_log(const failover::Config& list) const;
+    bool all_hold_the_log(const failover::Config& list, std::optional<Lsn> end = {}) const;
     Status check_change(const failover::Config& now, const failover::Config& wanted) const;
     Status change_voters(const failover::Config& now, const failover::Config& wanted);
 

@@ -185,11 +185,12 @@ bool Elections::all_follow(const failover::Config& list, Lsn end) const {
     return true;
 }
 
-// Requires: writers are held. True if each data member of `list` has every confirmed commit.
-bool Elections::all_hold_the_log(const failover::Config& list) const {
+// Waits until each data member of `list` has the log up to `end`. Without `end`, writers must be
+// held, and the members then have every confirmed commit.
+bool Elections::all_hold_the_log(const failover::Config& list, std::optional<Lsn> end) const {
     const Instant give_up = boot_now() + kHoldPatience;
     for (; boot_now() < give_up; pause_for(kVoterChangePoll)) {
-        if (all_follow(list, role_.engine()->log_end().position.lsn)) return true;
+        if (all_follow(list, end.value_or(role_.engine()->log_end().position.lsn))) return true;
     }
     return false;
 }
@@ -301,9 +302,14 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
         if (!lacks_replicas(now)) await_confirmations(site_.control, kHoldPatience / 2);
         return adopt(next, self_);
     };
-    // The hold covers only a group's pack. One busy or damaged file must not block the change.
-    if (!needs_copies || all_follow(staying, Lsn(0)))
-        static_cast<void>(role_.engine()->drain_files(kHoldPatience));
+    // The hold stops only a group's packer, so the commits of its files must end before that. A
+    // replica that hangs must not make them wait at each attempt.
+    const Lsn end = role_.engine()->log_end().position.lsn;
+    if (site_.layout.is_group() && !lacks_replicas(now) &&
+        (!needs_copies || all_hold_the_log(staying, end))) {
+        role_.engine()->pause_files(kHoldPatience / 4);
+        await_confirmations(site_.control, kHoldPatience / 2);
+    }
     const Status changed = change();
     role_.engine()->resume_files();
     if (changed) own_ = next.id;

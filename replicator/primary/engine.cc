@@ -549,6 +549,12 @@ Status Engine::drain_files(Nanos patience) {
     return state_->packer ? state_->packer->drain(patience) : ok_status();
 }
 
+void Engine::pause_files(Nanos patience) {
+    if (!state_->packer) return;
+    state_->control->group.writers_wait.store(1);
+    static_cast<void>(state_->packer->flush(patience));
+}
+
 void Engine::resume_files() {
     if (state_->packer) state_->packer->resume();
 }

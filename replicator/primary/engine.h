@@ -77,6 +77,8 @@ class Engine {
     // For the databases of a group, which the pack's lock and mark do not cover; see Packer.
     Status may_drain_files();
     Status drain_files(Nanos patience);
+    // Makes writers with the extension wait, and packs what it can in this time. It locks no file.
+    void pause_files(Nanos patience);
     void resume_files();
     Status set_files_writable(bool writable);
     Status close_gate_of_files(Nanos patience);
