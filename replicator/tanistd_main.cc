@@ -329,6 +329,13 @@ bool holder_suffices(const Layout& layout, const ControlBlock& control) {
            role == Role::witness || has_voters(layout);
 }
 
+// An application's engine would speak for the application's service.
+void tell_systemd(const NodeOptions& options) {
+    if (const Status told = options.stands_in ? ok_status() : notify_ready(); !told)
+        note(NoteLevel::warning, "systemd is not told of the start",
+             {{"reason", told.error().message}});
+}
+
 // Waits until ship.lock is free. False: no other engine is needed. A killed engine keeps the lock
 // until the kernel has ended it. A draining engine keeps it for less than kTurnPatience. A process
 // that keeps it longer is not about to end.
@@ -384,7 +391,9 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
         if (now - asked >= kMakesWayWithin || now >= give_up) break;
         if (wait_readable(stop_fd, kTurnPollEvery)) return std::unique_ptr<Node>();
     }
-    return start_when_disk_allows(linked_sqlite(), options, false, stop_fd);
+    // A full disk must not hold up the boot.
+    return start_when_disk_allows(linked_sqlite(), options, false, stop_fd,
+                                  [&] { tell_systemd(options); });
 }
 
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
@@ -425,10 +434,7 @@ int serve_node(const Layout& layout, const Arguments& arguments, const Settings&
                   std::to_string(process_id()) + (endpoints.empty() ? "" : ", on " + endpoints));
     }
     if (http && *http) say_ready("HTTP on " + (*http)->address());
-    // An application's engine would speak for the application's service.
-    if (const Status told = arguments.engine ? ok_status() : notify_ready(); !told)
-        note(NoteLevel::warning, "systemd is not told of the start",
-             {{"reason", told.error().message}});
+    tell_systemd(options);
     return run_until_stopped(std::move(node).value(), std::move(options), stop_fd);
 }
 

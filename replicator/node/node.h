@@ -114,9 +114,9 @@ class Node final : RoleHost {
 
 // Node::start() for a daemon whose disk is full; `tanist status` shows the reason meanwhile. If a
 // node `served_before` in this process, this also waits for a failing disk, and for an engine that
-// took its place. Returns null if `stop_fd` became readable.
-Result<std::unique_ptr<Node>> start_when_disk_allows(const SqliteApi& api,
-                                                     const NodeOptions& options, bool served_before,
-                                                     int stop_fd);
+// took its place. Returns null if `stop_fd` became readable. `waits` runs when a wait begins.
+Result<std::unique_ptr<Node>> start_when_disk_allows(
+    const SqliteApi& api, const NodeOptions& options, bool served_before, int stop_fd,
+    const std::function<void()>& waits = [] {});
 
 }  // namespace tanist

@@ -31,7 +31,8 @@ Result<ShipLock> show_problem(const Layout& layout, const std::string& problem) 
 
 Result<std::unique_ptr<Node>> start_when_disk_allows(const SqliteApi& api,
                                                      const NodeOptions& options, bool served_before,
-                                                     int stop_fd) {
+                                                     int stop_fd,
+                                                     const std::function<void()>& waits) {
     const Layout layout(options.db_path);
     std::string logged;
     for (;;) {
@@ -42,6 +43,7 @@ Result<std::unique_ptr<Node>> start_when_disk_allows(const SqliteApi& api,
         const std::string why = "the daemon cannot begin yet: " + node.error().message;
         if (std::exchange(logged, why) != why) {
             note(NoteLevel::error, "waits", {{"database", layout.db}, {"reason", why}});
+            waits();
         }
         const Result<ShipLock> shown = show_problem(layout, why);
         if (wait_readable(stop_fd, kTryEvery)) return std::unique_ptr<Node>();
