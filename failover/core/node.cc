@@ -62,11 +62,13 @@ Actions Node::step(const Event& event, Instant now) {
     return std::exchange(context_.out, {});
 }
 
-// With manual failover no election makes up for a release that was lost on its way.
+// A release may be lost, as on the way to a node that has just restarted. With manual failover no
+// election makes up for that, so it is repeated without a limit.
 void Node::repeat_release() {
     if (now_ < release_again_) return;
     const ReleaseCert& cert = *voter_.release();
-    const bool waits = cert.epoch == voter_.promised() && cert.leader == self();
+    const bool waits = cert.epoch == voter_.promised() && cert.leader == self() &&
+                       (config_.manual() || now_ < voter_.campaign_after());
     release_again_ = waits ? now_ + timing_.round : Instant{INT64_MAX};
     if (waits) send(cert.successor, Release{cert});
 }
@@ -263,7 +265,8 @@ void Node::on_release(const NodeKey& from, const ReleaseCert& cert) {
     const auto& known = voter_.release();
     if (!known || known->epoch != cert.epoch || known->epoch != voter_.promised()) return;
     const bool own = known->leader == self();
-    if (config_.manual() && own) release_again_ = now_ + timing_.round;
+    if (own && (config_.manual() || !known->successor.is_zero()))
+        release_again_ = now_ + timing_.round;
     // A primary with a member list of format 1 knows no key of a plain successor, and sends the
     // release only to that node.
     const bool unnamed = config_.manual() && known->successor.is_zero() && from == known->leader;

@@ -118,6 +118,17 @@ TEST_CASE_FIXTURE(Three, "node: a switchover to nobody is refused, nothing happe
     CHECK(is_open(old));
 }
 
+TEST_CASE_FIXTURE(Three, "node: a successor that has missed the release gets it again") {
+    const int to = (old + 1) % 3;
+    run(300ms);
+    cut[to] = true;
+    step(old, event::SwitchOver{key_of(to)});
+    run(50ms);
+    cut[to] = false;
+    run(200ms);
+    CHECK(primary() == to);
+}
+
 TEST_CASE("node: a switchover of an asynchronous group needs no third member") {
     ClusterFixture cluster;
     cluster.make(config_of(3, 0, 0));
