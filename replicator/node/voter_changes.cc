@@ -15,7 +15,8 @@ namespace {
 
 // A voter that has died since its answer could cost the group its majority.
 constexpr Nanos kFreshAnswer = 1500ms;
-constexpr Nanos kHoldPatience = 1s;  // writers wait at most this long for a change
+constexpr Nanos kHoldPatience = 1s;    // writers wait at most this long for a change
+constexpr Nanos kPackedWithin = 20ms;  // a group's commit, as a rule
 constexpr Nanos kVoterChangePoll = 1ms;
 
 bool degrades(const failover::Config& list) {
@@ -308,7 +309,7 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
     if (site_.layout.is_group() && !lacks_replicas(now) &&
         (!needs_copies || all_hold_the_log(staying, end))) {
         role_.engine()->pause_files(kHoldPatience / 4);
-        await_confirmations(site_.control, kHoldPatience / 2);
+        await_confirmations(site_.control, kHoldPatience / 2, kPackedWithin);
     }
     const Status changed = change();
     role_.engine()->resume_files();

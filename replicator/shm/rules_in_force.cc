@@ -133,8 +133,7 @@ std::string unmet_rule(const Control& control, Instant now) {
     return brakes && fails(kRuleOfMaxLag) ? "max_lag" : "";
 }
 
-void await_confirmations(const Control& control, Nanos patience) {
-    constexpr Nanos kWaitersLeaveWithin = 20ms;  // a killed one stays counted
+void await_confirmations(const Control& control, Nanos patience, Nanos grace) {
     const Instant began = boot_now();
     std::vector<AckRule> rules = rules_in_force(control, began);
     rules.push_back(policy_of_node(control).rule);
@@ -146,7 +145,7 @@ void await_confirmations(const Control& control, Nanos patience) {
     for (Instant owed_at = began; boot_now() - began < patience; pause_for(200us)) {
         if (std::ranges::any_of(rules, is_owed)) {
             owed_at = boot_now();
-        } else if (control->ack_waiters == 0 || boot_now() - owed_at > kWaitersLeaveWithin) {
+        } else if (control->ack_waiters == 0 || boot_now() - owed_at >= grace) {
             return;
         }
     }

@@ -37,8 +37,9 @@ std::string unmet_rule(const Control& control, Instant now);
 
 // Waits until the captured commits have their confirmations, if enough replicas follow for that.
 // Call it before an epoch ends on purpose: no acknowledgement counts afterwards. Requires: writers
-// are held.
-void await_confirmations(const Control& control, Nanos patience);
+// are held. `grace`: how long to wait for committers whose commits may not be captured yet. A
+// killed one stays counted, and takes all of that time.
+void await_confirmations(const Control& control, Nanos patience, Nanos grace = {});
 
 constexpr AckRule kRuleOfMaxLag{AckLevel::durable, 1, false};
 
