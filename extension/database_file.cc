@@ -254,14 +254,25 @@ bool DatabaseFile::may_commit() const {
     return deadline_ns == 0 ? !elects : boot_now().ns < deadline_ns;
 }
 
+void DatabaseFile::follow_files() {
+    const ActingAsOwner owner(layout.db);
+    const Result<NodeFile> node = read_node_file(layout.node());
+    const Result<Settings> files = read_settings_with_rule(layout);
+    const bool is_over = node && node->role == Role::primary && node->superseded_by.value != 0;
+    node_role = !node || !files || is_over ? Role::fenced : node->role;
+    elects = has_voters(layout);
+    if (files && files->commit.rule.waits()) take_rule(*this, files->commit, files->max_lag);
+}
+
 void DatabaseFile::follow_control() {
+    if (!control) follow_files();
     // A program may have thousands of connections to a group, so they skip the check. A running
     // engine leaves a removed block by itself.
     if (in_group() && control && engine_sign(*control) == EngineSign::at_work) return;
     const int64_t now_ns = coarse_now_ns();
-    if (!control || now_ns - control_checked_ns < kEngineCheckEveryNs) return;
+    if (now_ns - control_checked_ns < kEngineCheckEveryNs) return;
     control_checked_ns = now_ns;
-    if (!control.was_removed()) return;
+    if (control && !control.was_removed()) return;
     const ActingAsOwner owner(layout.db);
     // A new block has neither role nor lease until an engine has started on it.
     const Result<NodeFile> node = read_node_file(layout.node());
@@ -269,7 +280,7 @@ void DatabaseFile::follow_control() {
     Result<Control> present = Control::open(layout.control(), true, node->role == Role::primary);
     if (!present) return;
     node_role = node->role;
-    elects = elects || control->lease_deadline_ns.load() != 0;
+    elects = elects || (control && control->lease_deadline_ns.load() != 0);
     control = std::move(*present);
     wake_pipe = {};
 }

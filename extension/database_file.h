@@ -92,10 +92,10 @@ struct DatabaseFile {
     // Checked at the moment a commit completes. A writer that began before a hand-over may still
     // finish.
     bool may_commit() const;
-    // Without a control block, only the file's read-only mark tells of a change of the role.
-    bool hides_mark() const { return !active || control; }
     // Call between transactions. If the control block's file was removed, maps the present one.
     void follow_control();
+    // Without a control block, takes role, voters and rule from the files. Call it for each write.
+    void follow_files();
     // Takes over the engine's settings for commits, except those that this connection chose itself.
     void obey_engine();
     // invalid: the rule can never be met; the message says why.

@@ -99,8 +99,7 @@ int file_close(sqlite3_file* file) noexcept {
 int file_read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) noexcept {
     if (database(file).journal == Journal::barred) return SQLITE_IOERR_READ;
     const int rc = real_of(file)->pMethods->xRead(real_of(file), out, count, offset);
-    if (rc == SQLITE_OK && database(file).hides_mark())
-        WriteVersion::show_from_database(out, count, offset);
+    if (rc == SQLITE_OK) WriteVersion::show_from_database(out, count, offset);
     return rc;
 }
 // The environment names replicas for databases on which connections are opened. Databases that are

@@ -73,7 +73,7 @@ int wal_read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) noe
     if (rc == SQLITE_OK) rc = real_methods(file).xRead(real_of(file), out, count, offset);
     if (rc == SQLITE_OK && count == kChecksumBytes)
         return complete_checksums(db, static_cast<uint8_t*>(out), offset);
-    if (rc == SQLITE_OK && db.hides_mark()) db.write_version.show_from_wal(out, count);
+    if (rc == SQLITE_OK) db.write_version.show_from_wal(out, count);
     return rc;
 }
 int wal_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offset) noexcept {

@@ -198,6 +198,10 @@ int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
 // A drain relies on a check that is made under the lock. An exception would leave that lock held.
 int WalGate::may_keep_write(DatabaseFile& file, bool writer) noexcept try {
     if (!writer) return engine_must_mark(file) ? SQLITE_BUSY : SQLITE_OK;
+    if (!file.control) {
+        file.follow_files();
+        if (!file.may_commit()) return kReadOnlyHere;
+    }
     const bool pauses = file.group_pauses();
     return file.has_lost_name() ? SQLITE_READONLY_DBMOVED : pauses ? SQLITE_BUSY : SQLITE_OK;
 } catch (...) {

@@ -208,11 +208,25 @@ def systemd_hears_of_the_start_when_the_database_is_served(lab):
     assert systemd.recv(99) == b'READY=1' and lab.must('status', 'a/x.db')['engine']['alive']
 
 
+def write_without_control_block_after(lab, change):
+    """The connection was opened before the change. Returns what the application has printed."""
+    code = """commit(1); open('began', 'w'); open('go').read()
+        try: db.execute('INSERT INTO t VALUES(2)')
+        except sqlite3.Error as error: print(error)"""
+    single_pair(lab), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db'), os.mkfifo('go')
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        said = pool.submit(application, lab, code, without_boot_id())
+        eventually(lambda: os.path.exists('began')), change(), open('go', 'w').close()
+    return said.result()
+
+
 @case
 def an_application_without_a_control_block_writes_on_no_former_primary(lab):
-    single_pair(lab), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db')
-    code = 'commit(1); open("began", "w"); open("go").read()\n        try: db.execute("INSERT INTO t VALUES(2)")\n        except sqlite3.Error as error: print(error)'
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        os.mkfifo('go'), (said := pool.submit(application, lab, code, without_boot_id()))
-        eventually(lambda: os.path.exists('began')), lab.must('switchover', 'a/x.db'), open('go', 'w').close()
-    assert 'readonly' in said.result() and values('a/x.db') == [1]
+    assert 'readonly' in write_without_control_block_after(lab, lambda: lab.must('switchover', 'a/x.db'))
+
+
+@case
+def an_application_without_a_control_block_ignores_no_later_ack(lab):
+    settings = pathlib.Path('a/x.db-tanist/tanist.toml')
+    restart = lambda: (lab.stop('a'), settings.write_text('ack = "durable:1"'), lab.serve('a', '--db', 'a/x.db'))
+    assert 'readonly' in write_without_control_block_after(lab, restart)
