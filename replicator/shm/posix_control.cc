@@ -86,10 +86,8 @@ Fitness fitness(const ControlBlock& block, const Id128<struct BootTag>& boot) {
                : Fitness::other_version;
 }
 
-// A container may have a boot id of its own. The lock is tested first: its holder may have made the
-// block a moment ago.
-Status refuse_two_boot_ids(const File& file, const ControlBlock& block, const BootId& boot) {
-    if (!has_other_users(file) || fitness(block, boot) != Fitness::other_boot) return ok_status();
+// A container may have a boot id of its own.
+Error two_boot_ids(const File& file) {
     return refused(file.path() +
                    " is in use by a process that sees another boot id; run both in one container, "
                    "and there without ProtectProc, ProtectKernelTunables and ProtectControlGroups");
@@ -137,10 +135,14 @@ Result<Control> Control::open(const std::string& path, bool make, bool presence)
     control.block_ = TANIST_TRY(map(control.file_));
 
     if (fitness(*control.block_, boot) != Fitness::fits) {
-        TANIST_TRY(refuse_two_boot_ids(control.file_, *control.block_, boot));
+        // The lock is tested first: its holder may have made the block a moment ago.
+        if (has_other_users(control.file_) && fitness(*control.block_, boot) == Fitness::other_boot)
+            return two_boot_ids(control.file_);
         if (!make) return Error{Errc::not_found, path + " is of another boot or version"};
         const MakerLock lock = TANIST_TRY(MakerLock::take(control.file_));
         const Fitness now = fitness(*control.block_, boot);
+        if (now == Fitness::other_boot && !control.nobody_present())
+            return two_boot_ids(control.file_);
         if (now == Fitness::other_version && !control.nobody_present()) {
             return Error{Errc::version,
                          path +
