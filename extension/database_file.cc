@@ -260,6 +260,7 @@ void DatabaseFile::follow_files() {
     const Result<Settings> files = read_settings_with_rule(layout);
     const bool is_over = node && node->role == Role::primary && node->superseded_by.value != 0;
     node_role = !node || !files || is_over ? Role::fenced : node->role;
+    if (!node || !files) last_error = (node ? files.error() : node.error()).message;
     elects = has_voters(layout);
     if (files && files->commit.rule.waits()) take_rule(*this, files->commit, files->max_lag);
 }
