@@ -37,7 +37,6 @@ Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
       watch_(layout.root(), std::move(patterns), true),
       ledger_(layout) {
     allow_many_descriptors();
-    delete_unfinished_copies(layout_);
     const std::string extra = watch_.patterns().first_missing_in(configured);
     if (extra.empty() || configured == Patterns()) return;
     const std::string sentence = "the group keeps the pattern " + extra +

@@ -31,7 +31,6 @@ Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control,
       ledger_(layout),
       follows_(stat_path(layout.follows()).ok()) {
     control_->group.files_lead.store(0);
-    delete_unfinished_copies(layout_);
 }
 
 Unpacker::~Unpacker() {
