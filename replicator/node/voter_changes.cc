@@ -15,7 +15,7 @@ namespace {
 
 // A voter that has died since its answer could cost the group its majority.
 constexpr Nanos kFreshAnswer = 1500ms;
-constexpr Nanos kHoldPatience = 1s;    // writers wait at most this long for a change
+constexpr Nanos kHoldPatience = 1s;    // the longest wait of each step of a change
 constexpr Nanos kPackedWithin = 20ms;  // a group's commit, as a rule
 constexpr Nanos kVoterChangePoll = 1ms;
 
