@@ -14,9 +14,9 @@
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
-#include "replicator/os/notes.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/rules_in_force.h"
+#include "replicator/status/application_log.h"
 #include "replicator/status/differences.h"
 #include "replicator/status/silence.h"
 
@@ -301,25 +301,6 @@ Json failover_json(Json json, Instant now) {
     for (Json& voter : json["voters"]) set_heard(voter);
     if (json["authority"].is_object()) set_heard(json["authority"]);
     return json;
-}
-
-// Returns the extension's last message to the operator; null if there is none.
-Json said_by_application(const Layout& layout) {
-    constexpr uint64_t kTailBytes = 16 << 10;
-    Result<File> log = File::open(layout.engine_log(), File::Mode::read);
-    if (!log) return {};
-    const Result<FileStat> stat = log->stat();
-    if (!stat) return {};
-    Bytes bytes(std::min(stat->bytes, kTailBytes));
-    if (!log->read_exactly_at(stat->bytes - bytes.size(), bytes)) return {};
-    const std::string tail(bytes.begin(), bytes.end());
-    const std::string mark = std::string(" ") + kSaidByApplication;
-    const size_t said = tail.rfind(mark);
-    if (said == std::string::npos) return {};
-    const size_t line = tail.rfind('\n', said) + 1;  // npos + 1 is 0
-    const size_t begin = said + mark.size();
-    return {{"time", tail.substr(line, tail.find(' ', line) - line)},
-            {"said", tail.substr(begin, tail.find('\n', begin) - begin)}};
 }
 
 Status add_members(Json& json, const Layout& layout, Role role, const Control* control) {
