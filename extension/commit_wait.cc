@@ -10,6 +10,7 @@
 #include "replicator/config/commit_settings.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
+#include "replicator/shm/bypass.h"
 #include "replicator/shm/prepare_slot.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/shm/waited.h"
@@ -59,6 +60,10 @@ bool is_kept_by_vote(const Control& control, const AckRule& rule) {
     const uint32_t replicas = control->peers.load(std::memory_order_acquire);
     return rule.level != AckLevel::received && control->lease_deadline_ns.load() != 0 &&
            replicas_needed(rule, replicas) != replicas;
+}
+
+uint64_t key_for_bypass(const DatabaseFile& file) {
+    return file.in_group() ? file.id.inode : kOnlyFile;
 }
 
 }  // namespace
@@ -153,6 +158,7 @@ void CommitWait::began(DatabaseFile& file) {
     degraded_ = false;
     withholds_ = urgent_ = false;
     if (!file.control) return;
+    record_write_begin(file.control, key_for_bypass(file));
     if (phase_of(file.control->prepare.word.load(std::memory_order_acquire)) !=
         PreparePhase::settled) {
         resolve_leftover(file);
@@ -188,6 +194,7 @@ void CommitWait::resolve_leftover(DatabaseFile& file) {
 void CommitWait::ending(DatabaseFile& file, bool committed) noexcept try {
     withholds_ = header_held_ = false;
     if (!std::exchange(writing_, false)) return;
+    if (file.control) record_write_end(file.control, key_for_bypass(file));
     if (word_ != 0 && committed) {
         publish_commit(file.control->prepare, word_);
         word_ = 0;

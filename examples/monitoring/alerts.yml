@@ -133,3 +133,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot archive"
           description: "Read the reason with tanist status."
+
+      - alert: TanistExtensionBypassed
+        expr: tanist_bypassed_seconds_ago < 600
+        labels: {severity: warning}
+        annotations:
+          summary: "A program on {{ $labels.instance }} commits without the extension, so a failover may lose its commits"
+          description: "Run tanist doctor there, and load the extension in that program."

@@ -93,6 +93,7 @@ tests:
       - {series: 'tanist_question{job="tanist", database="app", instance="a"}', values: 1x60}
       - {series: 'tanist_alarm{job="tanist", database="app", instance="a"}', values: 1x60}
       - {series: 'tanist_differing_pages{job="tanist", database="app", instance="a"}', values: 1x60}
+      - {series: 'tanist_bypassed_seconds_ago{job="tanist", database="app", instance="a"}', values: 0+15x60}
       - {series: 'tanist_archive_failing{job="tanist", database="app", instance="a"}', values: 1x60}
     promql_expr_test:
       - expr: group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[15m]))
@@ -103,6 +104,7 @@ tests:
           - {labels: '{alertname="TanistSecurityAlarm"}', value: 1}
           - {labels: '{alertname="TanistDivergedCommits"}', value: 1}
           - {labels: '{alertname="TanistCopiesDiffer"}', value: 1}
+          - {labels: '{alertname="TanistExtensionBypassed"}', value: 1}
           - {labels: '{alertname="TanistArchiveFails"}', value: 1}
 
   - name: silence is not health

@@ -35,6 +35,8 @@ class PackJob {
     bool is_long() const;  // more than one step is left
     size_t steps() const { return steps_; }
     bool has_changed() const { return !changed_.empty(); }
+    // A mark or the end of a move changes only page 1.
+    bool has_changed_data() const { return has_changed() && changed_.back() != 1; }
     bool reads_page_1() const { return !suspects_.empty() && suspects_.front() == 1; }
 
   private:

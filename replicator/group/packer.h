@@ -129,6 +129,7 @@ class Packer {
     Control& control_;
     const Capture capture_;
     const std::string unused_pattern_;
+    const Instant started_ = boot_now();
     Event wake_;
     std::atomic<bool> stopping_{false};
     std::atomic<bool> leads_{false};  // the files are the truth

@@ -5,6 +5,7 @@
 #include "replicator/group/packer.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
+#include "replicator/shm/bypass.h"
 
 namespace tanist {
 namespace {
@@ -160,6 +161,10 @@ Status Packer::finish_job(const std::string& name, Work& work) {
         note(NoteLevel::warning,
              "database replaced; the replicas keep the former one for keep_removed",
              {{"name", name}});
+    } else if (job.has_changed_data() && before.place.seen >= started_ && !view.is_written()) {
+        // An older control block may have had the writes from before this packer. While WRITE is
+        // held, the writer of another file may have ended the entry that both share.
+        check_for_bypass(control_, view.place().stamp.inode, before.place.seen, name);
     }
     view.unpin();
     work.suspects = {};

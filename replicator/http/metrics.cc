@@ -95,6 +95,9 @@ void add_primary(Exposition& out, const Json& status) {
     out.counter("rebases_total", "gaps that replicas had to sync past", at(status, "rebases"));
     out.counter("held_up_commits_total",
                 "commits that waited a moment because the WAL was too long", at(status, "held_up"));
+    out.gauge("bypassed_seconds_ago",
+              "time since a commit without the extension ignored ack or lease",
+              at(status, "bypassed_seconds_ago"));
     const Json& risk = at(status, "data_at_risk");
     out.gauge("at_risk_transactions", "commits that no replica has on its disk",
               at(risk, "transactions"));

@@ -91,7 +91,8 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
                            .file_was_unchanged = std::exchange(left_in_use_, false),
                            .barrier = options_.barrier,
                            .overwrites = overwrites_,
-                           .after_boot = options_.after_boot};
+                           .after_boot = options_.after_boot,
+                           .is_pack = options_.layout.is_group()};
     auto capturer = TANIST_TRY(Capturer::start(*handle_, *checkpoints_, log_, control_, capture));
     file_lock_.release();
     left_at_ns_ = 0;

@@ -7,7 +7,7 @@
 // The VFS writes `wake_word`, `local_sync_asked`, `ack_waiters`, `eager_waiters`,
 // `captured_waiters`, `held_up_commits`, `degradations`, `degraded_commits`, `receipt_wanted_ns`,
 // `applied_wanted_ns`, `last_closes` and `turn`. Both sides write `wake_mode`, `begun_…`,
-// `prepare`, `degraded` and `gather`. The engine writes everything else.
+// `prepare`, `degraded`, `gather` and `bypass`. The engine writes everything else.
 #pragma once
 
 #include <atomic>
@@ -191,7 +191,14 @@ struct ControlGroup {
     std::atomic<uint64_t> databases, pending, problems, found, renamed, removed;  // for status
     std::atomic<uint64_t> archive_wanted_lsn;  // a move waits for it; the archiver sets it to 0
     std::atomic<int64_t> round_trip_ns;        // the shortest to a streaming replica; 0: unknown
-    uint8_t reserved[2432];
+};
+
+// See bypass.h. All times are of the boot clock.
+struct ControlBypass {
+    std::atomic<int64_t> written_ns[293];  // VFS: when a write has ended; files share an entry
+    std::atomic<int64_t> caught_up_ns;     // the log of a single database had every commit then
+    std::atomic<int64_t> found_ns;         // 0: never
+    uint8_t reserved[72];
 };
 
 // The subject of a problem or notice, for code that withdraws only its own.
@@ -374,6 +381,7 @@ struct ControlBlock {
 
     ControlArchive archive[2];  // by ArchiveKind
     ControlGroup group;
+    ControlBypass bypass;
     ControlReplicaFile replica_file;
     // Engine: above 0 while it writes the WAL back. A last close then waits for the disk.
     std::atomic<uint32_t> writes_back;

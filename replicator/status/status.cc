@@ -14,6 +14,7 @@
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
+#include "replicator/shm/bypass.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/status/application_log.h"
@@ -224,6 +225,8 @@ void add_primary(Json& json, const Control& control, const Layout& layout, uint6
     json["verified"] = verified_json(layout);
     json["commits"] = control->commits_captured.load();
     json["rebases"] = control->gaps.load();
+    const std::optional<Nanos> bypassed = bypassed_ago(control);
+    json["bypassed_seconds_ago"] = bypassed ? Json(seconds(bypassed->count())) : Json();
     json["held_up"] = control->held_up_commits.load();
 }
 
@@ -433,7 +436,9 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     add_notice(json, describe_unread_settings(control, layout));
     add_problem(json, "encryption", why_unsealed(control, layout, role));
     add_problem(json, "failover", text(elections, "problem"));
-    if (role == Role::primary) add_problem(json, "commits", why_commits_fail(json));
+    if (role != Role::primary) return;
+    add_problem(json, "commits", why_commits_fail(json));
+    add_notice(json, describe_bypass(control));
 }
 
 void add_live(Json& json, const Control& control, const Layout& layout, Role role) {

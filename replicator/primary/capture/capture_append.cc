@@ -3,6 +3,7 @@
 #include "replicator/base/hash.h"
 #include "replicator/os/notes.h"
 #include "replicator/primary/capture/capture_state.h"
+#include "replicator/shm/bypass.h"
 
 namespace tanist {
 
@@ -177,6 +178,9 @@ Result<bool> Capturer::State::append_commit(uint32_t first, const CommitMark& ma
     });
     if (!appended || !*appended) return appended;
     captured_commit(record.wal, log.last()->lsn);
+    // Tanist itself commits page 1 alone, to set or clear the read-only mark.
+    if (!options.is_pack && !pages.empty() && pages.back().pgno != 1)
+        check_for_bypass(control, kOnlyFile, {control->bypass.caught_up_ns.load()}, handle.path());
     return true;
 }
 

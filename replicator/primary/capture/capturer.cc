@@ -334,9 +334,11 @@ bool Capturer::State::nothing_new() const {
 }
 
 Result<CaptureProgress> Capturer::State::poll() {
+    const Instant began = boot_now();
     const bool nothing = nothing_new();
-    if (nothing && unreported.commits == 0 && !unreported.found_gap) return CaptureProgress{};
     if (!nothing) TANIST_TRY(capture_once());
+    if (caught_up) control->bypass.caught_up_ns.store(began.ns, std::memory_order_relaxed);
+    if (nothing && unreported.commits == 0 && !unreported.found_gap) return CaptureProgress{};
     return std::exchange(unreported, {});
 }
 

@@ -46,6 +46,7 @@ struct CaptureOptions {
     // Follows the database file, also between two Capturers.
     std::shared_ptr<OverwriteWatch> overwrites = std::make_shared<OverwriteWatch>();
     std::optional<AfterBoot> after_boot = {};
+    bool is_pack = false;  // of a group: only the packer writes it
 };
 
 // A change that another program made to the database file without SQLite.
