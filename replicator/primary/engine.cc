@@ -201,7 +201,7 @@ Status Engine::State::open(const SqliteApi& api) {
     const bool will_follow =
         node.superseded_by.value != 0 || options.furthest.end.epoch > node.epoch;
     if (!will_follow && !options.database_is_at_log_end && !layout.is_group())
-        TANIST_TRY(refuse_removed_wal(api, layout, *log, Lsn(control->committed_lsn.load())));
+        TANIST_TRY(refuse_removed_wal(api, layout, *log, *control));
     begin_acks();
     return ok_status();
 }

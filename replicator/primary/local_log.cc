@@ -321,19 +321,23 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
     return TANIST_TRY(find_own_place(log, wal, shows, more)).kind != OwnPlace::Kind::unknown;
 }
 
-// A checkpoint and a restore both change the file after the commit.
-Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log, Lsn committed) {
+// A checkpoint and a restore both change the file after the commit. The wall clock tells that
+// only if the engine had not seen the file since its last checkpoint.
+Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log,
+                          const ControlBlock& control) {
     constexpr Nanos kFileClockLag = 20ms;
     if (!path_exists(layout.waited()) || !is_missing_or_empty(layout.db + "-wal"))
         return ok_status();
     if (const Result<bool> clean = was_left_at_log_end(layout, log); !clean || *clean)
         return ok_status();
     const std::unique_ptr<LogReader> reader = log.reader();
-    const Result<RecordHeader> last = reader->header_of(committed);
+    const Result<RecordHeader> last = reader->header_of(Lsn(control.committed_lsn.load()));
     const Result<FileStat> file = stat_path(layout.db);
-    if (!last || last->kind != RecordKind::commit || !file ||
-        Nanos(last->commit_time_ns - file->changed_ns) < kFileClockLag)
-        return ok_status();
+    if (!last || last->kind != RecordKind::commit || !file) return ok_status();
+    const bool is_unchanged =
+        (file->changed_ns == control.file_changed_ns.load() && !path_exists(layout.changed())) ||
+        Nanos(last->commit_time_ns - file->changed_ns) >= kFileClockLag;
+    if (!is_unchanged) return ok_status();
     const auto handle = SqliteHandle::open(api, layout.db, {});
     const Result<bool> shown = handle ? shows_commit(**handle, *reader, *last) : handle.error();
     if (!shown || *shown || !is_missing_or_empty(layout.db + "-wal")) return ok_status();

@@ -16,6 +16,7 @@
 #include "replicator/log/log.h"
 #include "replicator/os/layout.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/shm/control_layout.h"
 #include "replicator/sqlite/sqlite_api.h"
 #include "replicator/sqlite/wal_format.h"
 #include "replicator/sqlite/wal_index.h"
@@ -64,9 +65,11 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
 Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log& log,
                           std::span<const RecordHeader> more, std::span<const Bytes> payloads);
 
-// corrupt: the record `committed` was in a WAL that somebody has removed, and commits have waited
-// for replicas. A sync would take it from them, too. If anything cannot be read, there is no error.
-Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log, Lsn committed);
+// corrupt: the last committed record was in a WAL that somebody has removed, and commits have
+// waited for replicas. A sync would take it from them, too. If anything cannot be read, there is no
+// error.
+Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log,
+                          const ControlBlock& control);
 
 // Call it once in each boot, before anybody may write. Replays the commits that the database lacks
 // as one commit, and returns where the WAL ends then. Nothing: no replay was needed. If no commit

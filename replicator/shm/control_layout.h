@@ -415,6 +415,8 @@ struct ControlBlock {
         uint32_t file_hash;  // see Settings
     };
     std::atomic<SettingsRead> settings_read;
+    // Primary: the ctime that the database file had before the last captured commit. 0: unknown.
+    std::atomic<int64_t> file_changed_ns;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

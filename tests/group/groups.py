@@ -268,11 +268,12 @@ class Groups(Lab):
                                         **{'TANIST_' + kind: f'{self.folder}/{link}' for kind, link in links.items()})
 
     def wrong_clock(self, seconds):
-        """The wall clock of new processes is ahead by this much: see tests/failover/clock_layer.cc."""
+        """The wall clock of new processes is ahead by this much. Another call steps it. See tests/failover/clock_layer.cc."""
         layer = self.build + '/tests/failover/clock_layer.so'
         if not os.path.exists(layer):
             raise Skipped('it needs ' + layer)
-        pathlib.Path('clock').write_bytes((seconds * 10**9).to_bytes(8, sys.byteorder, signed=True))
+        with open(os.open('clock', os.O_WRONLY | os.O_CREAT), 'wb') as mapped:
+            mapped.write((seconds * 10**9).to_bytes(8, sys.byteorder, signed=True))
         return unittest.mock.patch.dict(os.environ, LD_PRELOAD=layer, TANIST_TEST_CLOCK=self.folder + '/clock')
 
     def endpoint(self, node):
