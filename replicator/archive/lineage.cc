@@ -51,13 +51,17 @@ Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& hi
             note(NoteLevel::warning, origin.error().message + "; it holds no data");
             origin = Origin{(has_base ? catalog.bases : catalog.logs).front().time, "", {}};
         }
-        if (origin->began > utc_time_of(unix_now_ns())) {
-            for (const ArchivedFile& file : catalog.logs)
-                origin->began = std::min(origin->began, file.time);
-        }
         const ArchivedFile& last = catalog.logs.empty() ? catalog.bases.back() : *catalog.tip();
+        // The clock may have been wrong at either end.
+        const UtcTime now = utc_time_of(unix_now_ns());
+        const bool began_ahead = origin->began > now;
+        UtcTime ended = last.time;
+        for (const ArchivedFile& file : catalog.logs) {
+            if (began_ahead) origin->began = std::min(origin->began, file.time);
+            if (file.time <= now) ended = std::max(ended, file.time);
+        }
         spans.push_back(
-            {history, *origin, std::max(last.time, origin->began), has_base, last.last.position});
+            {history, *origin, std::max(ended, origin->began), has_base, last.last.position});
     }
     order_by_descent(spans, utc_time_of(unix_now_ns()));
     return spans;
@@ -73,11 +77,16 @@ void order_by_descent(std::vector<HistorySpan>& spans, UtcTime now) {
         }
     }
     for (const auto& [parent, child] : descents) {
-        if (parent->ended <= now) continue;
-        parent->ended = std::min(parent->ended, child->origin.began);
-        parent->origin.began = std::min(parent->origin.began, parent->ended);
+        if (child->origin.began < parent->ended) parent->is_misdated = child->is_misdated = true;
     }
     // Each pass settles at least one generation.
+    for (size_t pass = 0; pass < descents.size(); ++pass) {
+        for (const auto& [parent, child] : descents) {
+            if (parent->ended <= now) continue;
+            parent->ended = std::min(parent->ended, child->origin.began);
+            parent->origin.began = std::min(parent->origin.began, parent->ended);
+        }
+    }
     for (size_t pass = 0; pass < descents.size(); ++pass) {
         for (const auto& [parent, child] : descents) {
             child->origin.began = std::max(child->origin.began, parent->ended + 1ms);

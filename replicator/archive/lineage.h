@@ -12,9 +12,10 @@ namespace tanist {
 struct HistorySpan {
     HistoryFolder history;
     Origin origin;
-    UtcTime ended;  // the time of its last record, at least Origin::began
+    UtcTime ended;  // the latest time of its records, at least Origin::began
     bool has_base = false;
     Position end = {};
+    bool is_misdated = false;  // its times contradict those of its parent or of a child
 
     // Whether this history is the parent of `child`, and grew after the child began.
     bool outgrew(const HistorySpan& child) const {

@@ -17,3 +17,17 @@ def a_removed_wal_is_noticed_after_the_clock_went_back(lab):
     lab.program(A, "PRAGMA tanist_ack='applied:1'; INSERT INTO t VALUES(1)"), (program := lab.processes[-1])
     lab.kill('a'), program.kill(), program.wait(), os.remove(A + '-wal')
     assert 'has lost commits with its -wal' in lab.refusal('--db', A)
+
+
+@case
+def a_history_keeps_its_times_if_it_ends_in_1970(lab):
+    with lab.wrong_clock(-20 * DAY):
+        archive_cases.set_up(lab)
+    for value, offset in (1, -10 * DAY), (2, -5 * DAY), (3, TO_1970):
+        lab.wrong_clock(offset), commit(lab, 'a', value)
+    lab.stop('a'), shutil.rmtree('a'), os.mkdir('a')
+    with lab.wrong_clock(TO_1970):
+        lab.daemon(A, '--archive', lab.folder + '/archive', '--restore-if-missing', 'true'), lab.wait_archived(A)
+    week_ago = time.strftime('%FT%TZ', time.gmtime(time.time() - 7 * DAY))
+    assert 'clock was wrong' in str(lab.must('restore', 'archive', 'out.db', '--to-time', week_ago)['remarks'])
+    assert values('out.db') == [1]

@@ -205,6 +205,11 @@ Exit run_restore(const Options& options) {
             "That is the last commit in this history. A running primary may have more from "
             "before that time; it archives them within archive_every.");
     }
+    if (!options.to_time.empty() && span->is_misdated) {
+        plan->remarks.push_back(
+            "A clock was wrong when this history began or ended, so another may have that time. "
+            "To choose, restore from the folder of a history.");
+    }
     print_restored(options, *span, *plan);
     if (archive.histories.size() > 1 && !options.json) {
         print_line("The archive has the histories of other clusters, too: " + list);

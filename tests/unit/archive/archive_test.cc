@@ -302,6 +302,13 @@ TEST_CASE_FIXTURE(Archive, "lineage: a child of a parent that has not grown wins
     CHECK((*choose_history(spans, at(35)))->history.group() == group_of(1));
 }
 
+TEST_CASE_FIXTURE(Archive, "lineage: a right clock follows two generations that were ahead") {
+    std::vector<HistorySpan> spans = {span(1, 5000, 5100), span(2, 5200, 5300), span(3, 30, 40)};
+    for (HistorySpan& one : spans) one.end = one.origin.parent_end = position("1:9");
+    order_by_descent(spans, at(1000));
+    CHECK((*choose_history(spans, at(999)))->history.group() == group_of(3));
+}
+
 TEST_CASE_FIXTURE(Archive, "lineage: two children whose clocks were behind are refused") {
     std::vector<HistorySpan> spans = {span(1, 30, 40), span(2, 1, 2), span(3, 3, 4)};
     spans[2].origin.parent = group_of(1);
