@@ -113,6 +113,12 @@ Result<Catalog> HistoryFolder::list(Extent extent) const {
     }
     TANIST_TRY(list_folder("log", name_prefix(since), catalog));
     for (const ArchivedFile& file : catalog.logs) first_id = std::min(first_id, file.id);
+    // An id begins with a time, and a replica's clock may be behind.
+    for (const auto* files : {&catalog.bases, &catalog.offers, &catalog.hashes}) {
+        for (const ArchivedFile& file : *files) {
+            if (file.from.position >= since) first_id = std::min(first_id, file.id);
+        }
+    }
     TANIST_TRY(list_folder("part", part_prefix(first_id), catalog));
     return catalog;
 }
