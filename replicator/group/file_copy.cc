@@ -127,6 +127,19 @@ Status fill_from_pack(Pack& pack, const PackedFile& packed, bool marked, File& f
     return ok_status();
 }
 
+// The wall clock without the steps since the first call.
+int64_t unstepped_unix_ns() {
+    static const int64_t booted_ns = unix_now_ns() - boot_now().ns;
+    return booted_ns + boot_now().ns;
+}
+
+// A machine may boot in 1970, and get the right time after it has made a copy.
+bool is_younger_than(const std::string& dated_name, Nanos keep) {
+    const int64_t made_ns = std::atoll(dated_name.c_str());
+    return Nanos(unix_now_ns() - made_ns) < keep ||
+           std::chrono::abs(Nanos(unstepped_unix_ns() - made_ns)) < keep;
+}
+
 }  // namespace
 
 std::string unfinished_path(const std::string& path) {
@@ -172,6 +185,7 @@ std::string flat_name(std::string name) {
 }
 
 Result<std::string> dated_path(const std::string& folder, const std::string& name) {
+    unstepped_unix_ns();  // the first call fixes its origin
     TANIST_TRY(make_directory(directory_of(folder)));
     TANIST_TRY(make_directory(folder));
     return folder + "/" + std::to_string(unix_now_ns()) + "-" + flat_name(name);
@@ -193,8 +207,7 @@ Status delete_removed(const Layout& layout, Nanos keep) {
     for (const auto& [name, dated] : copies) {
         bool has_oldest = false;
         for (const std::string& file : dated) {
-            const bool is_young = Nanos(unix_now_ns() - std::atoll(file.c_str())) < keep;
-            if (is_young &&
+            if (is_younger_than(file, keep) &&
                 (has_room || !std::exchange(has_oldest, true) || file == *dated.rbegin()))
                 continue;
             TANIST_TRY(remove_wal_of(layout.removed() + "/" + file));

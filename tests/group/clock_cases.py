@@ -31,3 +31,13 @@ def a_history_keeps_its_times_if_it_ends_in_1970(lab):
     week_ago = time.strftime('%FT%TZ', time.gmtime(time.time() - 7 * DAY))
     assert 'clock was wrong' in str(lab.must('restore', 'archive', 'out.db', '--to-time', week_ago)['remarks'])
     assert values('out.db') == [1]
+
+
+@case
+def the_copy_from_before_a_sync_outlasts_the_correction_of_the_clock(lab):
+    create(A, 1), set_up(lab), lab.stop('a'), lab.stop('b'), create('other', 9), os.rename('other', A)
+    with lab.wrong_clock(TO_1970):
+        start(lab, 'b')
+    start(lab, 'a'), shows(B, 9), lab.wrong_clock(0)
+    (expired := pathlib.Path(f'{B}-tanist/removed/{DAY * 10**9}-z.db')).touch(), eventually(lambda: not expired.exists())
+    assert [values(path) for path in glob.glob(B + '-tanist/removed/*.db')] == [[1]]
