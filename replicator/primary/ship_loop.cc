@@ -261,9 +261,9 @@ void ShipLoop::receive_all() {
             member_list_sender_->end_rotation(member.server);
         }
         if (const auto* ack = std::get_if<Ack>(&*body);
-            ack != nullptr && ack->echo_unix_ns != 0 &&
-            std::exchange(peer.echo_unix_ns, ack->echo_unix_ns) != ack->echo_unix_ns)
-            peer.round_trip = std::max(Nanos(unix_now_ns() - ack->echo_unix_ns), Nanos(0));
+            ack != nullptr && ack->echo_ns != 0 &&
+            std::exchange(peer.echo_ns, ack->echo_ns) != ack->echo_ns)
+            peer.round_trip = std::max(Nanos(boot_now().ns - ack->echo_ns), Nanos(0));
         if (const auto* have = std::get_if<DivergedHave>(&*body)) {
             diverged_heard_[peer.member.name] = have->sets;
             continue;
@@ -444,7 +444,7 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Disconnect&) {
 void ShipLoop::act(Peer& peer, replica_progress_action::Send& action) {
     peer.session = action.message.envelope.session;
     if (auto* heartbeat = std::get_if<Heartbeat>(&action.message.body)) {
-        heartbeat->sent_unix_ns = unix_now_ns();
+        heartbeat->sent_ns = boot_now().ns;
         if (peer.takes_needed) heartbeat->needed = needed_by_connections(control_, boot_now());
         if (peer.takes_lag) heartbeat->lag_ms = lag_to_tell(peer);
         action.message.envelope.offset = control_->durable_lsn.load();

@@ -95,7 +95,7 @@ class ShipLoop {
         NodeKey answered_as;                 // in its last WELCOME
         unsigned attempts = 0;               // connections since the last answer
         NodeKey server;                      // the key that the present connection expects
-        int64_t echo_unix_ns = 0;            // of the last heartbeat that it has answered...
+        int64_t echo_ns = 0;                 // of the last heartbeat that it has answered...
         std::optional<Nanos> round_trip;     // ...in this session
         Nanos shortest_trip = Nanos::max();  // since it streams
         AckDelay durable, applied;

@@ -92,7 +92,7 @@ void transfer_rest(ByteReader& in, Heartbeat& beat) {
 }
 
 void transfer(auto& io, Is<Heartbeat> auto& m) {
-    io.fields(m.sent_unix_ns, m.end, m.committed, m.log_bytes);
+    io.fields(m.sent_ns, m.end, m.committed, m.log_bytes);
     transfer_rest(io, m);
 }
 
@@ -110,7 +110,7 @@ void transfer_rest(ByteReader& in, LateFiles& late) {
 }
 
 void transfer(auto& io, Is<Ack> auto& m) {
-    io.fields(m.received, m.durable, m.applied, m.credit, m.echo_unix_ns);
+    io.fields(m.received, m.durable, m.applied, m.credit, m.echo_ns);
     transfer_rest(io, m.late);
 }
 

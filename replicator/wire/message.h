@@ -168,8 +168,8 @@ constexpr uint16_t kDataDeltaChunk = 8;
 constexpr size_t kDataPrefixBytes = 8;
 
 struct Heartbeat {
-    int64_t sent_unix_ns = 0;
-    Position end;  // of the primary's log
+    int64_t sent_ns = 0;  // by a clock of the sender that has no steps
+    Position end;         // of the primary's log
     Lsn committed;
     uint64_t log_bytes = 0;  // running total of record bytes; gives the lag in bytes
     uint8_t needed = 0;  // replicas, by the strictest rule of a connection; only after kTakesNeeded
@@ -182,9 +182,9 @@ struct Ack {
     Lsn received;
     Lsn durable;
     Lsn applied;
-    uint64_t credit = 0;       // running total, as in Welcome
-    int64_t echo_unix_ns = 0;  // from the newest heartbeat; 0: none yet
-    LateFiles late = {};       // only after kTakesLateFiles
+    uint64_t credit = 0;  // running total, as in Welcome
+    int64_t echo_ns = 0;  // from the newest heartbeat; 0: none yet
+    LateFiles late = {};  // only after kTakesLateFiles
 };
 
 struct NeedSync {

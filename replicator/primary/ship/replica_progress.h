@@ -90,7 +90,7 @@ namespace replica_progress_action {
 struct Connect {};     // a fresh socket
 struct Disconnect {};  // close both sockets; drop what is queued
 // The link may queue the message until the connection exists (Link::send). If the peer stays
-// silent, the session ends. The adapter sets a Heartbeat's sent_unix_ns: there is no clock here.
+// silent, the session ends. The adapter sets a Heartbeat's sent_ns: there is no clock here.
 struct Send {
     Message message;
     bool on_sync_socket = false;

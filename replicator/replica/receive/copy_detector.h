@@ -23,10 +23,10 @@ class CopyDetector {
         least_delay_.reset();
     }
 
-    // The followed process sent a heartbeat at `sent_unix_ns`. The kernel goes on sending for a
+    // The followed process sent a heartbeat at `sent_ns`. The kernel goes on sending for a
     // killed process, so the arrival proves nothing. The fastest heartbeat relates the two clocks.
-    void heartbeat(int64_t sent_unix_ns, Instant now) {
-        const Instant sent{std::clamp<int64_t>(sent_unix_ns, 0, INT64_MAX / 2)};
+    void heartbeat(int64_t sent_ns, Instant now) {
+        const Instant sent{std::clamp<int64_t>(sent_ns, 0, INT64_MAX / 2)};
         const Nanos drift = (now - std::exchange(last_heartbeat_, now)) / kDriftShare;
         least_delay_ = std::min(now - sent, least_delay_ ? *least_delay_ + drift : Nanos::max());
         lived_at_ = sent + *least_delay_;

@@ -223,7 +223,7 @@ void Receiver::State::ack() {
     ack.applied = sync == SyncStep::none ? applied : Lsn(0);
     if (sync == SyncStep::none && session->takes_late_files) ack.late = late_files;
     ack.credit = session->credit.granted();
-    ack.echo_unix_ns = session->echo_unix_ns;
+    ack.echo_ns = session->echo_ns;
     send(session->link, session->id, epoch, ack);
 }
 
@@ -372,8 +372,8 @@ void Receiver::State::on(const ev::Applied& event) {
 }
 
 void Receiver::State::heartbeat(const Heartbeat& beat) {
-    session->echo_unix_ns = beat.sent_unix_ns;
-    copies.heartbeat(beat.sent_unix_ns, now);
+    session->echo_ns = beat.sent_ns;
+    copies.heartbeat(beat.sent_ns, now);
     primary_end = beat.end;
     const bool settles = beat.committed > committed;
     committed = std::max(committed, beat.committed);

@@ -28,7 +28,7 @@ struct Session {
     Opening opening = Opening::making_durable;
     CreditWindow credit;
     uint64_t credit_sent = 0;  // consumed() at the last ack
-    int64_t echo_unix_ns = 0;
+    int64_t echo_ns = 0;
     RunSplitter runs;
     bool takes_late_files = false;  // the primary does
     bool is_urgent = false;  // a commit may wait until the last records are received or applied
