@@ -81,11 +81,13 @@ void Verifier::start() {
         note(NoteLevel::warning, "replicas are not verified", {{"reason", begun.error().message}});
 }
 
-// The interval spans restarts of the engine. A change of the wall clock shifts one comparison.
+// The interval spans restarts of the engine, which may always end before it. A time in the future
+// proves no recent comparison.
 Nanos Verifier::until_first() const {
-    const Result<FileStat> last = stat_path(layout_.verified());
-    if (!last) return every_;
-    return std::clamp(every_ - Nanos(file_clock_ns() - last->modified_ns), Nanos(0), every_);
+    Result<FileStat> last = stat_path(layout_.verified());
+    if (!last) last = stat_path(layout_.identity());
+    const Nanos age(last ? file_clock_ns() - last->modified_ns : 0);
+    return std::clamp(every_ - std::chrono::abs(age), Nanos(0), every_);
 }
 
 void Verifier::order(Order order) {
