@@ -26,6 +26,7 @@ Result<std::vector<std::string>> JoinHandler::invite(const std::vector<std::stri
     const Invitation invitation{invite_digest(secret), unix_now_ns() + Nanos(expires).count(), {}};
     TANIST_TRY(write_invitation(peer_auth_.layout().invitation(), invitation));
     invitation_ = invitation;
+    invites_until_ = boot_now() + expires;
     peer_auth_.set_inviting(true);
     const std::string& advertised = peer_auth_.advertised();
     for (const std::string& endpoint :
@@ -54,7 +55,7 @@ void JoinHandler::join(const Incoming& incoming, const Envelope& envelope, const
     if (curve_key_of(join.node) != std::optional<CurveKey>(incoming.caller.curve)) {
         answer.refusal = "the message names another node as its sender";
     } else if (incoming.caller.kind != Caller::Kind::member) {
-        answer = present(invitation_, join.secret, unix_now_ns());
+        answer = present(invitation_, join.secret, invitation_time_ns());
     }
     const Status joined = answer.refusal.empty() ? take_first_list(incoming, join, followed)
                                                  : refused(answer.refusal);
@@ -187,10 +188,14 @@ void JoinHandler::take_list(const Incoming& incoming, const Envelope& envelope,
     announce();
 }
 
+int64_t JoinHandler::invitation_time_ns() const {
+    return boot_now() < invites_until_ ? unix_now_ns() : INT64_MAX;
+}
+
 void JoinHandler::tick() {
     if (!polls_.allows(boot_now())) return;
     peer_auth_.reload();
-    if (invitation_ && unix_now_ns() >= invitation_->expires_unix_ns) {
+    if (invitation_ && invitation_time_ns() >= invitation_->expires_unix_ns) {
         peer_auth_.set_inviting(false);
     }
     announce();

@@ -43,12 +43,14 @@ class JoinHandler {
                             const Followed& followed) const;
     Status store(MemberList offered, const Followed& followed);
     void announce();
+    int64_t invitation_time_ns() const;
 
     PeerAuth& peer_auth_;
     std::optional<Invitation> invitation_;
-    RateLimit guesses_{12s, 5};  // joins with a wrong secret or another error
-    RateLimit late_{12s, 5};     // joins with the right secret that were refused
-    LinkId primary_ = 0;         // sender of the last member list, and its session
+    Instant invites_until_{INT64_MAX};  // a step back of the wall clock must not prolong it
+    RateLimit guesses_{12s, 5};         // joins with a wrong secret or another error
+    RateLimit late_{12s, 5};            // joins with the right secret that were refused
+    LinkId primary_ = 0;                // sender of the last member list, and its session
     uint64_t session_ = 0;
     NodeKey announced_;
     Signature kept_by_all_;  // of the last list that came without kKeepOldKey
