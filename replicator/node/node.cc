@@ -173,9 +173,9 @@ bool Node::serve(const Incoming& incoming, const Envelope& envelope) {
         const Epoch ours = role_.epoch();
         answer(ours, refusal_of(*hello, envelope.epoch, ours));
     } else if (const auto* vote = std::get_if<Vote>(&*body)) {
-        if (auto message = failover::decode_message(vote->message);
-            message && may_count(vote->from))
-            elections_.deliver({vote->from, std::move(*message)});
+        Result<failover::Message> message = failover::decode_message(vote->message);
+        if (!message) report_unread_vote(vote->from, message.error());
+        if (message && may_count(vote->from)) elections_.deliver({vote->from, std::move(*message)});
     } else if (const auto* voters = std::get_if<Voters>(&*body)) {
         const Position synced = may_count(voters->from) ? elections_.synced_log() : Position{};
         send_message(peer_auth_.link(), incoming.from,
@@ -188,6 +188,12 @@ bool Node::serve(const Incoming& incoming, const Envelope& envelope) {
                StatusText{status_json(layout_)});
     }
     return true;
+}
+
+void Node::report_unread_vote(const NodeKey& from, const Error& why) {
+    if (!unread_votes_.allows(boot_now())) return;
+    note(NoteLevel::warning, "a voter's message is dropped; run the same version on all nodes",
+         {{"from", to_string(from)}, {"reason", why.message}});
 }
 
 void Node::send_answers() {

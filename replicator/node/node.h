@@ -85,6 +85,7 @@ class Node final : RoleHost {
     void heard(MemberSaid said) override { orders_.put(std::move(said)); }
     Status suspect_log() override { return elections_.suspect_log(); }
     void diverged(const Divergence& found) override { orders_.put(found); }
+    void report_unread_vote(const NodeKey& from, const Error& why);
 
     NodeOptions options_;  // constant once a thread runs
     const Layout layout_{options_.db_path};
@@ -98,6 +99,7 @@ class Node final : RoleHost {
     EpochGuard epoch_guard_;
     Mailbox<NodeOrder> orders_;
     std::atomic<bool> key_changed_{false};  // tells the network thread to load the new identity
+    RateLimit unread_votes_{1min};          // of the network thread
     const Site site_;
     AdminCommands commands_{layout_, peer_auth_, orders_};
     HookRunner hooks_{options_.settings.hooks};  // called by the node thread, or before it runs

@@ -74,6 +74,16 @@ TEST_CASE_FIXTURE(Replay, "replay: a token of an earlier epoch makes nobody foll
     still_follows_b(epoch);
 }
 
+TEST_CASE_FIXTURE(Replay, "replay: a vote of an unknown version is reported") {
+    Bytes message = failover::encode(failover::Message(failover::Announce{token_of("c")}));
+    message[4] = 99;
+    Visitor visitor(identity_of("c"), address_of("b"));
+    visitor.say(Vote{identity_of("c").key(), message});
+    visitor.say(StatusAsk{});
+    REQUIRE(visitor.hear());
+    CHECK(eventually([&] { return everybody_said().find("has version 99") != std::string::npos; }));
+}
+
 TEST_CASE_FIXTURE(Replay, "replay: a member that names the last epoch prevents no election") {
     failover::Refuse refuse;
     refuse.promised = Epoch(UINT64_MAX);
