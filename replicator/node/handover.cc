@@ -67,8 +67,12 @@ void Handover::carry_out(node_order::Leave& order) {
         .asked = {.kind = Kind::switchover, .who = "tanistd, which is asked to end"},
         .answer = [done = std::move(order.done)](const Json& said) {
             const std::string why = said.value("error", "");
-            if (!why.empty()) note(NoteLevel::warning, "no replica took over", {{"reason", why}});
-            done(said.contains("wait_seconds"));
+            const bool is_tried_again = said.contains("wait_seconds");
+            if (is_tried_again)
+                note(NoteLevel::info, "the handover waits", {{"reason", why}});
+            else if (!why.empty())
+                note(NoteLevel::warning, "no replica took over", {{"reason", why}});
+            done(is_tried_again);
         }};
     carry_out(command);
 }

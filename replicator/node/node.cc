@@ -236,6 +236,7 @@ void Node::hand_over(Nanos patience) {
             return;
         pause_for(kPollEvery);
     }
+    note(NoteLevel::warning, "no replica took over", {{"reason", "none was ready in time"}});
 }
 
 void Node::stop(Nanos patience) {

@@ -366,6 +366,8 @@ void ReplicaProgress::State::refuse(const Envelope& envelope, const Refuse& refu
         case RefuseCode::shutting_down:
             return fail(refuse.text, false);
         case RefuseCode::stale_epoch:
+            // A voter's refusal may not name the epoch that it has granted.
+            if (envelope.epoch <= self.epoch) return fail(refuse.text, true);
             return fail("a newer primary exists, of epoch " + std::to_string(envelope.epoch.value) +
                             "; ours is " + std::to_string(self.epoch.value) + ": " + refuse.text,
                         true);
