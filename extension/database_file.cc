@@ -261,6 +261,7 @@ void DatabaseFile::follow_files() {
     const bool is_over = node && node->role == Role::primary && node->superseded_by.value != 0;
     node_role = !node || !files || is_over ? Role::fenced : node->role;
     if (!node || !files) last_error = (node ? files.error() : node.error()).message;
+    may_have_followed = node && node->epoch > leads_through;
     elects = has_voters(layout);
     if (files && files->commit.rule.waits()) take_rule(*this, files->commit, files->max_lag);
 }
@@ -429,8 +430,8 @@ void DatabaseFile::has_closed() {
 // The control block names the file that the engine finds at the path. The file system is asked only
 // if that inode differs.
 bool DatabaseFile::is_replaced(sqlite3_file* real) const {
-    if (!control || id.inode == 0) return false;
-    const uint64_t found = control->database_inode.load(std::memory_order_relaxed);
+    if (id.inode == 0) return false;
+    const uint64_t found = control ? control->database_inode.load() : kNoDatabase;
     if (found == 0 || found == id.inode) return false;
     int moved = 0;
     const int rc = real->pMethods->xFileControl(real, SQLITE_FCNTL_HAS_MOVED, &moved);
@@ -538,6 +539,7 @@ Status activate_files(DatabaseFile& file) {
         const Result<NodeFile> now = node.ok() ? node : find_node(file.layout);
         if (!node.ok() && (!now.ok() || now->role != Role::replica)) return node.error();
         file.node_role = now->role;
+        if (now->role != Role::replica) file.leads_through = now->epoch.next();  // as after a boot
     }
     if (file.node_role != Role::replica) {
         TANIST_TRY(add_given_replicas(file));

@@ -60,6 +60,10 @@ struct DatabaseFile {
     int lock_level = 0;  // lock on the database file: SQLITE_LOCK_...
     Role node_role = Role::unknown;
     Control control;
+    // Only the control block tells what a replica's daemon has done to the file and its schema.
+    // Without it, a node whose epoch is above this one may have been a replica since the open.
+    Epoch leads_through;
+    bool may_have_followed = false;
     WalGate gate;
     // Values of kCommitSettings that this process or connection chose itself, by name.
     std::map<std::string, std::string> chosen;

@@ -185,6 +185,12 @@ int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
     }
     file.follow_control();
     if (!file.role_allows_write()) return kReadOnlyHere;
+    if (!file.control && file.may_have_followed) {
+        log_line(file,
+                 file.opened_as +
+                     " may have changed under a connection without a control block; open it again");
+        return SQLITE_READONLY_DBMOVED;
+    }
     if (!file.in_group() && file.is_replaced(real)) {
         log_line(file, file.why_replaced());
         return SQLITE_READONLY_DBMOVED;

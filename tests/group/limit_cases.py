@@ -230,3 +230,11 @@ def an_application_without_a_control_block_ignores_no_later_ack(lab):
     settings = pathlib.Path('a/x.db-tanist/tanist.toml')
     restart = lambda: (lab.stop('a'), settings.write_text('ack = "durable:1"'), lab.serve('a', '--db', 'a/x.db'))
     assert 'readonly' in write_without_control_block_after(lab, restart)
+
+
+@case
+def an_application_without_a_control_block_must_open_again_after_a_time_as_a_replica(lab):
+    def there_and_back():
+        lab.must('switchover', 'a/x.db'), run('b/x.db', 'DELETE FROM t; INSERT INTO t VALUES(7)'), shows('a/x.db', 7)
+        lab.must('switchover', 'b/x.db')
+    assert 'readonly' in write_without_control_block_after(lab, there_and_back)
