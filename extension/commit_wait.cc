@@ -123,8 +123,9 @@ int CommitWait::may_wait(DatabaseFile& file) {
     if (possible && file.settings.commit.on_timeout == OnTimeout::fail && !is_ordered)
         possible = file.check_rule(file.settings.commit.rule);
     if (possible.ok() && !file.control) {
-        possible = invalid("the control block of " + file.layout.db +
-                           " is not there, so no commit can wait");
+        possible = invalid(
+            "the control block of " + file.layout.db +
+            " is not there, so no commit can wait; see the engine's log, and open it again");
     }
     if (possible.ok() && file.settings.commit.mode == CommitMode::before_visible &&
         file.wal == nullptr) {

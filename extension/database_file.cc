@@ -279,12 +279,15 @@ void DatabaseFile::follow_control() {
     // A new block has neither role nor lease until an engine has started on it.
     const Result<NodeFile> node = read_node_file(layout.node());
     if (!node || tanist::is_copy(layout, *node)) return;
-    Result<Control> present = Control::open(layout.control(), true, node->role == Role::primary);
+    Result<Control> present =
+        Control::open(layout.control(), !sees_other_boot, node->role == Role::primary);
     if (!present) return;
     node_role = node->role;
     elects = elects || (control && control->lease_deadline_ns.load() != 0);
     control = std::move(*present);
     wake_pipe = {};
+    forget_absent_engine(*control, layout.ship_lock());
+    prefer_rule_of_files(*this);
 }
 
 void DatabaseFile::obey_engine() {
@@ -554,6 +557,7 @@ Status activate_files(DatabaseFile& file) {
     } else {
         // If the disk is full, or programs of another version run, the application goes on. The
         // engine then finds commits without a wake-up, only later.
+        file.sees_other_boot = control.error().code == Errc::refused;
         file.last_error = control.error().message;
         log_line(file, file.last_error);
     }

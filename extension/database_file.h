@@ -64,6 +64,7 @@ struct DatabaseFile {
     // Without it, a node whose epoch is above this one may have been a replica since the open.
     Epoch leads_through;
     bool may_have_followed = false;
+    bool sees_other_boot = false;  // than the control block's users; so it must not make one
     WalGate gate;
     // Values of kCommitSettings that this process or connection chose itself, by name.
     std::map<std::string, std::string> chosen;

@@ -97,7 +97,8 @@ std::string primary_text(const DatabaseFile& file) {
 Result<std::string> position_text(DatabaseFile& file) {
     const ActingAsOwner owner(file.layout.db);
     if (!file.control) {
-        auto control = Control::open(file.layout.control(), false, false);
+        const bool presence = file.active && file.node_role == Role::primary;
+        auto control = Control::open(file.layout.control(), false, presence);
         if (!control.ok()) return not_reachable(file);
         file.control = std::move(*control);
     }
