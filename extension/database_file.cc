@@ -104,31 +104,6 @@ bool await_last_close(const Layout& layout, Control& control, uint32_t mine, Nan
     }
 }
 
-// The environment overrides the settings file, and the URI overrides both.
-Status apply_choices(DatabaseFile& file, const UriSource& uri) {
-    TANIST_TRY(apply_environment(file.settings));
-    const auto apply_uri = [&](const char* name) {
-        const auto value = uri(name);
-        return value ? apply_setting(file.settings, name, *value) : ok_status();
-    };
-    for (const char* name : {"replicas", "ship", "restore_if_missing"}) TANIST_TRY(apply_uri(name));
-    for (const char* name : kArchiveSettings) {
-        TANIST_TRY(apply_uri(name));
-        if (uri(name) || from_environment(environment_name(name)))
-            file.given_for_archive.push_back(name);
-    }
-    if (file.settings.archive.location && (uri("archive") || from_environment("TANIST_ARCHIVE")))
-        file.own_archive = to_string(file.settings.archive.location_for(file.layout.db));
-    for (const char* name : kCommitSettings) {
-        if (const auto said = from_environment(environment_name(name))) file.chosen[name] = *said;
-        if (const auto value = uri(name)) file.chosen[name] = *value;
-        if (file.chosen.contains(name)) {
-            TANIST_TRY(apply_setting(file.settings, name, file.chosen[name]));
-        }
-    }
-    return ok_status();
-}
-
 void take_rule(DatabaseFile& file, const CommitPolicy& commit, const LagBound& max_lag) {
     Settings next = file.settings;  // a failed allocation must not leave a weaker rule
     next.commit = commit;
@@ -464,24 +439,6 @@ std::string DatabaseFile::why_replaced() const {
 bool DatabaseFile::application_waits() const {
     if (busy_handler == nullptr || busy_handler[0] == nullptr) return false;
     return reinterpret_cast<int (*)(void*)>(busy_handler[0])(busy_handler[1]) != 0;
-}
-
-UriSource uri_of(const char* name) {
-    return [name](const std::string& key) -> std::optional<std::string> {
-        const char* value = sqlite3_uri_parameter(name, key.c_str());
-        if (value == nullptr) return std::nullopt;
-        return std::string(value);
-    };
-}
-
-Asked asked_to_replicate(const UriSource& uri) {
-    const auto names_archive = [](const std::optional<std::string>& value) {
-        return value.value_or("off") != "off";
-    };
-    return {
-        .in_uri = uri("replicas") || names_archive(uri("archive")),
-        .in_environment = from_environment("TANIST_REPLICAS") ||
-                          (!uri("archive") && names_archive(from_environment("TANIST_ARCHIVE")))};
 }
 
 Result<std::unique_ptr<DatabaseFile>> find_database(const std::string& path, const UriSource& uri) {

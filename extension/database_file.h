@@ -158,6 +158,8 @@ struct Asked {
     bool in_environment;  // counts only for a main database
 };
 Asked asked_to_replicate(const UriSource& uri);
+// The environment overrides the settings file, and the URI overrides both.
+Status apply_choices(DatabaseFile& file, const UriSource& uri);
 
 // Call with a name as the program gave it, before find_database() on the same thread.
 void record_given_name(const char* name);

@@ -1,10 +1,53 @@
-// Stores the settings of a connection that the engine must know.
+// Reads the settings that a connection is given, and stores those that the engine must know.
 #include "extension/database_file.h"
+#include "extension/host/host.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/members/member_list.h"
 #include "replicator/os/owner.h"
 
 namespace tanist {
+
+UriSource uri_of(const char* name) {
+    return [name](const std::string& key) -> std::optional<std::string> {
+        const char* value = sqlite3_uri_parameter(name, key.c_str());
+        if (value == nullptr) return std::nullopt;
+        return std::string(value);
+    };
+}
+
+Asked asked_to_replicate(const UriSource& uri) {
+    const auto names_archive = [](const std::optional<std::string>& value) {
+        return value.value_or("off") != "off";
+    };
+    return {
+        .in_uri = uri("replicas") || names_archive(uri("archive")),
+        .in_environment = from_environment("TANIST_REPLICAS") ||
+                          (!uri("archive") && names_archive(from_environment("TANIST_ARCHIVE")))};
+}
+
+Status apply_choices(DatabaseFile& file, const UriSource& uri) {
+    TANIST_TRY(apply_environment(file.settings));
+    const auto apply_uri = [&](const char* name) {
+        const auto value = uri(name);
+        return value ? apply_setting(file.settings, name, *value) : ok_status();
+    };
+    for (const char* name : {"replicas", "ship", "restore_if_missing"}) TANIST_TRY(apply_uri(name));
+    for (const char* name : kArchiveSettings) {
+        TANIST_TRY(apply_uri(name));
+        if (uri(name) || from_environment(environment_name(name)))
+            file.given_for_archive.push_back(name);
+    }
+    if (file.settings.archive.location && (uri("archive") || from_environment("TANIST_ARCHIVE")))
+        file.own_archive = to_string(file.settings.archive.location_for(file.layout.db));
+    for (const char* name : kCommitSettings) {
+        if (const auto said = from_environment(environment_name(name))) file.chosen[name] = *said;
+        if (const auto value = uri(name)) file.chosen[name] = *value;
+        if (file.chosen.contains(name)) {
+            TANIST_TRY(apply_setting(file.settings, name, file.chosen[name]));
+        }
+    }
+    return ok_status();
+}
 
 Status add_given_replicas(const DatabaseFile& file) {
     const auto add = [&](MemberList& list, const NodeKey&) -> Status {
