@@ -227,6 +227,8 @@ void CommitWait::ending(DatabaseFile& file, bool committed) noexcept try {
     const uint64_t epoch = file.control->epoch.load();
     const uint32_t installs = file.control->installs.load();
     if (file.in_group()) {
+        // This process may have stood still since its last frame.
+        if (file.follows_pack()) return;
         // Ask under WRITE, so that a drain finds the request.
         unconfirmed_ = Unconfirmed{{}, Lsn(0), file.ask_packer(false), epoch, installs};
     } else if (header) {
@@ -264,6 +266,10 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, in
     // The lease may have run out since the transaction began.
     if (ends && writing_ && !withholds_ && !file.may_commit()) {
         file.last_error = "rolled back: this node is not, or no longer, the primary";
+        return kNotConfirmed;
+    }
+    if (ends && writing_ && file.follows_pack()) {
+        file.last_error = "rolled back: this node has been a replica since the transaction began";
         return kNotConfirmed;
     }
     // After the last frame, SQLite may correct headers without writing their pages again.

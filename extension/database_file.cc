@@ -199,14 +199,17 @@ bool DatabaseFile::role_allows_write() const {
     return now == Role::primary || now == Role::unknown;
 }
 
+bool DatabaseFile::follows_pack() const {
+    if (!in_group() || (control && control->group.files_lead.load() != 0)) return false;
+    if (path_exists(layout.follows())) return true;
+    const ActingAsOwner owner(layout.db);
+    const Result<NameSet> behind = read_names(layout.behind());
+    return !behind || behind->contains(name_in_group);
+}
+
 bool DatabaseFile::group_pauses() const {
     if (!in_group()) return false;
-    if (!control || control->group.files_lead.load() == 0) {
-        if (path_exists(layout.follows())) return true;
-        const ActingAsOwner owner(layout.db);
-        const Result<NameSet> behind = read_names(layout.behind());
-        if (!behind || behind->contains(name_in_group)) return true;
-    }
+    if (follows_pack()) return true;
     // A killed engine leaves the word as it was.
     return control && control->group.writers_wait.load() != 0 &&
            engine_sign(*control) != EngineSign::gone;
