@@ -7,6 +7,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/lock_holder.h"
 #include "replicator/sqlite/shared_lock.h"
 
 namespace tanist {
@@ -67,12 +68,17 @@ Result<uint32_t> WalWriter::page_bytes() {
 // SQLite recovers the header itself but needs the lock for that, so this function unlocks and reads
 // once.
 Result<WalIndexHeader> WalWriter::lock_for_write(Instant deadline) {
+    bool has_waited = false;
     for (int recoveries = 0; recoveries < kRecoveriesMax;) {
         Status locked = handle_.lock(kLockWrite, 1, true);
         if (!locked.ok()) {
-            if (locked.error().code != Errc::busy || boot_now() >= deadline) {
-                return std::move(locked).error();
+            if (locked.error().code != Errc::busy) return std::move(locked).error();
+            if (boot_now() >= deadline) {
+                // The search visits every descriptor, which is too slow for a caller that polls.
+                const LockHolder holder = has_waited ? LockHolder(handle_.path()) : LockHolder(-1);
+                return Error{Errc::busy, holder.describe_writer(handle_.path())};
             }
+            has_waited = true;
             pause_for(kLockRetryEvery);
             continue;
         }

@@ -8,6 +8,7 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/lock_holder.h"
 #include "replicator/sqlite/shared_lock.h"
 
 namespace tanist {
@@ -459,7 +460,7 @@ Status FileView::lock_wal() {
                         try_lock(index_, kConnectedLock, LockKind::shared);
     held_ = Held::wal;
     if (locked) return ok_status();
-    return refused(path_ + ": a process keeps the write lock; end its transaction");
+    return refused(LockHolder(index_.fd()).describe_writer(path_));
 }
 
 Status FileView::hold() {

@@ -12,9 +12,13 @@ class LockHolder {
     // object. The query uses SQLite's own descriptor. Closing another descriptor of the same file
     // would drop this process's locks.
     explicit LockHolder(const std::string& db);
+    // `fd` is open on the -shm file, and outlives this object. -1: no holder is found.
+    explicit LockHolder(int fd) : fd_(fd) {}
     // Returns a process id; -1: in another PID namespace. 0: the slot is free, this process holds
     // it, or the holder cannot be determined.
     int holder(int slot) const;
+    // Returns "app.db: process 12 keeps the write lock", with the remedy.
+    std::string describe_writer(const std::string& db) const;
 
   private:
     int fd_ = -1;

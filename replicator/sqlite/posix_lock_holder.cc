@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "replicator/sqlite/lock_holder.h"
+#include "replicator/sqlite/sqlite_handle.h"
 
 namespace tanist {
 
@@ -37,6 +38,12 @@ int LockHolder::holder(int slot) const {
     if (fd_ < 0 || ::fcntl(fd_, F_GETLK, &lock) != 0 || lock.l_type == F_UNLCK) return 0;
     // The kernel reports no id for a process in another PID namespace.
     return lock.l_pid > 0 ? lock.l_pid : -1;
+}
+
+std::string LockHolder::describe_writer(const std::string& db) const {
+    const int process = holder(kLockWrite);
+    return db + (process > 0 ? ": process " + std::to_string(process) : ": a process") +
+           " keeps the write lock; end its transaction or checkpoint";
 }
 
 }  // namespace tanist

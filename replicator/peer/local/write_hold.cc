@@ -3,6 +3,7 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
+#include "replicator/sqlite/lock_holder.h"
 #include "replicator/sync/page_reader.h"
 
 namespace tanist {
@@ -37,7 +38,7 @@ Result<WriteHold> WriteHold::take(const SqliteApi& api, const std::string& db, N
             return std::move(locked).error();
         }
         if (boot_now() >= deadline) {
-            return Error{Errc::busy, db + ": a process keeps the write lock; end its transaction"};
+            return Error{Errc::busy, LockHolder(db).describe_writer(db)};
         }
         pause_for(pause);
     }
