@@ -182,10 +182,10 @@ Status Applier::gather(LogReader& log, Lsn up_to, Batch& batch) {
     return ok_status();
 }
 
-Status Applier::write(PageSource& pages, Synchronous sync) {
+Status Applier::write(PageSource& pages, Synchronous sync, const std::function<Status()>& prepare) {
     if (pages.page_count() == 0) return ok_status();
     HashedPages hashed(pages);
-    TANIST_TRY(writer_.commit(hashed, sync, kLockPatience));
+    TANIST_TRY(writer_.commit(hashed, sync, kLockPatience, prepare));
     recent_.record(hashed.hashes, pages.db_pages());
     return ok_status();
 }
@@ -204,12 +204,14 @@ Status Applier::checkpoint_if_longer_than(uint32_t frames) {
 }
 
 Status Applier::commit(Batch& batch) {
-    if (batch.pages.page_count() > 0) {
+    // A start must replay an intent. So there is none while a program keeps the write lock.
+    const auto intend = [&]() -> Status {
         TANIST_TRY(intent_.write({.done = applied_, .target = batch.end, .durable = durable_},
                                  intent_.bounded()));
         cover_ = batch.end.position.lsn;
-        TANIST_TRY(check_sync(*handle_, write(batch.pages, Synchronous::normal)));
-    }
+        return ok_status();
+    };
+    TANIST_TRY(check_sync(*handle_, write(batch.pages, Synchronous::normal, intend)));
     TANIST_TRY(intent_.write(Intent::at(batch.end, durable_), false));
     applied_ = batch.end;
     waits_for_.reset();

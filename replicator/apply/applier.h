@@ -96,7 +96,7 @@ class Applier {
     Status gather(LogReader& log, Lsn up_to, Batch& batch);
     std::string why_not_next(const RecordHeader& record, const LogPoint& after) const;
     Status commit(Batch& batch);
-    Status write(PageSource& pages, Synchronous sync);
+    Status write(PageSource& pages, Synchronous sync, const std::function<Status()>& prepare = {});
     Status checkpoint_if_longer_than(uint32_t frames);
     Status take_install_back();
     Status check_sync(SqliteHandle& database, Status outcome);

@@ -92,7 +92,8 @@ Result<WalIndexHeader> WalWriter::lock_for_write(Instant deadline) {
     return Error{Errc::busy, handle_.path() + ": the wal-index does not recover"};
 }
 
-Status WalWriter::commit(PageSource& pages, Synchronous sync, Nanos patience) {
+Status WalWriter::commit(PageSource& pages, Synchronous sync, Nanos patience,
+                         const std::function<Status()>& prepare) {
     if (pages.page_count() == 0) return ok_status();
     const uint32_t bytes = TANIST_TRY(page_bytes());
     if (bytes != pages.page_bytes()) {
@@ -104,6 +105,7 @@ Status WalWriter::commit(PageSource& pages, Synchronous sync, Nanos patience) {
     if (primary_at_ && header != *primary_at_) {
         return Error{Errc::busy, handle_.path() + ": somebody else has written meanwhile"};
     }
+    if (prepare) TANIST_TRY(prepare());
     return commit_locked(pages, header, sync);
 }
 

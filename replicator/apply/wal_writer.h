@@ -6,6 +6,7 @@
 // every write to a replica, even if no daemon runs.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -70,7 +71,9 @@ class WalWriter {
     const std::optional<WalIndexHeader>& primary_at() const { return primary_at_; }
     // If another connection holds the write lock, waits up to `patience`. After an error nothing is
     // visible, and the same commit may be tried again. invalid: the page size differs.
-    Status commit(PageSource& pages, Synchronous sync, Nanos patience);
+    // `prepare` runs under the lock, before anything is written.
+    Status commit(PageSource& pages, Synchronous sync, Nanos patience,
+                  const std::function<Status()>& prepare = {});
     // The same for a caller whose `handle` holds the write lock. The lock stays held.
     Status commit_under_lock(PageSource& pages, Synchronous sync);
     // Runs a passive checkpoint if the WAL has at least `frames` frames to write back.

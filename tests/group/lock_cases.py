@@ -15,3 +15,12 @@ def a_transaction_of_a_group_does_not_outlast_a_time_as_a_replica(lab):
     lab.kill('b'), lab.must('promote', 'a', '--yes')
     assert failure(db, 'COMMIT') == ROLLED_BACK
     eventually(lambda: not failure(db, 'INSERT INTO t VALUES(2)')), shows('c/x.db', 2)
+
+
+@case
+def a_replica_starts_beside_a_write_lock_and_names_its_holder(lab):
+    create(A), set_up(lab)
+    with lab.write_lock(B):
+        is_named = lambda holder=lab.processes[-1].pid: f'process {holder} keeps the write lock' in lab.problems(B)
+        insert(db := lab.waiting(A), 1), eventually(is_named), lab.stop('b'), start(lab, 'b'), insert(db, 2), eventually(is_named)
+    shows(B, 1, 2)
