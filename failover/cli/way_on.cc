@@ -60,6 +60,16 @@ const Asked* best_of(const std::vector<Asked>& answering) {
                               });
 }
 
+// An elected primary opens by itself, unless it waits for a node that has a problem.
+Json way_to_stuck_node(const std::vector<Asked>& answering) {
+    for (const Asked& node : answering) {
+        if (node.said.engine_problem.empty()) continue;
+        return way("no node takes writes, and " + node.name + " says: " + node.said.engine_problem,
+                   node, "doctor", "");
+    }
+    return {};
+}
+
 // Pure. Requires: `answering` has this node. `missing`: the names of the other members.
 // `move`: the way on if this voter does not answer at its own address, else null.
 Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing,
@@ -118,7 +128,7 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     const auto others = static_cast<uint32_t>(replicas + missing.size());
     uint32_t needed = replicas_needed(best.said.ack, others);
     for (const Asked& node : answering) needed = std::max(needed, node.said.needed);
-    if (safe && best.said.leads) return {};
+    if (safe && best.said.leads) return way_to_stuck_node(answering);
     if (safe && replicas >= needed) return way(why, best, "promote", "");
     const std::string force = " --force --accept-loss --assert-fenced " +
                               shell_word(missing.empty() ? "none" : missing.front());

@@ -21,6 +21,12 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
     if (!member.whole) return {"cannot lead with its data as it is; see its status", Nanos(0)};
     if (!member.differs.empty()) return {"may be damaged: " + member.differs, Nanos(0)};
     if (member.held) return {"is held; first: tanist hold --release", Nanos(0)};
+    // With automatic failover the old primary releases its role before the successor has applied.
+    if (member.apply_stalled_seconds > 1) {
+        if (!member.engine_problem.empty())
+            return {"applies nothing: " + member.engine_problem, Nanos(0)};
+        return {"applies nothing just now; if that lasts, see its status", kPollAgain};
+    }
     // The successor signs its list anew, which would undo every change that it has missed.
     if (member.list != std::pair(list.epoch, list.version))
         return {"lacks the newest member list; it is told soon", kPollAgain};

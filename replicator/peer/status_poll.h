@@ -26,11 +26,12 @@ struct PolledStatus {
     Lsn applied;
     bool late = false;  // it applies late on purpose
     bool held = false;
-    bool suspect = false;     // its log may lack confirmed commits
-    bool whole = false;       // its log can bring its database up to log_end
-    bool superseded = false;  // it is about to become a replica
-    bool open = false;        // it takes writes
-    Lsn primary_end;          // as a replica last heard it
+    double apply_stalled_seconds = 0;  // for so long no due record has reached its database
+    bool suspect = false;              // its log may lack confirmed commits
+    bool whole = false;                // its log can bring its database up to log_end
+    bool superseded = false;           // it is about to become a replica
+    bool open = false;                 // it takes writes
+    Lsn primary_end;                   // as a replica last heard it
     Position primary_synced;
     std::string database;
     std::vector<std::string> sessions;  // names of the members with which it exchanges records
@@ -39,6 +40,7 @@ struct PolledStatus {
     std::pair<Epoch, uint64_t> list;  // epoch and version of its member list
     std::string members;              // digest of the names, keys and rights in that list
     std::string differs;              // its problem of that kind; "": none
+    std::string engine_problem;       // likewise
     std::string unmet;                // the rule at which its commits fail; "": none
     AckRule ack;                      // at which they would fail after a promotion
     uint32_t needed = 0;              // replicas, by the connections of the last primary

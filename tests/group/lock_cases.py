@@ -22,5 +22,27 @@ def a_replica_starts_beside_a_write_lock_and_names_its_holder(lab):
     create(A), set_up(lab)
     with lab.write_lock(B):
         is_named = lambda holder=lab.processes[-1].pid: f'process {holder} keeps the write lock' in lab.problems(B)
-        insert(db := lab.waiting(A), 1), eventually(is_named), lab.stop('b'), start(lab, 'b'), insert(db, 2), eventually(is_named)
+        insert(db := lab.waiting(A), 1), eventually(is_named), lab.kill('b'), start(lab, 'b'), insert(db, 2)
     shows(B, 1, 2)
+
+
+def elect_single(lab, others):
+    create(A), lab.must('init', A), open(A + '-tanist/tanist.toml', 'a').write('ack = "durable:1"')
+    join(lab, others), start(lab, 'a', *AUTOMATIC), eventually(lambda: all(voters(lab, node + '/x.db') == 3 for node in 'a' + others))
+    eventually(lambda: not failure(lab.waiting(A), 'INSERT INTO t VALUES(0)')), shows(B, 0)
+
+
+@case
+def no_switchover_begins_to_a_replica_that_cannot_apply(lab):
+    elect_single(lab, 'bc')
+    with lab.write_lock(B):
+        insert(db := lab.waiting(A), 1), eventually(lambda: lab.must('status', B)['apply_stalled_seconds'] > 1)
+        assert 'applies nothing' in lab.tanist('switchover', A, '--to', 'b')['error']['message']
+        insert(db, 2)
+
+
+@case
+def an_elected_primary_names_the_transaction_that_keeps_it_closed(lab):
+    elect_single(lab, 'bw'), (db := lab.waiting(A)).execute('BEGIN'), insert(db, 1), lab.kill('a')
+    eventually(lambda: lab.must('status', B)['role'] == 'primary'), start(lab, 'a', *AUTOMATIC)
+    eventually(lambda: f'process {os.getpid()} keeps the write lock' in str(lab.must('status', B).get('way_on')))
