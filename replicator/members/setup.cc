@@ -55,8 +55,11 @@ NodeFile new_node(Role role) {
 // The lock prevents two processes that first use a database at the same time from creating two
 // group ids.
 Result<NodeFile> settle_or_found(const Layout& layout) {
-    File lock = TANIST_TRY(lock_directory(layout.directory));
     Result<NodeFile> node = read_node_file(layout.node());
+    // Most opens change nothing. With the lock, one stopped program would hold up all others.
+    if (node && node->place == place_of(layout.directory, node->place)) return node;
+    File lock = TANIST_TRY(lock_directory(layout.directory));
+    node = read_node_file(layout.node());
     if (node) return settle(layout, std::move(*node));
     return node.error().code == Errc::not_found ? finish(layout, new_node(Role::primary)) : node;
 }

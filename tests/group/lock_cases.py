@@ -46,3 +46,15 @@ def an_elected_primary_names_the_transaction_that_keeps_it_closed(lab):
     elect_single(lab, 'bw'), (db := lab.waiting(A)).execute('BEGIN'), insert(db, 1), lab.kill('a')
     eventually(lambda: lab.must('status', B)['role'] == 'primary'), start(lab, 'a', *AUTOMATIC)
     eventually(lambda: f'process {os.getpid()} keeps the write lock' in str(lab.must('status', B).get('way_on')))
+
+
+@case
+def an_open_needs_no_lock_of_the_directory(lab):
+    create(A), set_up(lab), fcntl.flock(os.open(A + '-tanist', os.O_RDONLY), fcntl.LOCK_EX)
+    insert(lab.connect(A), 1), shows(B, 1)
+
+
+@case
+def a_stopped_status_is_not_taken_for_a_daemon(lab):
+    create(A), set_up(lab), lab.stop('a'), fcntl.flock(os.open(A + '-tanist/ship.lock', os.O_RDONLY), fcntl.LOCK_SH)
+    assert 'may be stopped' in lab.refusal('--db', A)

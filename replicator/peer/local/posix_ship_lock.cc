@@ -45,7 +45,12 @@ Result<ShipLock> ShipLock::take(const std::string& path) {
         got = lock.file_.try_lock(true);
     }
     if (!got) return std::move(got).error();
-    if (!*got) {
+    const bool is_served = !*got && engine_lives(path);
+    if (!*got && !is_served && !TANIST_TRY(lock.file_.try_lock(true))) {
+        return Error{Errc::busy,
+                     path + " is locked by a program that may be stopped; `fuser` names it"};
+    }
+    if (is_served) {
         std::string holder = "unknown";
         if (auto text = read_file(path, 32)) holder.assign(text->begin(), text->end());
         while (!holder.empty() && holder.back() == '\n') holder.pop_back();
