@@ -58,3 +58,13 @@ def an_open_needs_no_lock_of_the_directory(lab):
 def a_stopped_status_is_not_taken_for_a_daemon(lab):
     create(A), set_up(lab), lab.stop('a'), fcntl.flock(os.open(A + '-tanist/ship.lock', os.O_RDONLY), fcntl.LOCK_SH)
     assert 'may be stopped' in lab.refusal('--db', A)
+
+
+@case
+def a_yes_counts_only_for_the_plan_that_was_shown(lab):
+    create(A), lab.cluster('abc'), lab.kill('a', 'c')
+    keyboard, terminal = os.openpty()
+    promote = lab.spawn([lab.build + '/tanist', 'promote', 'b', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a')],
+                        'promote.log', stdin=terminal, stdout=terminal)
+    os.read(keyboard, 1), lab.start('c'), os.write(keyboard, b'yes\n')
+    assert promote.wait() == 3 and 'other members answer now' in open('promote.log').read()

@@ -80,6 +80,14 @@ void print_recovered(const std::string& target, const Json& result) {
                              : " counts again"));
 }
 
+std::vector<std::string> reached_in(const Json& planned) {
+    std::vector<std::string> names;
+    for (const Json& member : at(at(planned, "plan"), "members")) {
+        if (flag(member, "reached")) names.push_back(text(member, "name"));
+    }
+    return names;
+}
+
 Exit run_planned(const Options& options, const PlannedCommand& command) {
     if (options.dry_run || (!options.yes && !options.json)) {
         Options dry = options;
@@ -90,6 +98,10 @@ Exit run_planned(const Options& options, const PlannedCommand& command) {
         if (options.dry_run) return kExitDone;
         if (!flag(planned, "already") && !operator_agrees())
             return refused(command.not_done + ": nobody said yes (--yes does not ask)");
+        // The operator may have thought for minutes.
+        if (reached_in(TANIST_TRY(command_node(dry, command.kind, command.patience))) !=
+            reached_in(planned))
+            return refused(command.not_done + ": other members answer now; run the command again");
     }
     Json whole;
     const Result<Json> result = command_node(options, command.kind, command.patience, &whole);
