@@ -86,12 +86,17 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
         const std::string found = damage ? *damage : damage.error().message;
         if (!found.empty()) files.differing.try_emplace(name, "integrity_check: " + found);
     }
-    const Json json{{"compared", files.names.size()}, {"differing", files.differing}};
+    const size_t equal = files.names.size() - files.differing.size();
+    std::map<std::string, std::string> locked;
+    for (const std::string& name : files.locked) locked.insert(files.differing.extract(name));
+    const Json json{{"compared", files.names.size() - locked.size()},
+                    {"differing", files.differing},
+                    {"uncompared", locked}};
     if (options.json) return json;
-    print_line(std::to_string(files.names.size() - files.differing.size()) + " of " +
-               std::to_string(files.names.size()) +
+    print_line(std::to_string(equal) + " of " + std::to_string(files.names.size()) +
                " databases here equal the pack; run this on each node to check its files");
     for (const auto& [name, why] : files.differing) print_line("  " + name + "  DIFFERS: " + why);
+    for (const auto& [name, why] : locked) print_line("  " + name + "  not compared: " + why);
     return json;
 }
 

@@ -370,11 +370,13 @@ Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
     for (const auto& [name, difference] : open) result.names.push_back(name);
     for (Instant give_up; !open.empty(); pause_for(10 * kBetweenPolls)) {
         result.differing.clear();
+        result.locked.clear();
         for (auto& [name, difference] : open) {
             TANIST_TRY(pack->commit());
             TANIST_TRY(pack->begin_read());
             const Status equal = narrow(api, layout, *pack, name, difference);
             if (!equal) result.differing[name] = equal.error().message;
+            if (!equal && equal.error().code == Errc::busy) result.locked.insert(name);
         }
         std::erase_if(open, [&](const auto& one) { return !result.differing.contains(one.first); });
         if (give_up.ns == 0) give_up = boot_now() + kDaemonFollowsWithin;

@@ -54,6 +54,7 @@ Status doubt_files(const Layout& layout);
 struct FilesCompared {
     std::vector<std::string> names;
     std::map<std::string, std::string> differing;  // name and reason
+    NameSet locked;  // those of `differing` that were too busy to be read
 };
 Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
                                     const std::string& only);

@@ -68,3 +68,12 @@ def a_yes_counts_only_for_the_plan_that_was_shown(lab):
                         'promote.log', stdin=terminal, stdout=terminal)
     os.read(keyboard, 1), lab.start('c'), os.write(keyboard, b'yes\n')
     assert promote.wait() == 3 and 'other members answer now' in open('promote.log').read()
+
+
+@case
+def verify_does_not_call_a_locked_file_different(lab):
+    create(A), lab.cluster()
+    with stock(A) as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; BEGIN EXCLUSIVE')
+        done = subprocess.run([lab.build + '/tanist', 'verify', A], capture_output=True, text=True)
+    assert done.returncode == 4 and 'not compared' in done.stdout, done

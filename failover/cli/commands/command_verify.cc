@@ -69,6 +69,11 @@ ExitCode code_of(const Json& report, const std::string& damage) {
     return all ? kExitDone : kExitUnreachable;
 }
 
+ExitCode with_files(ExitCode code, const Json& files) {
+    if (!at(files, "differing").empty()) return kExitDiffers;
+    return code == kExitDone && !at(files, "uncompared").empty() ? kExitUnreachable : code;
+}
+
 Exit run(const Options& options, Kind kind) {
     if (options.check && !options.is_here()) {
         return print_error(
@@ -82,7 +87,7 @@ Exit run(const Options& options, Kind kind) {
         const Result<NodeFile> node = read_node_file(layout.node());
         if (node && node->role == Role::replica && options.node.empty()) {
             if (options.json) print_json({{"database", layout.named()}, {"files", files}});
-            return files["differing"].empty() ? kExitDone : kExitDiffers;
+            return with_files(kExitDone, files);
         }
     }
     Json report = TANIST_TRY(command_node(options, kind, kVerifyPatience));
@@ -96,7 +101,7 @@ Exit run(const Options& options, Kind kind) {
         report["integrity_check"] = damage.empty() ? "ok" : damage;
     }
     if (!files.is_null()) report["files"] = files;
-    const ExitCode code = files["differing"].empty() ? code_of(report, damage) : kExitDiffers;
+    const ExitCode code = with_files(code_of(report, damage), files);
     if (options.json) {
         print_json(report);
         return code;
