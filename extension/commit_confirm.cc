@@ -9,16 +9,18 @@
 
 namespace tanist {
 
-std::optional<Lsn> CommitWait::lsn_of(const Control& control, Unconfirmed& commit) const {
+std::optional<Lsn> CommitWait::lsn_of(const DatabaseFile& file, Unconfirmed& commit) const {
+    const Control& control = file.control;
     if (commit.lsn.value != 0) return commit.lsn;
     if (commit.question) return commit.question->answer(control);
     if (auto lsn = control.find_commit_lsn(commit.moment)) return lsn;
-    // Later commits have overwritten its entry, or a GAP covers it. Everything captured by now
-    // includes it.
+    // Later commits may have overwritten its entry, or a GAP may cover it. iChange cannot tell
+    // whether another WAL is a later one, because each wal-index counts anew.
+    const bool has_caught_up = Instant{control->caught_up_ns.load()} > commit.visible_at &&
+                               control->database_inode.load() == file.id.inode;
     const CapturedPoint now = control.captured();
     const bool same_wal = now.salt1 == commit.moment.salt1 && now.salt2 == commit.moment.salt2;
-    const bool later = static_cast<int32_t>(now.change - commit.moment.change) >= 0;
-    if (!later || (same_wal && now.frame < commit.moment.frame)) return std::nullopt;
+    if (same_wal ? now.frame < commit.moment.frame : !has_caught_up) return std::nullopt;
     // The entry may have been written between the two looks.
     if (auto lsn = control.find_commit_lsn(commit.moment)) return lsn;
     return now.position.lsn;
@@ -102,7 +104,7 @@ bool CommitWait::await_rule(DatabaseFile& file) {
         const uint32_t tick = control->ack_tick.load(std::memory_order_seq_cst);
         const bool gets_no_acks = file.role() == Role::replica;
         // An old commit gets the log's present end as its LSN, which must not move with each look.
-        commit.lsn = lsn_of(control, commit).value_or(Lsn(0));
+        commit.lsn = lsn_of(file, commit).value_or(Lsn(0));
         const bool lacks_log = needs_log_ && Lsn(control->durable_lsn.load()) < commit.lsn;
         // The sync that ending() has asked for covers only the commit's own record.
         if (lacks_log && std::exchange(asked, commit.lsn) != commit.lsn &&

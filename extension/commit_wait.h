@@ -105,6 +105,7 @@ class CommitWait {
         std::optional<PackQuestion> question = {};  // in a group
         uint64_t epoch = 0;                         // of `lsn`
         uint32_t installs = 0;                      // ControlBlock::installs at the commit
+        Instant visible_at = boot_now();            // or earlier
     };
 
     static int sync_real(sqlite3_file* real);
@@ -125,7 +126,7 @@ class CommitWait {
     bool decide_slot(Control& control, PreparePhase phase);
     void withdraw(DatabaseFile& file);
     void resolve_leftover(DatabaseFile& file);
-    std::optional<Lsn> lsn_of(const Control& control, Unconfirmed& commit) const;
+    std::optional<Lsn> lsn_of(const DatabaseFile& file, Unconfirmed& commit) const;
     static bool follow_epoch(const DatabaseFile& file, Unconfirmed& commit);
     // Nothing: the commit must wait.
     std::optional<End> met(const DatabaseFile& file, AckRule rule, Lsn lsn) const;

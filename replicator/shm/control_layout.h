@@ -196,9 +196,8 @@ struct ControlGroup {
 // See bypass.h. All times are of the boot clock.
 struct ControlBypass {
     std::atomic<int64_t> written_ns[293];  // VFS: when a write has ended; files share an entry
-    std::atomic<int64_t> caught_up_ns;     // the log of a single database had every commit then
     std::atomic<int64_t> found_ns;         // 0: never
-    uint8_t reserved[72];
+    uint8_t reserved[80];
 };
 
 // The subject of a problem or notice, for code that withdraws only its own.
@@ -417,6 +416,8 @@ struct ControlBlock {
     std::atomic<SettingsRead> settings_read;
     // Primary: the ctime that the database file had before the last captured commit. 0: unknown.
     std::atomic<int64_t> file_changed_ns;
+    // Primary, boot clock: the captured point includes every commit that was visible then.
+    std::atomic<int64_t> caught_up_ns;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -2,6 +2,7 @@
 import signal
 
 from groups import *
+from limit_cases import single_pair
 
 DB = 'a/x.db'
 TRUNCATE = 'PRAGMA wal_checkpoint(TRUNCATE);'
@@ -66,3 +67,13 @@ def a_long_wal_file_is_cut_although_its_last_frames_are_not_written_back(lab):
     reader.executescript('BEGIN; SELECT * FROM t'), insert(db, 1), db.execute('PRAGMA wal_checkpoint').fetchall()
     reader.execute('COMMIT'), os.truncate('a/x.db-wal', 100 << 20)
     eventually(lambda: os.path.getsize('a/x.db-wal') < 64 << 20)
+
+
+@case
+def no_commit_of_a_new_wal_index_takes_the_confirmation_of_the_old_one(lab):
+    single_pair(lab), insert(db := lab.connect('a/x.db'), 0)
+    (reader := lab.connect('a/x.db')).executescript('BEGIN; SELECT * FROM t')  # so iChange gets no mark
+    lab.serve('a', '--db', 'a/x.db'), shows('b/x.db', 0), db.execute("PRAGMA tanist_ack='durable:1'"), insert(db, 1)
+    lab.kill('a', 'b'), reader.close(), db.close()
+    (db := lab.waiting('a/x.db', timeout='200ms')).execute("PRAGMA tanist_commit_mode='pipelined'")
+    assert failure(db, 'INSERT INTO t VALUES(2)') == UNCONFIRMED

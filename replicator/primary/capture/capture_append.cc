@@ -180,7 +180,7 @@ Result<bool> Capturer::State::append_commit(uint32_t first, const CommitMark& ma
     captured_commit(record.wal, log.last()->lsn);
     // Tanist itself commits page 1 alone, to set or clear the read-only mark.
     if (!options.is_pack && !pages.empty() && pages.back().pgno != 1)
-        check_for_bypass(control, kOnlyFile, {control->bypass.caught_up_ns.load()}, handle.path());
+        check_for_bypass(control, kOnlyFile, {control->caught_up_ns.load()}, handle.path());
     return true;
 }
 

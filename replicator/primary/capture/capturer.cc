@@ -337,7 +337,7 @@ Result<CaptureProgress> Capturer::State::poll() {
     const Instant began = boot_now();
     const bool nothing = nothing_new();
     if (!nothing) TANIST_TRY(capture_once());
-    if (caught_up) control->bypass.caught_up_ns.store(began.ns, std::memory_order_relaxed);
+    if (caught_up) control->caught_up_ns.store(began.ns, std::memory_order_release);
     if (nothing && unreported.commits == 0 && !unreported.found_gap) return CaptureProgress{};
     return std::exchange(unreported, {});
 }
