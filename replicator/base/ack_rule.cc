@@ -98,7 +98,7 @@ std::string to_string(const LagBound& bound) {
 }
 
 uint64_t pack(const LagBound& bound) {
-    return bound.amount << 2 | static_cast<uint64_t>(bound.unit);
+    return std::min(bound.amount, UINT64_MAX >> 2) << 2 | static_cast<uint64_t>(bound.unit);
 }
 
 LagBound unpack_lag_bound(uint64_t word) {

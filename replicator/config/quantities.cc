@@ -54,7 +54,8 @@ Result<uint64_t> parse_size(const std::string& text) {
                        "\" is not a size: write a whole number and B, kB, MB, GB, KiB, "
                        "MiB or GiB");
     }
-    return *bytes;
+    // Such a size means no limit, and callers multiply it.
+    return std::min(*bytes, uint64_t{1} << 56);
 }
 
 Result<milliseconds> parse_duration(const std::string& text) {

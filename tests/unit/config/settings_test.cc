@@ -219,6 +219,10 @@ TEST_CASE("settings: text that is no endpoint is invalid") {
     }
 }
 
+TEST_CASE("settings: a huge size survives a multiplication") {
+    CHECK(*parse_size("4194304TiB") * 100 / 100 == *parse_size("4194304TiB"));
+}
+
 TEST_CASE("settings: a bound on the lag is a size, a time or a number of commits") {
     CHECK(*parse_lag_bound("10MB") == LagBound{LagBound::Unit::bytes, 10'000'000});
     CHECK(*parse_lag_bound("5s") == LagBound{LagBound::Unit::milliseconds, 5000});
