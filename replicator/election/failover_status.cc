@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replicator/base/text/json_text.h"
+#include "replicator/shm/control_layout.h"
 
 namespace tanist {
 namespace {
@@ -236,6 +237,10 @@ std::string failover_status(const FailoverFacts& facts) {
         {"voters", voters_json(facts)},
         {"authority", authority_json(facts)},
         {"refusals", refusals}};
+    if (std::string whole = json_line(json); whole.size() < kFailoverTextBytes) return whole;
+    // A cut text would be no JSON. Only people read these parts.
+    for (Json& voter : json["voters"]) voter["endpoint"] = "(see the members)";
+    json["refusals"].clear();
     return json_line(json);
 }
 
