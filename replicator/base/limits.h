@@ -30,7 +30,8 @@ constexpr uint64_t kCreditWindowBytes = 8u << 20;        // unconsumed bytes in 
 constexpr int kSyncAsksInFlight = 4;                     // delta sync: outstanding page ranges
 constexpr size_t kSyncAskPagesMax = 4096;
 constexpr size_t kMembersMax = 64;
-constexpr uint64_t kEpochMax = 1ull << 62;  // files store epochs as signed numbers
+constexpr size_t kMemberEndpointBytesMax = 127;  // the control block finds a replica by it
+constexpr uint64_t kEpochMax = 1ull << 62;       // files store epochs as signed numbers
 
 // Groups.
 constexpr size_t kNameBytesMax = 200;           // leaves room for prefixes within a file name

@@ -16,6 +16,11 @@ Status check_member(const Member& member) {
         TANIST_TRY(member.plain ? check_endpoint(member.endpoint)
                                 : check_any_endpoint(member.endpoint));
     }
+    if (member.endpoint.size() > limits::kMemberEndpointBytesMax) {
+        return invalid("a member's endpoint has at most " +
+                       std::to_string(limits::kMemberEndpointBytesMax) +
+                       " characters; give its host a shorter name");
+    }
     if (member.endpoint.ends_with(":*")) {
         return invalid(member.endpoint +
                        " has no port: a member is connected to, so "

@@ -46,8 +46,8 @@ struct ControlPeer {
     std::atomic<int64_t> heard_ns;  // boot clock; last answer
     std::atomic<uint64_t> sync_done_bytes;
     std::atomic<uint64_t> sync_total_bytes;
-    std::atomic<uint8_t> endpoint[128];  // text, zero-terminated
-    std::atomic<uint8_t> reason[160];    // why the peer is refused or syncing
+    std::atomic<uint8_t> endpoint[limits::kMemberEndpointBytesMax + 1];  // text, zero-terminated
+    std::atomic<uint8_t> reason[160];  // why the peer is refused or syncing
 };
 
 // How far one replica has the log, if its history is known to match this node's. The values only

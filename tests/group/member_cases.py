@@ -126,3 +126,9 @@ def a_switchover_to_a_held_voter_is_refused_beforehand(lab):
 @case
 def a_switchover_succeeds_after_one_that_came_too_early(lab):
     keyed_cluster(lab, 'ab'), lab.start('c'), lab.add('a', 'c'), switch_over(lab, 'a', 'c')
+
+
+@case
+def an_endpoint_that_the_control_block_would_cut_is_refused(lab):
+    create('a/x.db'), lab.must('init', 'a')
+    assert 'at most 127' in lab.tanist('members', 'add', 'a', 'tcp://127.0.0.1:' + '1'.zfill(112), '--name', 'b')['error']['message']
