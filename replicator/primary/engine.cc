@@ -219,6 +219,11 @@ void Engine::State::begin_acks() {
     control->acks.store(0);
     control->following.store({});
     for (size_t i = 0; i < limits::kMembersMax; ++i) control.set_ack(i, {});
+    for (size_t i = 0; i < std::min<size_t>(control->peers.load(), limits::kMembersMax); ++i) {
+        PeerReport peer = control.peer(i, Nanos(0));
+        peer.state = PeerState::connecting;
+        control.set_peer(i, peer);
+    }
     control->durable_lsn.store(log->end().position.lsn.value);
     control->committed_lsn.store(0);
     if (log_was_cut || log->recovery().created) control.forget_risk();
