@@ -8,6 +8,16 @@
 #include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
+namespace {
+
+// False: the acknowledgements may be for other files, which have taken the names of these.
+bool is_replicated(DatabaseFile& file) {
+    if (file.in_group()) return !file.gate.has_lost_index(file);
+    const uint64_t found = file.control->database_inode.load();
+    return found == file.id.inode || found == 0 || inode_at(file.opened_as) == file.id.inode;
+}
+
+}  // namespace
 
 std::optional<Lsn> CommitWait::lsn_of(const DatabaseFile& file, Unconfirmed& commit) const {
     const Control& control = file.control;
@@ -17,7 +27,7 @@ std::optional<Lsn> CommitWait::lsn_of(const DatabaseFile& file, Unconfirmed& com
     // Later commits may have overwritten its entry, or a GAP may cover it. iChange cannot tell
     // whether another WAL is a later one, because each wal-index counts anew.
     const bool has_caught_up = Instant{control->caught_up_ns.load()} > commit.visible_at &&
-                               control->database_inode.load() == file.id.inode;
+                               control->index_inode.load() == file.gate.index_inode();
     const CapturedPoint now = control.captured();
     const bool same_wal = now.salt1 == commit.moment.salt1 && now.salt2 == commit.moment.salt2;
     if (same_wal ? now.frame < commit.moment.frame : !has_caught_up) return std::nullopt;
@@ -33,7 +43,7 @@ bool CommitWait::follow_epoch(const DatabaseFile& file, Unconfirmed& commit) {
     const uint64_t epoch = control->epoch.load();
     if (epoch == commit.epoch || file.role() == Role::replica) return true;
     const Position captured = control.captured().position;
-    if (captured.epoch.value == epoch) {
+    if (captured.epoch.value == epoch && commit.lsn.value != 0) {
         commit.epoch = epoch;
         commit.lsn = captured.lsn;
     }
@@ -118,6 +128,7 @@ bool CommitWait::await_rule(DatabaseFile& file) {
         if (commit.question && control->epoch.load() != commit.epoch) return false;
         if (control->installs.load() != commit.installs) return false;
         if (!follow_epoch(file, commit)) end.reset();
+        if (end && !is_replicated(file)) return false;
         if (end == End::confirmed) {
             last_ = LastCommit::confirmed;
             return true;

@@ -54,6 +54,7 @@ constexpr int64_t kLeasePollNs = 1'000'000;
 constexpr int64_t kLogSyncPollNs = 20'000'000;
 constexpr int64_t kRefusalHoldsNs = 5'000'000;
 constexpr int64_t kRefusalHoldsLongestNs = 1'000'000'000;  // if the engine does not answer
+constexpr int64_t kIndexCheckEveryNs = 1'000'000'000;      // a stat() costs a small commit 7 %
 // With fewer frames to write back, a checkpoint without a restart is not worth its two fsyncs.
 constexpr uint32_t kUsefulBackfillFrames = 1000;
 // Without an engine the WAL grows to this many times wal_bytes_max. Then it is reused uncaptured.
@@ -97,6 +98,18 @@ bool WalGate::has_outdated_schema(DatabaseFile& file) {
     return true;
 }
 
+bool WalGate::has_lost_index(DatabaseFile& file) {
+    const bool is_lost = index_inode_ == kNoInode ||
+                         (index_inode_ != 0 && index_inode_ != inode_at(file.opened_as + "-shm"));
+    index_check_due_ns_ = is_lost ? 0 : coarse_now_ns() + kIndexCheckEveryNs;
+    if (!is_lost) return false;
+    file.last_error = file.opened_as +
+                      "-shm was removed under this process, as after it has opened "
+                      "the database without SQLite; close all its connections, and open them again";
+    log_line(file, file.last_error);
+    return true;
+}
+
 int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, int flags) {
     const uint32_t slots = mask_of(first, count);
     const bool exclusive = (flags & SQLITE_SHM_EXCLUSIVE) != 0;
@@ -104,6 +117,8 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     const bool reads = alone && !exclusive && (slots & kReadSlots) != 0 && file.control;
     int rc;
     if ((flags & SQLITE_SHM_LOCK) != 0) {
+        if (index_inode_ == 0 && region0_ != nullptr)
+            index_inode_ = inode_at(file.opened_as + "-shm");
         // A replica's daemon deletes and renames files under their readers.
         if (!exclusive && (file.has_lost_name() || has_outdated_schema(file)))
             return SQLITE_READONLY_DBMOVED;
@@ -195,6 +210,9 @@ int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
         log_line(file, file.why_replaced());
         return SQLITE_READONLY_DBMOVED;
     }
+    // The engine of a single database keeps its -shm open, and so goes on with a removed one.
+    if (file.in_group() && coarse_now_ns() >= index_check_due_ns_ && has_lost_index(file))
+        return SQLITE_READONLY_DBMOVED;
     if (file.daemon_of_open.is_open()) file.ensure_engine();
     if (const int rc = ask_lease(file); rc != SQLITE_OK) return rc;
     if (const int rc = file.commits.may_begin(file); rc != SQLITE_OK) return rc;

@@ -38,7 +38,13 @@ class WalGate {
     // Call before the header of a new WAL is written. Requires: WRITE.
     void wal_begins(DatabaseFile& file, const void* header) const;
     // Region 0 of the wal-index, or null when it is unmapped.
-    void set_region(volatile void* region0) { region0_ = static_cast<volatile uint8_t*>(region0); }
+    void set_region(volatile void* region0) {
+        region0_ = static_cast<volatile uint8_t*>(region0);
+        if (region0 == nullptr) index_inode_ = 0;
+    }
+    uint64_t index_inode() const { return index_inode_; }  // of the mapped -shm; 0: none
+    // True if that file was removed. No other process finds this connection's commits then.
+    bool has_lost_index(DatabaseFile& file);
     // True inside a read transaction that began before the last commit.
     bool reads_old_snapshot() const;
     volatile void* region() const { return region0_; }
@@ -73,8 +79,10 @@ class WalGate {
     uint32_t word(uint32_t offset) const;
 
     volatile uint8_t* region0_ = nullptr;
-    uint32_t snapshot_ = 0;  // iChange when a read slot was last shared
-    uint32_t shared_ = 0;    // slots held, one bit each
+    uint64_t index_inode_ = 0;
+    int64_t index_check_due_ns_ = 0;  // coarse clock
+    uint32_t snapshot_ = 0;           // iChange when a read slot was last shared
+    uint32_t shared_ = 0;             // slots held, one bit each
     uint32_t exclusive_ = 0;
     WalMoment at_lock_;                // end of the WAL when WRITE was taken
     bool at_lock_is_settled_ = false;  // false: WRITE was taken to recover, at_lock_ says nothing

@@ -126,8 +126,8 @@ Status FileView::refresh() {
     is_open_ = index_.is_open() && is_connected();
     if (is_open_ && users == LockKind::none && held_ != Held::wal) {
         return refused(path_ +
-                       " was replaced while a program has it open; let that "
-                       "program close the database");
+                       " was replaced while a program has it open, or that program has lost its "
+                       "lock by opening it without SQLite; let that program close the database");
     }
     if (is_open_) TANIST_TRY(read_wal_state());
     if (place_.wal.max_frame == 0) TANIST_TRY(read_file_state(users));

@@ -125,6 +125,8 @@ class File {
 };
 
 Result<FileStat> stat_path(const std::string& path);
+constexpr uint64_t kNoInode = UINT64_MAX;
+uint64_t inode_at(const std::string& path);               // kNoInode: stat_path() fails
 Result<FileStat> stat_if_there(const std::string& path);  // an absent file has inode 0
 // The identity that the kernel chose when it created this file, directory or link: no copy has it,
 // and no archive can set it. "": the file is absent.

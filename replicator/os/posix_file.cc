@@ -306,6 +306,11 @@ Result<bool> File::try_lock(bool exclusive) {
 
 void File::unlock() { ::flock(fd(), LOCK_UN); }
 
+uint64_t inode_at(const std::string& path) {
+    const Result<FileStat> found = stat_path(path);
+    return found ? found->inode : kNoInode;
+}
+
 Result<FileStat> stat_path(const std::string& path) {
     struct stat got {};
     if (::stat(path.c_str(), &got) != 0) return os_error("stat", path, errno);

@@ -418,6 +418,8 @@ struct ControlBlock {
     std::atomic<int64_t> file_changed_ns;
     // Primary, boot clock: the captured point includes every commit that was visible then.
     std::atomic<int64_t> caught_up_ns;
+    std::atomic<uint64_t>
+        index_inode;  // of the -shm that the engine reads; stored before that time
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

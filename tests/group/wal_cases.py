@@ -77,3 +77,25 @@ def no_commit_of_a_new_wal_index_takes_the_confirmation_of_the_old_one(lab):
     lab.kill('a', 'b'), reader.close(), db.close()
     (db := lab.waiting('a/x.db', timeout='200ms')).execute("PRAGMA tanist_commit_mode='pipelined'")
     assert failure(db, 'INSERT INTO t VALUES(2)') == UNCONFIRMED
+
+
+@case
+def no_commit_is_confirmed_in_a_wal_that_another_program_has_deleted(lab):
+    create('a/x.db'), lab.cluster(), insert(db := lab.waiting('a/x.db'), 1)
+    open('a/x.db').close()  # this process loses its locks on the file
+    subprocess.check_output(['sqlite3', 'a/x.db', 'SELECT * FROM t'])
+    assert failure(db, 'INSERT INTO t VALUES(2)') in (UNCONFIRMED, sqlite3.SQLITE_READONLY_DBMOVED)
+    assert failure(db, 'INSERT INTO t VALUES(3)') == sqlite3.SQLITE_READONLY_DBMOVED
+    assert '-shm was removed' in lab.must('status', 'a')['application']['said']
+
+
+@case
+def no_commit_is_confirmed_in_a_wal_beside_that_of_the_engine(lab):
+    single_pair(lab), lab.serve('a', '--db', 'a/x.db')
+    lab.program('a/x.db', "PRAGMA tanist_ack='applied:1'; INSERT INTO t VALUES(1); PRAGMA wal_checkpoint(TRUNCATE)")
+    program = lab.processes[-1]
+    os.remove('a/x.db-wal'), os.remove('a/x.db-shm')
+    (db := lab.waiting('a/x.db', timeout='2s')).execute("PRAGMA tanist_commit_mode='pipelined'")
+    assert failure(db, 'INSERT INTO t VALUES(2)') == UNCONFIRMED
+    eventually(lambda: '-shm was removed' in lab.problems('a/x.db'))
+    program.kill(), program.wait(), db.close(), shows('b/x.db', 1, 2), eventually(lambda: not lab.problems('a/x.db'))

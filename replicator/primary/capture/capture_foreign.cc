@@ -19,6 +19,15 @@ constexpr Nanos kForeignPollEvery = 1s;
 Status Capturer::State::poll_foreign_commits(Instant now) {
     if (now < foreign_poll_not_before || !caught_up) return say_foreign();
     foreign_poll_not_before = now + kForeignPollEvery;
+    // One poll may come before the engine has followed a database that was made anew.
+    const uint64_t named = inode_at(handle.path() + "-shm");
+    if (std::exchange(saw_other_index, named != kNoInode && named != index_inode) &&
+        saw_other_index) {
+        foreign =
+            "the -shm was removed under a program, so later programs are not replicated; "
+            "end all programs that have the database open";
+        return say_foreign();
+    }
     // A commit that is just being written is not in the wal-index either. So the wal-index must
     // have been unchanged for a while.
     if (std::exchange(foreign_polled_at, raw_header()) != raw_header()) {

@@ -193,6 +193,8 @@ struct Capturer::State {
     SlotLock checkpoint_lock;  // CHECKPOINT, kept from others while a restart is prepared
     FrameReader frames;
     volatile void* index = nullptr;  // region 0 of the wal-index
+    uint64_t index_inode = 0;
+    bool saw_other_index = false;  // the name of the -shm meant another file at the last poll
 
     CapturePoint known;
     CapturedPoint announced;

@@ -40,6 +40,7 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
     volatile void* region = TANIST_TRY(handle.region(0, false));
     if (region == nullptr) return Error{Errc::io, handle.path() + " has no wal-index"};
     state->index = region;
+    state->index_inode = inode_at(handle.path() + "-shm");
     // Readers hold slots only for moments. If all four are taken, maintain_wal() takes the pin
     // later.
     for (int tries = 0; tries < kPinTries && !state->pin.held(); ++tries) {
@@ -337,7 +338,10 @@ Result<CaptureProgress> Capturer::State::poll() {
     const Instant began = boot_now();
     const bool nothing = nothing_new();
     if (!nothing) TANIST_TRY(capture_once());
-    if (caught_up) control->caught_up_ns.store(began.ns, std::memory_order_release);
+    if (caught_up) {
+        control->index_inode.store(index_inode, std::memory_order_release);
+        control->caught_up_ns.store(began.ns, std::memory_order_release);
+    }
     if (nothing && unreported.commits == 0 && !unreported.found_gap) return CaptureProgress{};
     return std::exchange(unreported, {});
 }
