@@ -46,14 +46,24 @@ void report_if_ignored(DatabaseFile& file, const char* name, const char* value) 
                        "database without the extension, and set it up afterwards");
 }
 
-bool covers(const CapturedPoint& point, const WalIndexHeader& header) {
+// Each new wal-index counts from zero. So without frames, only a marked iChange is a proof.
+bool covers(const CapturedPoint& point, const WalIndexHeader& header, bool is_fresh) {
     if (point.change != header.change) return false;
-    if (header.max_frame == 0) return true;
+    if (header.max_frame == 0) return is_fresh || is_marked(header.change);
     return point.salt1 == header.salt.salt1 && point.salt2 == header.salt.salt2 &&
            point.frame >= header.max_frame;
 }
 
+// True: the captured point has the commits from before `asked`. An older engine stores no time.
+bool has_looked_since(const DatabaseFile& file, Instant asked) {
+    const Instant looked{file.control->caught_up_ns.load()};
+    const bool runs = file.engine_answers() && engine_sign(*file.control) != EngineSign::gone;
+    return looked > asked || (runs && (looked.ns == 0 || file.control->at_rest.load() != 0));
+}
+
 Error not_reachable(const DatabaseFile& file) {
+    if (file.engine_answers() && file.control->problem_topic == Topic::capture)
+        return Error{Errc::unreachable, "the position is not known: " + file.control.problem()};
     std::string sentence = "the engine of " + file.layout.named() + " does not answer";
     if (!file.last_error.empty()) sentence += " (" + file.last_error + ")";
     return Error{Errc::unreachable, sentence + "; see " + file.layout.engine_log() +
@@ -61,8 +71,10 @@ Error not_reachable(const DatabaseFile& file) {
 }
 
 Result<std::string> captured_position(DatabaseFile& file) {
-    const Instant deadline = boot_now() + kPositionPatience;
-    while (true) {
+    const Instant asked = boot_now();
+    for (Nanos pause = 100us;; pause = std::min<Nanos>(2 * pause, 50ms)) {
+        if (file.role() == Role::replica) return position_text(file);
+        const bool is_fresh = has_looked_since(file, asked);
         const uint32_t tick = file.control->captured_tick.load(std::memory_order_seq_cst);
         const CapturedPoint point = file.control.captured();
         // A captured point that covers the header is valid even if the engine has died since.
@@ -70,15 +82,15 @@ Result<std::string> captured_position(DatabaseFile& file) {
                                 ? read_wal_index_header(file.gate.region())
                                 : std::nullopt;
         const bool here = file.gate.region() == nullptr
-                              ? file.engine_answers()
-                              : header.has_value() && covers(point, *header);
+                              ? is_fresh
+                              : header.has_value() && covers(point, *header, is_fresh);
         if (here && point.position.epoch.value != 0) return to_string(point.position);
-        const Nanos left = deadline - boot_now();
+        const Nanos left = asked + kPositionPatience - boot_now();
         if (left.count() <= 0) return not_reachable(file);
         file.ensure_engine();
         file.control.wake_engine(true);
-        // The header may have been read in the middle of a commit, so look again soon.
-        file.control.wait_captured(tick, std::min<Nanos>(left, std::chrono::milliseconds(50)));
+        // The header may have been torn, and an engine that finds nothing new wakes nobody.
+        file.control.wait_captured(tick, std::min(left, pause));
     }
 }
 
@@ -114,6 +126,7 @@ Result<std::string> position_text(DatabaseFile& file) {
     if (!file.in_group()) return captured_position(file);
     file.ensure_engine();
     const std::optional<Lsn> lsn = file.ask_packer(false).await(file.control, kPositionPatience);
+    if (!lsn && file.role() == Role::replica) return position_text(file);
     if (!lsn && file.engine_answers())
         return Error{Errc::unreachable,
                      file.opened_as + " is not replicated now; see: tanist status"};

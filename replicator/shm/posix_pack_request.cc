@@ -58,7 +58,8 @@ std::optional<Lsn> PackQuestion::await(const Control& control, Nanos patience) {
     for (const Instant give_up = boot_now() + patience;;) {
         const uint32_t tick = control->ack_tick.load();
         const std::optional<Lsn> lsn = answer(control);
-        if (lsn || boot_now() >= give_up) return lsn;
+        const bool has_no_packer = static_cast<Role>(control->role.load()) == Role::replica;
+        if (lsn || has_no_packer || boot_now() >= give_up) return lsn;
         control.wait_acks(tick, std::min(give_up - boot_now(), kAskAgainAfter), true);
     }
 }

@@ -99,3 +99,12 @@ def no_commit_is_confirmed_in_a_wal_beside_that_of_the_engine(lab):
     assert failure(db, 'INSERT INTO t VALUES(2)') == UNCONFIRMED
     eventually(lambda: '-shm was removed' in lab.problems('a/x.db'))
     program.kill(), program.wait(), db.close(), shows('b/x.db', 1, 2), eventually(lambda: not lab.problems('a/x.db'))
+
+
+@case
+def a_connection_without_a_wal_index_gets_the_position_of_the_last_commit(lab):
+    single_pair(lab), lab.serve('a', '--db', 'a/x.db'), (writer := lab.connect('a/x.db')).execute('PRAGMA synchronous=OFF')
+    reader = sqlite3.connect('file:a/x.db?mode=ro', uri=True)
+    for value in range(50):
+        insert(writer, value)
+        assert len({db.execute('SELECT tanist_position()').fetchone() for db in (reader, writer)}) == 1
