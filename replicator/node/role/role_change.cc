@@ -317,12 +317,17 @@ Status RoleChange::all_is_captured(WriteHold& hold) {
         const uint32_t visible = TANIST_TRY(hold.visible_change());
         const CapturedPoint captured = site_.control.captured();
         if (settled && captured.change == visible &&
-            role_.engine()->log_end().position == captured.position)
+            role_.engine()->log_end().position == captured.position) {
+            capture_problem_.clear();
             return ok_status();
+        }
         if (boot_now() >= give_up) {
-            const std::string problem = site_.control.problem();
-            return Error{Errc::busy, "what was committed last is not in its log yet" +
-                                         (problem.empty() ? "" : ": " + problem)};
+            // This error replaces the engine's problem in the status, so the next try must not
+            // quote it.
+            if (site_.control->problem_topic == Topic::capture)
+                capture_problem_ = ": " + site_.control.problem();
+            return Error{Errc::busy,
+                         "what was committed last is not in its log yet" + capture_problem_};
         }
         site_.control.wake_engine(true);
         pause_for(kCapturePoll);
