@@ -77,3 +77,11 @@ def verify_does_not_call_a_locked_file_different(lab):
         db.executescript('PRAGMA locking_mode=EXCLUSIVE; BEGIN EXCLUSIVE')
         done = subprocess.run([lab.build + '/tanist', 'verify', A], capture_output=True, text=True)
     assert done.returncode == 4 and 'not compared' in done.stdout, done
+
+
+@case
+def another_node_leads_if_the_elected_one_cannot_apply(lab):
+    elect_single(lab, 'bc'), eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b', '--dry-run'))
+    with lab.write_lock(B):
+        insert(lab.waiting(A), 1), lab.tanist('switchover', A, '--to', 'b')
+        eventually(lambda: any(not failure(lab.waiting(node + '/x.db'), 'INSERT INTO t VALUES(2)') for node in 'ac'))

@@ -163,7 +163,11 @@ void RunningRole::run_missed_hooks() {
 std::optional<failover::LogState> RunningRole::log_state() const {
     std::lock_guard lock(mutex_);
     if (running_.engine) return running_.engine->log_state();
-    if (running_.replica) return running_.replica->log_state();
+    if (running_.replica) {
+        failover::LogState log = running_.replica->log_state();
+        log.writable = boot_now().ns >= candidate_from_ns_.load();
+        return log;
+    }
     if (running_.shipper) return running_.shipper->log_state();
     if (running_.witness) return failover::LogState{};
     return std::nullopt;

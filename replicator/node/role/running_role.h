@@ -65,6 +65,8 @@ class RunningRole {
     void run_missed_hooks();
     // True if the last hook was on_promote. An earlier daemon may have run that.
     bool is_announced() const { return is_announced_; }
+    // Until then a replica reports a log that is not writable, so it is no candidate.
+    void suspend_candidacy(Instant end) { candidate_from_ns_.store(end.ns); }
 
     // -- any thread
     Role role() const { return role_.load(); }
@@ -91,6 +93,7 @@ class RunningRole {
     HookRunner& hooks_;
     std::unique_ptr<Log> finished_log_;  // from finish_replica() until the next role begins
     std::atomic<uint64_t> epoch_{0};
+    std::atomic<int64_t> candidate_from_ns_{0};
     std::atomic<Role> role_{Role::unknown};
     mutable std::mutex mutex_;  // guards the fields below; only the node thread changes them
     NodeFile file_;             // equal to the file on the disk
