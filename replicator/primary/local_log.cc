@@ -331,11 +331,14 @@ Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log,
     if (const Result<bool> clean = was_left_at_log_end(layout, log); !clean || *clean)
         return ok_status();
     const std::unique_ptr<LogReader> reader = log.reader();
-    const Result<RecordHeader> last = reader->header_of(Lsn(control.committed_lsn.load()));
+    Result<RecordHeader> last = reader->header_of(Lsn(control.committed_lsn.load()));
+    while (last && last->kind == RecordKind::abort)
+        last = reader->header_of(Lsn(last->subject.value - 1));
     const Result<FileStat> file = stat_path(layout.db);
     if (!last || last->kind != RecordKind::commit || !file) return ok_status();
     const bool is_unchanged =
-        (file->changed_ns == control.file_changed_ns.load() && !path_exists(layout.changed())) ||
+        (file->modified_ns == control.file_modified_ns.load() &&
+         file->inode == control.database_inode.load() && !path_exists(layout.changed())) ||
         Nanos(last->commit_time_ns - file->changed_ns) >= kFileClockLag;
     if (!is_unchanged) return ok_status();
     const auto handle = SqliteHandle::open(api, layout.db, {});

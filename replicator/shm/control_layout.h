@@ -414,8 +414,8 @@ struct ControlBlock {
         uint32_t file_hash;  // see Settings
     };
     std::atomic<SettingsRead> settings_read;
-    // Primary: the ctime that the database file had before the last captured commit. 0: unknown.
-    std::atomic<int64_t> file_changed_ns;
+    // Primary: the mtime that the database file had before the last captured commit. 0: unknown.
+    std::atomic<int64_t> file_modified_ns;
     // Primary, boot clock: the captured point includes every commit that was visible then.
     std::atomic<int64_t> caught_up_ns;
     std::atomic<uint64_t>

@@ -122,3 +122,11 @@ def doctor_names_a_daemon_that_an_upgrade_has_left_running(lab):
     assert 'still runs' not in str(lab.tanist('doctor', 'a'))
     os.remove('tanistd')
     assert f'process {daemon.pid}, still runs a former' in str(lab.tanist('doctor', 'a'))
+
+
+@case
+def a_removed_wal_is_noticed_after_a_refused_commit_and_a_chown(lab):
+    create(A), set_up(lab), lab.program(A, "PRAGMA tanist_ack='applied:1'; INSERT INTO t VALUES(1)"), (program := lab.processes[-1])
+    lab.kill('b'), failure(db := lab.waiting(A, timeout='200ms'), 'INSERT INTO t VALUES(2)'), db.close()
+    lab.kill('a'), program.kill(), program.wait(), os.remove(A + '-wal'), os.chown(A, os.getuid(), os.getgid())
+    assert 'has lost commits with its -wal' in lab.refusal('--db', A)
