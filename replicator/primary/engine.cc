@@ -108,8 +108,12 @@ Status Engine::State::enter(const SqliteApi& api) {
         }
     }
     // If the log failed in this boot, replicas are ahead although the database lacks no commit.
+    // A failure takes unsynced records, or the whole log. Only a restore takes some synced ones.
+    const Lsn kept = log->end().position.lsn;
+    const Lsn synced = std::max(Lsn(control->durable_lsn.load()), options.furthest.synced.lsn);
     const bool log_failed = !node.moved && !options.database_is_at_log_end &&
-                            control.captured().position.lsn > log->end().position.lsn;
+                            control.captured().position.lsn > kept &&
+                            (kept == Lsn(0) || synced <= kept);
     const bool compares = !options.elected && !log_failed;
     // A power cut loses unsynced records. Those that are not taken back are judged in the replica's
     // session. The databases of a group do not follow their pack, so a group takes none.

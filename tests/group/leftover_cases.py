@@ -1,0 +1,17 @@
+"""The control block outlives daemons, rules and kinds of failover."""
+from groups import *
+from sync_cases import A, B, set_up, start
+from voter_cases import elect
+
+
+def commit_and_close(lab, value):
+    insert(db := lab.waiting(A, 'applied:1'), value), db.close()
+
+
+@case
+def a_folder_that_is_restored_beside_a_newer_control_block_is_fenced(lab):
+    create(A), set_up(lab), commit_and_close(lab, 1), lab.stop('a')
+    subprocess.run('tar cf backup --exclude=control --exclude=*.sock -C a .'.split(), check=True)
+    start(lab, 'a'), commit_and_close(lab, 2), lab.stop('a')
+    subprocess.run('tar xf backup -C a'.split(), check=True), lab.must('init', '--keep', A), start(lab, 'a')
+    assert lab.must('status', A)['role'] == 'fenced' and values(B) == [1, 2]
