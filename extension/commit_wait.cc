@@ -62,6 +62,13 @@ bool is_kept_by_vote(const Control& control, const AckRule& rule) {
            replicas_needed(rule, replicas) != replicas;
 }
 
+// `degraded` is the rule that a committer has given up. One that needs fewer replicas may be met.
+bool is_given_up(const Control& control, uint32_t degraded, const AckRule& rule) {
+    const uint32_t peers = control->peers.load();
+    return degraded != 0 &&
+           replicas_needed(unpack_ack_rule(degraded), peers) <= replicas_needed(rule, peers);
+}
+
 uint64_t key_for_bypass(const DatabaseFile& file) {
     return file.in_group() ? file.id.inode : kOnlyFile;
 }
@@ -166,7 +173,8 @@ void CommitWait::began(DatabaseFile& file) {
     }
     if (!policy_.rule.waits()) return;
     degraded_ = is_waived(file.control, policy_.rule) ||
-                (policy_.on_timeout == OnTimeout::degrade && file.control->degraded.load() != 0);
+                (may_degrade(file.control) &&
+                 is_given_up(file.control, file.control->degraded, policy_.rule));
     urgent_ = !degraded_;
     needs_log_ = is_kept_by_vote(file.control, policy_.rule);
     withholds_ = urgent_ && policy_.mode == CommitMode::before_visible && file.wal != nullptr;
@@ -512,8 +520,10 @@ void CommitWait::withdraw(DatabaseFile& file) {
 // Logged once for all commits that degrade, until the engine has seen the replicas catch up.
 void CommitWait::degrade(DatabaseFile& file) {
     if (!may_degrade(file.control) || is_waived(file.control, policy_.rule)) return;
-    uint32_t nobody = 0;
-    if (!file.control->degraded.compare_exchange_strong(nobody, pack(policy_.rule))) return;
+    uint32_t before = file.control->degraded.load();
+    if (is_given_up(file.control, before, policy_.rule) ||
+        !file.control->degraded.compare_exchange_strong(before, pack(policy_.rule)))
+        return;
     file.control->degradations.fetch_add(1, std::memory_order_relaxed);
     log_line(file, file.layout.db + ": " + sentence(policy_, "degraded") +
                        "; commits are no longer confirmed until enough replicas have caught up");

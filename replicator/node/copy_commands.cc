@@ -42,7 +42,10 @@ Json hold(const Site& site, const RunningRole& role, bool held) {
 
 Json degrade(const Site& site, const RunningRole& role, bool ordered) {
     if (role.engine() == nullptr) return failure(not_the_primary(site));
-    if (!ordered) site.control->order.store({});
+    if (!ordered) {
+        site.control->order.store({});
+        site.control->degraded.store(0);
+    }
     const Status done = ordered ? order_degrade(site.control) : ok_status();
     return done ? success() : failure(done.error());
 }

@@ -15,3 +15,14 @@ def a_folder_that_is_restored_beside_a_newer_control_block_is_fenced(lab):
     start(lab, 'a'), commit_and_close(lab, 2), lab.stop('a')
     subprocess.run('tar xf backup -C a'.split(), check=True), lab.must('init', '--keep', A), start(lab, 'a')
     assert lab.must('status', A)['role'] == 'fenced' and values(B) == [1, 2]
+
+
+@case
+def a_degrade_does_not_outlive_its_rule(lab):
+    create(A), lab.cluster('abc', on_timeout='degrade'), lab.kill('c'), insert(lab.waiting(A, 'durable:2', '300ms'), 1)
+    insert(db := lab.waiting(A, 'durable:1'), 2)
+    assert db.execute('SELECT tanist_last_commit()').fetchone() == ('confirmed',)
+    lab.kill('b'), insert(lab.waiting(A, 'durable:1', '300ms'), 3)
+    assert lab.must('status', 'a')['commits_confirmed']['degraded'] == 'durable:1'
+    lab.stop('a'), lab.set('a', ack='durable:1'), lab.start('a')
+    assert lab.must('status', 'a')['commits_confirmed']['degraded'] is None
