@@ -222,7 +222,12 @@ LeaseGate DatabaseFile::lease() const {
     if (control->lease_deadline_ns.load(std::memory_order_acquire) == 0) {
         return elects ? LeaseGate::wait : LeaseGate::open;  // no daemon has run in this boot
     }
-    return lease_gate(*control, boot_now());
+    const LeaseGate shown = lease_gate(*control, boot_now());
+    if (shown != LeaseGate::wait || control->writers_wait.load() == 0 || engine_answers())
+        return shown;
+    // A daemon that has ended while it awaited its election leaves that word set.
+    const ActingAsOwner owner(layout.db);
+    return engine_lives(layout.ship_lock()) ? shown : LeaseGate::closed;
 }
 
 bool DatabaseFile::may_commit() const {
@@ -246,6 +251,12 @@ void DatabaseFile::follow_files() {
 
 void DatabaseFile::follow_control() {
     if (!control) follow_files();
+    // After `forget-voters` an engine runs without a lease.
+    if (elects && control && control->lease_deadline_ns.load() == 0 &&
+        control->engine_state.load() == static_cast<uint32_t>(EngineState::running)) {
+        const ActingAsOwner owner(layout.db);
+        elects = has_voters(layout);
+    }
     // A program may have thousands of connections to a group, so they skip the check. A running
     // engine leaves a removed block by itself.
     if (in_group() && control && engine_sign(*control) == EngineSign::at_work) return;

@@ -26,3 +26,18 @@ def a_degrade_does_not_outlive_its_rule(lab):
     assert lab.must('status', 'a')['commits_confirmed']['degraded'] == 'durable:1'
     lab.stop('a'), lab.set('a', ack='durable:1'), lab.start('a')
     assert lab.must('status', 'a')['commits_confirmed']['degraded'] is None
+
+
+@case
+def an_open_connection_writes_again_when_the_voters_are_forgotten(lab):
+    elect(lab, 'abw', 'async'), insert(db := lab.connect(A), 1), lab.kill(*'abw')
+    lab.options = ()
+    for node in 'ba':
+        lab.must('members', 'forget-voters', node), lab.start(node)
+    insert(db, 2), shows(B, 1, 2)
+
+
+@case
+def a_node_whose_daemon_died_before_its_election_is_no_primary(lab):
+    elect(lab, 'abw', 'async'), insert(db := lab.connect(A), 1), lab.kill(*'abw'), lab.start('a'), lab.kill('a')
+    eventually(lambda: db.execute('SELECT tanist_role()').fetchone() == ('fenced',))
