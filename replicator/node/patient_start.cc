@@ -21,6 +21,7 @@ bool may_pass(const Error& error, bool served_before) {
 Result<ShipLock> show_problem(const Layout& layout, const std::string& problem) {
     ShipLock lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     Control control = TANIST_TRY(Control::open(layout.control(), true, false));
+    control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
     control->engine_pid.store(static_cast<uint32_t>(process_id()));
     control->engine_beat_ns.store(boot_now().ns);
     control.set_problem(problem);

@@ -314,6 +314,7 @@ Status add_members(Json& json, const Layout& layout, Role role, const Control* c
     const Member* primary =
         leads ? &enter_self(list, layout, self.key()) : list.named(read_primary_endpoint(layout));
     if (primary == nullptr) primary = list.node_of(list.author);
+    const bool has_sessions = leads && control && engine_lives(layout.ship_lock());
     Json members = Json::array();
     Json operators = Json::array();
     uint64_t who = 0;  // equal for lists with the same names, keys and rights
@@ -324,7 +325,7 @@ Status add_members(Json& json, const Layout& layout, Role role, const Control* c
             operators.push_back({{"name", member.name}, {"key", to_string(member.key)}});
             continue;
         }
-        const auto report = leads && control ? control->peer_at(member.endpoint) : std::nullopt;
+        const auto report = has_sessions ? control->peer_at(member.endpoint) : std::nullopt;
         const char* state = &member == primary ? "primary"
                             : member.witness   ? "witness"
                             : report           ? to_string(report->state)
