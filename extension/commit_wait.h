@@ -26,7 +26,7 @@
 #include "replicator/base/ack_rule.h"
 #include "replicator/base/bytes.h"
 #include "replicator/base/ids.h"
-#include "replicator/os/group_sync.h"
+#include "replicator/os/this_process/group_sync.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/pack_request.h"
 

@@ -10,6 +10,7 @@
 #include "extension/host/host.h"
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
+#include "replicator/os/this_process/shared_by_key.h"
 #include "replicator/shm/outdated_schemas.h"
 #include "replicator/shm/prepare_slot.h"
 #include "replicator/shm/waited.h"
@@ -99,8 +100,11 @@ bool WalGate::has_outdated_schema(DatabaseFile& file) {
 }
 
 bool WalGate::has_lost_index(DatabaseFile& file) {
-    const bool is_lost = index_inode_ == kNoInode ||
-                         (index_inode_ != 0 && index_inode_ != inode_at(file.opened_as + "-shm"));
+    const uint64_t named = inode_at(file.opened_as + "-shm");
+    // After a chroot or a change of its user, a process finds neither file.
+    const bool is_lost =
+        index_inode_ &&
+        (named == kNoInode ? inode_at(file.opened_as) == file.id.inode : named != *index_inode_);
     index_check_due_ns_ = is_lost ? 0 : coarse_now_ns() + kIndexCheckEveryNs;
     if (!is_lost) return false;
     file.last_error = file.opened_as +
@@ -117,8 +121,8 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     const bool reads = alone && !exclusive && (slots & kReadSlots) != 0 && file.control;
     int rc;
     if ((flags & SQLITE_SHM_LOCK) != 0) {
-        if (index_inode_ == 0 && region0_ != nullptr)
-            index_inode_ = inode_at(file.opened_as + "-shm");
+        if (!index_inode_ && region0_ != nullptr)
+            index_inode_ = shared_by_key<uint64_t>(region0_, inode_at(file.opened_as + "-shm"));
         // A replica's daemon deletes and renames files under their readers.
         if (!exclusive && (file.has_lost_name() || has_outdated_schema(file)))
             return SQLITE_READONLY_DBMOVED;

@@ -18,6 +18,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 
 #include "replicator/shm/control_block.h"
@@ -40,9 +41,10 @@ class WalGate {
     // Region 0 of the wal-index, or null when it is unmapped.
     void set_region(volatile void* region0) {
         region0_ = static_cast<volatile uint8_t*>(region0);
-        if (region0 == nullptr) index_inode_ = 0;
+        if (region0 == nullptr) index_inode_.reset();
     }
-    uint64_t index_inode() const { return index_inode_; }  // of the mapped -shm; 0: none
+    // Of the mapped -shm; 0: none.
+    uint64_t index_inode() const { return index_inode_ ? *index_inode_ : 0; }
     // True if that file was removed. No other process finds this connection's commits then.
     bool has_lost_index(DatabaseFile& file);
     // True inside a read transaction that began before the last commit.
@@ -79,7 +81,8 @@ class WalGate {
     uint32_t word(uint32_t offset) const;
 
     volatile uint8_t* region0_ = nullptr;
-    uint64_t index_inode_ = 0;
+    // A process's connections share one mapping, even if its name means another file by now.
+    std::shared_ptr<uint64_t> index_inode_;
     int64_t index_check_due_ns_ = 0;  // coarse clock
     uint32_t snapshot_ = 0;           // iChange when a read slot was last shared
     uint32_t shared_ = 0;             // slots held, one bit each

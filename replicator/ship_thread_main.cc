@@ -16,6 +16,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
+#include "replicator/os/this_process/program.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/primary/engine.h"
 #include "replicator/process/daemonize.h"

@@ -1,5 +1,6 @@
 #include "replicator/election/witness.h"
 
+#include "replicator/os/this_process/program.h"
 #include "replicator/process/daemonize.h"
 
 namespace tanist {

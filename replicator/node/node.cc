@@ -14,6 +14,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/os/this_process/program.h"
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/status/status.h"

@@ -3,6 +3,7 @@
 #include "replicator/members/setup.h"
 #include "replicator/node/node.h"
 #include "replicator/os/notes.h"
+#include "replicator/os/this_process/program.h"
 #include "replicator/peer/local/ship_lock.h"
 #include "replicator/process/daemonize.h"
 

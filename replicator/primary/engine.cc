@@ -12,6 +12,7 @@
 #include "replicator/os/death_notice.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
+#include "replicator/os/this_process/program.h"
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/peer/local/log_options.h"
 #include "replicator/peer/local/ship_lock.h"

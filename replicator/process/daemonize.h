@@ -25,7 +25,6 @@ void run_instead(const std::vector<std::string>& arguments);
 // SIGXFSZ. Resets signals that the parent process blocked or ignored.
 Result<int> open_stop_signals();
 
-int process_id();
 // True if this process runs in a container or another PID namespace. Process 1 there is often an
 // application. It inherits every orphaned process and is notified when that process ends.
 bool in_container();

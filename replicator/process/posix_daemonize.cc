@@ -101,8 +101,6 @@ Result<int> open_stop_signals() {
     return fd;
 }
 
-int process_id() { return static_cast<int>(::getpid()); }
-
 void run_instead(const std::vector<std::string>& arguments) {
     std::vector<char*> words;
     for (const std::string& word : arguments) words.push_back(const_cast<char*>(word.c_str()));

@@ -9,6 +9,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/os/random.h"
+#include "replicator/os/this_process/program.h"
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/process/daemonize.h"
 #include "replicator/replica/apply_loop.h"

@@ -90,6 +90,13 @@ def no_commit_is_confirmed_in_a_wal_that_another_program_has_deleted(lab):
 
 
 @case
+def a_new_connection_knows_that_its_process_maps_a_deleted_index(lab):
+    create('a/x.db'), lab.cluster(), insert(pooled := lab.waiting('a/x.db'), 1), open('a/x.db').close()
+    subprocess.check_output(['sqlite3', 'a/x.db', 'SELECT * FROM t']), lab.program('a/x.db', 'SELECT * FROM t')
+    assert failure(lab.waiting('a/x.db'), 'INSERT INTO t VALUES(2)') == sqlite3.SQLITE_READONLY_DBMOVED
+
+
+@case
 def no_commit_is_confirmed_in_a_wal_beside_that_of_the_engine(lab):
     single_pair(lab), lab.serve('a', '--db', 'a/x.db')
     lab.program('a/x.db', "PRAGMA tanist_ack='applied:1'; INSERT INTO t VALUES(1); PRAGMA wal_checkpoint(TRUNCATE)")

@@ -56,4 +56,6 @@ void prepare_process() {
     });
 }
 
+int process_id() { return static_cast<int>(::getpid()); }
+
 }  // namespace tanist

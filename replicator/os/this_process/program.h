@@ -21,4 +21,6 @@ inline std::string refuse_empty(const std::string& value) {
     return value.empty() ? "the value is empty; give one, or leave the option out" : "";
 }
 
+int process_id();
+
 }  // namespace tanist

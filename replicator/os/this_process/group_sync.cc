@@ -1,48 +1,18 @@
-#include "replicator/os/group_sync.h"
-
-#include <unistd.h>
+#include "replicator/os/this_process/group_sync.h"
 
 #include <algorithm>
-#include <atomic>
-#include <map>
+
+#include "replicator/os/this_process/shared_by_key.h"
 
 namespace tanist {
 namespace {
 
 constexpr int kThrew = -1;
 
-struct Registry {
-    explicit Registry(int64_t p) : process(p) {}
-    const int64_t process;
-    std::mutex mutex;
-    std::map<std::string, std::weak_ptr<GroupSync>> groups;
-};
-
-// A child of fork() creates a new registry. In the old one, threads that the child does not have
-// may hold the mutex or be syncing. The old registry is leaked, because none of its state can be
-// trusted.
-Registry& registry() {
-    static std::atomic<Registry*> current{nullptr};
-    const auto self = static_cast<int64_t>(getpid());
-    Registry* found = current.load(std::memory_order_acquire);
-    while (found == nullptr || found->process != self) {
-        auto made = std::make_unique<Registry>(self);
-        if (current.compare_exchange_strong(found, made.get(), std::memory_order_acq_rel))
-            return *made.release();
-    }
-    return *found;
-}
-
 }  // namespace
 
 std::shared_ptr<GroupSync> GroupSync::of(const std::string& path) {
-    Registry& all = registry();
-    const std::lock_guard lock(all.mutex);
-    std::erase_if(all.groups, [](const auto& entry) { return entry.second.expired(); });
-    std::weak_ptr<GroupSync>& place = all.groups[path];
-    std::shared_ptr<GroupSync> group = place.lock();
-    if (group == nullptr) place = group = std::make_shared<GroupSync>();
-    return group;
+    return shared_by_key<GroupSync>(path);
 }
 
 GroupSync::Ticket GroupSync::ask(uint64_t generation) {

@@ -1,4 +1,4 @@
-#include "replicator/os/group_sync.h"
+#include "replicator/os/this_process/group_sync.h"
 
 #include <doctest/doctest.h>
 #include <sys/wait.h>
