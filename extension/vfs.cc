@@ -127,9 +127,13 @@ constexpr sqlite3_io_methods kPlainMethods = {
     pass<&sqlite3_io_methods::xUnfetch>,
 };
 
-// In WAL mode only checkpoints write to the database file.
+// In WAL mode only checkpoints write to the database file. A refusal must be an I/O error: after
+// another one, SQLite may report the next commit as done without writing it.
 int file_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offset) noexcept {
-    if (database(file).journal == Journal::barred) return kUnreplicated;
+    if (database(file).journal == Journal::barred) {
+        database(file).commits.asked();
+        return kNotConfirmed;
+    }
     return guarded(SQLITE_IOERR, [&] {
         if (const int rc = database(file).commits.before_write_back(database(file));
             rc != SQLITE_OK)
@@ -142,7 +146,7 @@ int file_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offs
 // A complete checkpoint ends here.
 int file_truncate(sqlite3_file* file, sqlite3_int64 bytes) noexcept {
     DatabaseFile& db = database(file);
-    if (db.journal == Journal::barred) return kUnreplicated;
+    if (db.journal == Journal::barred) return kNotConfirmed;
     const int rc = real_of(file)->pMethods->xTruncate(real_of(file), bytes);
     if (rc != SQLITE_OK) return rc;
     return guarded(SQLITE_IOERR, [&] { return db.commits.after_write_back(db, real_of(file)); });

@@ -115,3 +115,10 @@ def a_connection_without_a_wal_index_gets_the_position_of_the_last_commit(lab):
     for value in range(50):
         insert(writer, value)
         assert len({db.execute('SELECT tanist_position()').fetchone() for db in (reader, writer)}) == 1
+
+
+@case
+def no_commit_to_a_new_file_in_exclusive_mode_passes_unwritten(lab):
+    lab.cluster(), (db := lab.connect(':memory:')).executescript("PRAGMA locking_mode=EXCLUSIVE; ATTACH 'a/x.db' AS x; CREATE TABLE x.t(v)")
+    passed = [value for value in range(4) if not failure(db, f'INSERT INTO t VALUES({value})')]
+    db.close(), shows('a/x.db', *passed), shows('b/x.db', *passed)
