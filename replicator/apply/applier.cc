@@ -204,7 +204,7 @@ Status Applier::checkpoint_if_longer_than(uint32_t frames) {
 }
 
 Status Applier::commit(Batch& batch) {
-    // A start must replay an intent. So there is none while a program keeps the write lock.
+    // A start must replay an open intent, which needs the write lock. So the lock comes first.
     const auto intend = [&]() -> Status {
         TANIST_TRY(intent_.write({.done = applied_, .target = batch.end, .durable = durable_},
                                  intent_.bounded()));

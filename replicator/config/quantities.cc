@@ -54,7 +54,7 @@ Result<uint64_t> parse_size(const std::string& text) {
                        "\" is not a size: write a whole number and B, kB, MB, GB, KiB, "
                        "MiB or GiB");
     }
-    // Such a size means no limit, and callers multiply it.
+    // Callers multiply sizes, and 64 PiB is as good as no limit.
     return std::min(*bytes, uint64_t{1} << 56);
 }
 

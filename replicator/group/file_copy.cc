@@ -343,7 +343,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     PageList differing = TANIST_TRY(differing_pages(view, pack, packed, suspects));
     const bool is_equal = differing.empty() && view.pages() == packed.pages;
     const bool outdates = !is_equal && TANIST_TRY(outdates_schemas(view, pack, packed));
-    // The mark needs a connection. If that failed after the copy, each try would make another.
+    // The mark needs a connection. If connecting failed after save(), each retry would save again.
     if (!*viewed && view.is_open()) TANIST_TRY(view.keep());
     if (saves && !is_equal)
         TANIST_TRY(save(view, doubted_ ? layout_.diverged_files() : layout_.removed()));

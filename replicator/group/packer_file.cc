@@ -162,8 +162,8 @@ Status Packer::finish_job(const std::string& name, Work& work) {
              "database replaced; the replicas keep the former one for keep_removed",
              {{"name", name}});
     } else if (job.has_changed_data() && before.place.seen >= started_ && !view.is_written()) {
-        // An older control block may have had the writes from before this packer. While WRITE is
-        // held, the writer of another file may have ended the entry that both share.
+        // The control block may lack writes from before this packer. A running write proves nothing
+        // either, because files share their entries.
         check_for_bypass(control_, view.place().stamp.inode, before.place.seen, name);
     }
     view.unpin();

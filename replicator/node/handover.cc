@@ -302,7 +302,7 @@ void Handover::cannot_lead(const Error& why) {
     note(NoteLevel::error, "elected, and cannot begin", {{"reason", why.message}});
     site_.control.set_problem("it was elected, but " + why.message);
     role_.end_daemon_without_role(why);
-    // This node would win the next election, too. Its lease must end before another can.
+    // This node would win the next election, too. Another node can win only after the lease.
     role_.suspend_candidacy(boot_now() + 3 * elections_.host()->list().config.timing.lease);
     finish(why);
     elections_.stop(false);  // the lease must end; Elections::maintain() starts another host

@@ -321,8 +321,8 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
     return TANIST_TRY(find_own_place(log, wal, shows, more)).kind != OwnPlace::Kind::unknown;
 }
 
-// A checkpoint and a restore both change the file after the commit. The wall clock tells that
-// only if the engine had not seen the file since its last checkpoint.
+// A checkpoint and a restore both change the file after the commit. The recorded mtime may be from
+// before the last checkpoint, so the time of the commit is a second test.
 Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log,
                           const ControlBlock& control) {
     constexpr Nanos kFileClockLag = 20ms;

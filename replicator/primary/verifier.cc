@@ -81,8 +81,8 @@ void Verifier::start() {
         note(NoteLevel::warning, "replicas are not verified", {{"reason", begun.error().message}});
 }
 
-// The interval spans restarts of the engine, which may always end before it. A time in the future
-// proves no recent comparison.
+// The interval spans restarts, because engines may live for less than the interval. A time in the
+// future proves no recent comparison.
 Nanos Verifier::until_first() const {
     Result<FileStat> last = stat_path(layout_.verified());
     if (!last) last = stat_path(layout_.node());  // written at a set-up, boot or promotion

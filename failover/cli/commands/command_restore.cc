@@ -207,7 +207,8 @@ Exit run_restore(const Options& options) {
     }
     if (!options.to_time.empty() && span->is_misdated) {
         plan->remarks.push_back(
-            "A clock was wrong when this history began or ended, so another may have that time. "
+            "A clock was wrong when this history began or ended, so another history may have that "
+            "time. "
             "To choose, restore from the folder of a history.");
     }
     print_restored(options, *span, *plan);

@@ -326,8 +326,7 @@ Status RoleChange::all_is_captured(WriteHold& hold) {
             // quote it.
             if (site_.control->problem_topic == Topic::capture)
                 capture_problem_ = ": " + site_.control.problem();
-            return Error{Errc::busy,
-                         "what was committed last is not in its log yet" + capture_problem_};
+            return Error{Errc::busy, "the last commit is not in its log yet" + capture_problem_};
         }
         site_.control.wake_engine(true);
         pause_for(kCapturePoll);
