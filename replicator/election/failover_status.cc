@@ -22,6 +22,7 @@ std::string why_not_eligible(const FailoverFacts& facts) {
     if (facts.view.suspect) return "its log may lack what it had acknowledged";
     if (!facts.log.whole)
         return "its database is behind its log: a sync runs, or an operator holds it";
+    if (!facts.log.writable) return "its disk fails, or it was elected and could not begin";
     if (facts.view.policy.paused) return "failover is paused; `tanist resume` ends that";
     return "";
 }

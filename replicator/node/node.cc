@@ -17,6 +17,7 @@
 #include "replicator/os/this_process/program.h"
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/process/daemonize.h"
+#include "replicator/sqlite/lock_holder.h"
 #include "replicator/status/status.h"
 #include "replicator/wire/limits/heap_guard.h"
 
@@ -186,9 +187,19 @@ bool Node::serve(const Incoming& incoming, const Envelope& envelope) {
         commands_.take(incoming, envelope.session, *command);
     } else {
         answer(std::max(Epoch(control_->epoch.load()), epoch_guard_.promised()),
-               StatusText{status_json(layout_)});
+               StatusText{status_for_member()});
     }
     return true;
+}
+
+// Only this process can tell a program's write lock from that of the apply thread.
+std::string Node::status_for_member() const {
+    Json status = status_document(layout_);
+    if (role() == Role::replica && !layout_.is_group()) {
+        if (const LockHolder locks(layout_.db); locks.holder(kLockWrite) != 0)
+            status["locked"] = locks.describe_writer(layout_.db);
+    }
+    return json_line(status);
 }
 
 void Node::report_unread_vote(const NodeKey& from, const Error& why) {

@@ -85,6 +85,7 @@ class Node final : RoleHost {
     void heard(MemberSaid said) override { orders_.put(std::move(said)); }
     Status suspect_log() override { return elections_.suspect_log(); }
     void diverged(const Divergence& found) override { orders_.put(found); }
+    std::string status_for_member() const;
     void report_unread_vote(const NodeKey& from, const Error& why);
 
     NodeOptions options_;  // constant once a thread runs

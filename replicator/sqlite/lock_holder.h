@@ -8,9 +8,9 @@ namespace tanist {
 
 class LockHolder {
   public:
-    // Requires: a connection of this process has the wal-index of `db` mapped, and outlives this
-    // object. The query uses SQLite's own descriptor. Closing another descriptor of the same file
-    // would drop this process's locks.
+    // Finds a holder only while a connection of this process has the wal-index of `db` mapped. The
+    // query uses SQLite's own descriptor. Closing another descriptor of the same file would drop
+    // this process's locks.
     explicit LockHolder(const std::string& db);
     // `fd` is open on the -shm file, and outlives this object. -1: no holder is found.
     explicit LockHolder(int fd) : fd_(fd) {}

@@ -81,7 +81,16 @@ def verify_does_not_call_a_locked_file_different(lab):
 
 @case
 def another_node_leads_if_the_elected_one_cannot_apply(lab):
-    elect_single(lab, 'bc'), eventually(lambda: 'error' not in lab.tanist('switchover', A, '--to', 'b', '--dry-run'))
+    elect_single(lab, 'bc'), lab.kill('c')
     with lab.write_lock(B):
-        insert(lab.waiting(A), 1), lab.tanist('switchover', A, '--to', 'b')
+        insert(lab.waiting(A), 1), lab.kill('a'), start(lab, 'c')
+        eventually(lambda: 'could not begin' in (lab.must('status', B)['failover'] or {}).get('why_not', '')), start(lab, 'a', *AUTOMATIC)
         eventually(lambda: any(not failure(lab.waiting(node + '/x.db'), 'INSERT INTO t VALUES(2)') for node in 'ac'))
+
+
+@case
+def a_switchover_avoids_an_idle_replica_whose_write_lock_is_held(lab):
+    elect_single(lab, 'bc'), eventually(lambda: all('error' not in lab.tanist('switchover', A, '--to', to, '--dry-run') for to in 'bc'))
+    with lab.write_lock(B):
+        assert f'process {lab.processes[-1].pid} keeps' in str(lab.tanist('switchover', A, '--to', 'b', '--dry-run'))
+        assert lab.must('switchover', A)['to'] == 'c'
