@@ -97,6 +97,15 @@ def a_new_connection_knows_that_its_process_maps_a_deleted_index(lab):
 
 
 @case
+def a_forked_child_knows_that_it_maps_a_deleted_index(lab):
+    create('a/x.db'), lab.cluster(), insert(kept := lab.waiting('a/x.db'), 1), open('a/x.db').close()
+    subprocess.check_output(['sqlite3', 'a/x.db', 'SELECT * FROM t']), lab.program('a/x.db', 'SELECT * FROM t')
+    if (child := os.fork()) == 0:
+        os._exit(failure(lab.waiting('a/x.db'), 'INSERT INTO t VALUES(2)') != sqlite3.SQLITE_READONLY_DBMOVED)
+    assert os.waitpid(child, 0)[1] == 0
+
+
+@case
 def no_commit_is_confirmed_in_a_wal_beside_that_of_the_engine(lab):
     single_pair(lab), lab.serve('a', '--db', 'a/x.db')
     lab.program('a/x.db', "PRAGMA tanist_ack='applied:1'; INSERT INTO t VALUES(1); PRAGMA wal_checkpoint(TRUNCATE)")

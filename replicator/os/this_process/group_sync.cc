@@ -12,7 +12,7 @@ constexpr int kThrew = -1;
 }  // namespace
 
 std::shared_ptr<GroupSync> GroupSync::of(const std::string& path) {
-    return shared_by_key<GroupSync>(path);
+    return shared_by_key<GroupSync>(std::pair(process_id(), path));
 }
 
 GroupSync::Ticket GroupSync::ask(uint64_t generation) {

@@ -13,8 +13,8 @@ namespace tanist {
 // Returns the object for `key` that somebody still holds, or else a new T(arguments...). Any
 // thread.
 //
-// A child of fork() begins a new table and leaks the old one. Threads that the child does not have
-// may hold the old mutex, or be using the old objects.
+// A child of fork() finds its parent's objects, unless a thread was in this function at the fork.
+// If a thread of the parent may have been using an object, put the process id into its key.
 template <class T, class Key, class... Arguments>
 std::shared_ptr<T> shared_by_key(const Key& key, Arguments... arguments) {
     struct Table {
@@ -27,6 +27,10 @@ std::shared_ptr<T> shared_by_key(const Key& key, Arguments... arguments) {
     Table* table = current.load();
     while (table == nullptr || table->process != process_id()) {
         auto made = std::make_unique<Table>();
+        if (table != nullptr) {
+            if (const std::unique_lock lock{table->mutex, std::try_to_lock})
+                made->objects = table->objects;
+        }
         if (current.compare_exchange_strong(table, made.get())) table = made.release();
     }
     const std::lock_guard lock(table->mutex);
