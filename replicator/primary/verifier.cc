@@ -85,7 +85,7 @@ void Verifier::start() {
 // future proves no recent comparison.
 Nanos Verifier::until_first() const {
     Result<FileStat> last = stat_path(layout_.verified());
-    if (!last) last = stat_path(layout_.node());  // written at a set-up, boot or promotion
+    if (!last) last = stat_path(layout_.identity());  // a boot does not write it anew
     const Nanos age(last ? file_clock_ns() - last->modified_ns : 0);
     return std::clamp(every_ - std::chrono::abs(age), Nanos(0), every_);
 }
