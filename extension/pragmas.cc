@@ -4,12 +4,12 @@
 #include <cstdlib>
 
 #include "extension/database_file.h"
-#include "extension/status.h"
 #include "replicator/base/ids.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/os/owner.h"
 #include "replicator/sqlite/wal_index.h"
+#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -213,6 +213,13 @@ int run_pragma(DatabaseFile& file, char** words) {
             make_question(words[2]);
     }
     return SQLITE_NOTFOUND;
+}
+
+Json status_of(const DatabaseFile& file) {
+    const ActingAsOwner owner(file.layout.db);
+    Json status = status_document(file.layout);
+    status["last_error"] = file.last_error;
+    return status;
 }
 
 }  // namespace tanist

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "replicator/base/result.h"
+#include "replicator/base/text/json_text.h"
 
 namespace tanist {
 
@@ -28,5 +29,9 @@ Result<std::string> wait_position(DatabaseFile& file, const std::string& wanted)
 // value, sets it first, for the next transaction on.
 Result<std::string> commit_setting(DatabaseFile& file, const std::string& name,
                                    const std::optional<std::string>& value);
+
+// The fields of status/status.h, and "last_error" of this connection.
+Json status_of(const DatabaseFile& file);
+inline std::string status_text(const DatabaseFile& file) { return json_line(status_of(file)); }
 
 }  // namespace tanist

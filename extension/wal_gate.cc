@@ -11,7 +11,6 @@
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/os/this_process/shared_by_key.h"
-#include "replicator/shm/outdated_schemas.h"
 #include "replicator/shm/prepare_slot.h"
 #include "replicator/shm/waited.h"
 #include "replicator/sqlite/wal_index.h"
@@ -55,7 +54,6 @@ constexpr int64_t kLeasePollNs = 1'000'000;
 constexpr int64_t kLogSyncPollNs = 20'000'000;
 constexpr int64_t kRefusalHoldsNs = 5'000'000;
 constexpr int64_t kRefusalHoldsLongestNs = 1'000'000'000;  // if the engine does not answer
-constexpr int64_t kIndexCheckEveryNs = 1'000'000'000;      // a stat() costs a small commit 7 %
 // With fewer frames to write back, a checkpoint without a restart is not worth its two fsyncs.
 constexpr uint32_t kUsefulBackfillFrames = 1000;
 // Without an engine the WAL grows to this many times wal_bytes_max. Then it is reused uncaptured.
@@ -87,31 +85,6 @@ WalMoment WalGate::moment() const {
 
 bool WalGate::reads_old_snapshot() const {
     return (shared_ & kReadSlots) != 0 && region0_ != nullptr && word(kChangeAt) != snapshot_;
-}
-
-bool WalGate::has_outdated_schema(DatabaseFile& file) {
-    if (first_read_.ns == 0) first_read_ = boot_now();
-    if (!file.control || !is_schema_outdated(*file.control, file.id.inode, first_read_))
-        return false;
-    file.last_error =
-        "the schema of " + file.opened_as + " went back by a restore or a failover; open it again";
-    log_line(file, file.last_error);
-    return true;
-}
-
-bool WalGate::has_lost_index(DatabaseFile& file) {
-    const uint64_t named = inode_at(file.opened_as + "-shm");
-    // After a chroot or a change of its user, a process finds neither file.
-    const bool is_lost =
-        index_inode_ &&
-        (named == kNoInode ? inode_at(file.opened_as) == file.id.inode : named != *index_inode_);
-    index_check_due_ns_ = is_lost ? 0 : coarse_now_ns() + kIndexCheckEveryNs;
-    if (!is_lost) return false;
-    file.last_error = file.opened_as +
-                      "-shm was removed under this process, as after it has opened "
-                      "the database without SQLite; close all its connections, and open them again";
-    log_line(file, file.last_error);
-    return true;
 }
 
 int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, int flags) {

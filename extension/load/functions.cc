@@ -6,7 +6,6 @@
 
 #include "extension/database_file.h"
 #include "extension/pragmas.h"
-#include "extension/status.h"
 
 namespace tanist {
 namespace {
