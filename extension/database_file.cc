@@ -279,6 +279,16 @@ void DatabaseFile::follow_control() {
     prefer_rule_of_files(*this);
 }
 
+void DatabaseFile::open_control_to_read() {
+    const bool is_being_activated = is_main && writable;
+    const int64_t now_ns = coarse_now_ns();
+    if (is_being_activated || now_ns - control_checked_ns < kEngineCheckEveryNs) return;
+    control_checked_ns = now_ns;
+    if (control && !control.was_removed()) return;
+    const ActingAsOwner owner(layout.db);
+    if (auto found = Control::open(layout.control(), false, false)) control = std::move(*found);
+}
+
 void DatabaseFile::obey_engine() {
     if (!control) return;
     if (outdated_rule == control->rules_published.load(std::memory_order_acquire)) return;

@@ -100,6 +100,8 @@ struct DatabaseFile {
     bool may_commit() const;
     // Call between transactions. If the control block's file was removed, maps the present one.
     void follow_control();
+    // A read-only or attached database is not active, but must learn of a new schema or file, too.
+    void open_control_to_read();
     // Without a control block, takes role, voters and rule from the files. Call it for each write.
     void follow_files();
     // Takes over the engine's settings for commits, except those that this connection chose itself.

@@ -96,6 +96,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     if ((flags & SQLITE_SHM_LOCK) != 0) {
         if (!index_inode_ && region0_ != nullptr)
             index_inode_ = shared_by_key<uint64_t>(region0_, inode_at(file.opened_as + "-shm"));
+        if (!exclusive && !file.active) file.open_control_to_read();
         // A replica's daemon deletes and renames files under their readers.
         if (!exclusive && (file.has_lost_name() || has_outdated_schema(file)))
             return SQLITE_READONLY_DBMOVED;

@@ -32,6 +32,15 @@ def a_reader_takes_no_table_for_another_after_a_rebuild(lab, node):
 
 
 @for_group_and_single
+def an_attached_and_a_read_only_database_take_no_table_for_another(lab, node):
+    (attached := lab.connect(':memory:')).execute("ATTACH 'b/x.db' AS x")
+    readers = attached, sqlite3.connect('file:b/x.db?mode=ro', uri=True)
+    assert [db.execute('SELECT * FROM t').fetchall() for db in readers] == [[(1,)]] * 2
+    replace_with(lab, 'CREATE TABLE ballast(b); CREATE TABLE t(v); INSERT INTO t VALUES(2)'), shows('b/x.db', 2)
+    assert [failure(db, 'SELECT * FROM t') for db in readers] == [MOVED] * 2
+
+
+@for_group_and_single
 def a_stock_connection_that_has_not_read_yet_finds_the_rebuilt_database(lab, node):
     with stock('b/x.db') as unused:
         replace_with(lab, 'CREATE TABLE ballast(b); CREATE TABLE t(v); INSERT INTO t VALUES(2)'), shows('b/x.db', 2)
