@@ -280,6 +280,7 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, in
         file.last_error = "rolled back: this node has been a replica since the transaction began";
         return kNotConfirmed;
     }
+    if (ends && writing_ && !ended_ && file.gate.has_lost_wal(file)) return kNotConfirmed;
     // After the last frame, SQLite may correct headers without writing their pages again.
     if (!writing_ || ended_) return write_real(real, bytes, offset);
     ended_ = ends;

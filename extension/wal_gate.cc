@@ -94,8 +94,10 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     const bool reads = alone && !exclusive && (slots & kReadSlots) != 0 && file.control;
     int rc;
     if ((flags & SQLITE_SHM_LOCK) != 0) {
-        if (!index_inode_ && region0_ != nullptr)
+        if (!index_inode_ && region0_ != nullptr) {
+            if (alone) wal_inode_ = inode_at(file.opened_as + "-wal");
             index_inode_ = shared_by_key<uint64_t>(region0_, inode_at(file.opened_as + "-shm"));
+        }
         if (!exclusive && !file.active) file.open_control_to_read();
         // A replica's daemon deletes and renames files under their readers.
         if (!exclusive && (file.has_lost_name() || has_outdated_schema(file)))
@@ -188,9 +190,7 @@ int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
         log_line(file, file.why_replaced());
         return SQLITE_READONLY_DBMOVED;
     }
-    // The engine of a single database keeps its -shm open, and so goes on with a removed one.
-    if (file.in_group() && coarse_now_ns() >= index_check_due_ns_ && has_lost_index(file))
-        return SQLITE_READONLY_DBMOVED;
+    if (has_lost_wal(file)) return SQLITE_READONLY_DBMOVED;
     if (file.daemon_of_open.is_open()) file.ensure_engine();
     if (const int rc = ask_lease(file); rc != SQLITE_OK) return rc;
     if (const int rc = file.commits.may_begin(file); rc != SQLITE_OK) return rc;

@@ -47,6 +47,8 @@ class WalGate {
     uint64_t index_inode() const { return index_inode_ ? *index_inode_ : 0; }
     // True if that file was removed. No other process finds this connection's commits then.
     bool has_lost_index(DatabaseFile& file);
+    // The same for a write, with few system calls. In a group the answer may be a second old.
+    bool has_lost_wal(DatabaseFile& file);
     // True inside a read transaction that began before the last commit.
     bool reads_old_snapshot() const;
     volatile void* region() const { return region0_; }
@@ -83,6 +85,7 @@ class WalGate {
     volatile uint8_t* region0_ = nullptr;
     // A process's connections share one mapping, even if its name means another file by now.
     std::shared_ptr<uint64_t> index_inode_;
+    uint64_t wal_inode_ = 0;          // not in a group
     int64_t index_check_due_ns_ = 0;  // coarse clock
     uint32_t snapshot_ = 0;           // iChange when a read slot was last shared
     uint32_t shared_ = 0;             // slots held, one bit each

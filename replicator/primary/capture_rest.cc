@@ -147,6 +147,7 @@ Status CaptureLoop::refuse_another_name() {
 // SQLite itself leaves a file alone that was moved since it was opened. But it deletes the WAL by
 // name. If our WAL was removed, a file of that name may belong to other programs.
 void CaptureLoop::detach() {
+    control_->wal_inode.store(0);
     capturer_.reset();
     if (wal_is_ours()) {
         if (handle_) handle_->leave_no_wal();

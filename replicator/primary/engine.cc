@@ -177,6 +177,7 @@ Status Engine::State::open(const SqliteApi& api) {
     if (options.host == nullptr)
         TANIST_TRY(refuse_second_instance(layout, options.settings, identity, control));
     node = std::move(made);
+    control->wal_inode.store(0);
     life.post(control->engine_life);
     control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
     control->engine_pid.store(static_cast<uint32_t>(process_id()));

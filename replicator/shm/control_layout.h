@@ -418,8 +418,9 @@ struct ControlBlock {
     std::atomic<int64_t> file_modified_ns;
     // Primary, boot clock: the captured point includes every commit that was visible then.
     std::atomic<int64_t> caught_up_ns;
-    std::atomic<uint64_t>
-        index_inode;  // of the -shm that the engine reads; stored before that time
+    // Of the -shm and -wal that the engine reads; stored before that time. No WAL is open: 0.
+    std::atomic<uint64_t> index_inode;
+    std::atomic<uint64_t> wal_inode;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -41,3 +41,20 @@ def an_open_connection_writes_again_when_the_voters_are_forgotten(lab):
 def a_node_whose_daemon_died_before_its_election_is_no_primary(lab):
     elect(lab, 'abw', 'async'), insert(db := lab.connect(A), 1), lab.kill(*'abw'), lab.start('a'), lab.kill('a')
     eventually(lambda: db.execute('SELECT tanist_role()').fetchone() == ('fenced',))
+
+
+@case
+def no_commit_goes_into_a_wal_that_was_deleted_between_two_engines(lab):
+    create(A), set_up(lab), insert(db := lab.connect(A), 1), open(A).close()  # this process loses its locks
+    lab.stop('a'), subprocess.check_output(['sqlite3', A, 'SELECT * FROM t']), start(lab, 'a')
+    assert failure(db, 'INSERT INTO t VALUES(2)') == sqlite3.SQLITE_READONLY_DBMOVED
+    db.close(), commit_and_close(lab, 3), shows(B, 1, 3)
+
+
+@case
+def a_removed_wal_takes_commits_only_while_its_engine_runs(lab):
+    create(A), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 1), os.remove(A + '-wal'), insert(db, 2)
+    db.executescript("PRAGMA tanist_ack='async'; BEGIN; INSERT INTO t VALUES(3)"), lab.stop('a')
+    assert failure(db, 'COMMIT')
+    assert failure(db, 'INSERT INTO t VALUES(3)') == sqlite3.SQLITE_READONLY_DBMOVED
+    db.close(), start(lab, 'a'), commit_and_close(lab, 4), shows(B, 1, 2, 4)

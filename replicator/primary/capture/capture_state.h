@@ -194,6 +194,7 @@ struct Capturer::State {
     FrameReader frames;
     volatile void* index = nullptr;  // region 0 of the wal-index
     uint64_t index_inode = 0;
+    uint64_t wal_inode = 0;
     bool saw_other_index = false;  // the name of the -shm meant another file at the last poll
 
     CapturePoint known;

@@ -41,6 +41,7 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
     if (region == nullptr) return Error{Errc::io, handle.path() + " has no wal-index"};
     state->index = region;
     state->index_inode = inode_at(handle.path() + "-shm");
+    state->wal_inode = inode_at(handle.path() + "-wal");
     // Readers hold slots only for moments. If all four are taken, maintain_wal() takes the pin
     // later.
     for (int tries = 0; tries < kPinTries && !state->pin.held(); ++tries) {
@@ -340,6 +341,7 @@ Result<CaptureProgress> Capturer::State::poll() {
     if (!nothing) TANIST_TRY(capture_once());
     if (caught_up) {
         control->index_inode.store(index_inode, std::memory_order_release);
+        control->wal_inode.store(wal_inode, std::memory_order_release);
         control->caught_up_ns.store(began.ns, std::memory_order_release);
     }
     if (nothing && unreported.commits == 0 && !unreported.found_gap) return CaptureProgress{};
