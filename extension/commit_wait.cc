@@ -63,10 +63,13 @@ bool is_kept_by_vote(const Control& control, const AckRule& rule) {
 }
 
 // `degraded` is the rule that a committer has given up. One that needs fewer replicas may be met.
+// So may a lower level: a replica that applies nothing still stores records.
 bool is_given_up(const Control& control, uint32_t degraded, const AckRule& rule) {
+    if (degraded == 0) return false;
     const uint32_t peers = control->peers.load();
-    return degraded != 0 &&
-           replicas_needed(unpack_ack_rule(degraded), peers) <= replicas_needed(rule, peers);
+    const AckRule failed = unpack_ack_rule(degraded);
+    return replicas_needed(failed, peers) <= replicas_needed(rule, peers) &&
+           (failed.level <= rule.level || !control->following.load().meet(rule, peers));
 }
 
 uint64_t key_for_bypass(const DatabaseFile& file) {

@@ -269,8 +269,7 @@ Status Engine::State::open_archiver(const SqliteApi& api) {
 void Engine::State::publish_rule() {
     control->rule_of_file.store(commit_settings_hash(options.settings));
     control->rule_follows_files.store(options.leave_when_idle);
-    if (options.elected || control->commit_policy != pack(options.settings.commit))
-        control->degraded.store(0);
+    if (options.elected) control->degraded.store(0);
     control.set_commit_rule(options.settings.commit, options.settings.max_lag);
     inherit_connection_rules(control, boot_now());
     keep_rules();

@@ -378,7 +378,7 @@ bool Control::batch_is_complete() const {
 
 void Control::set_commit_rule(const CommitPolicy& policy, const LagBound& max_lag) const {
     block_->max_lag.store(pack(max_lag), std::memory_order_relaxed);
-    block_->commit_policy.store(pack(policy), std::memory_order_release);
+    if (block_->commit_policy.exchange(pack(policy)) != pack(policy)) block_->degraded.store(0);
     block_->rules_published.fetch_add(1, std::memory_order_release);
 }
 

@@ -58,3 +58,10 @@ def a_removed_wal_takes_commits_only_while_its_engine_runs(lab):
     assert failure(db, 'COMMIT')
     assert failure(db, 'INSERT INTO t VALUES(3)') == sqlite3.SQLITE_READONLY_DBMOVED
     db.close(), start(lab, 'a'), commit_and_close(lab, 4), shows(B, 1, 2, 4)
+
+
+@case
+def a_degrade_of_applied_leaves_durable_in_force(lab):
+    create(A), lab.cluster(on_timeout='degrade'), lab.must('hold', 'b'), insert(lab.waiting(A, 'applied:1', '300ms'), 1)
+    insert(db := lab.waiting(A, 'durable:1'), 2)
+    assert db.execute('SELECT tanist_last_commit()').fetchone() == ('confirmed',)
