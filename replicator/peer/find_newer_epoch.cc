@@ -77,4 +77,19 @@ Status refuse_second_instance(const Layout& layout, const Settings& settings, co
     return refused(why);
 }
 
+Result<NodeFile> enter_epoch(const Layout& layout, NodeFile node, Lsn end, bool elected,
+                             bool log_failed) {
+    std::string boot = to_string(boot_id());
+    // With elections, only a token begins an epoch. Until then commits belong to the last one.
+    if (elected && node.epoch.value != 0) return node;
+    if (node.epoch.value == 0 || node.boot != boot || log_failed) {
+        bool first_start = node.epoch.value != 0 && node.boot.empty();
+        node.before_boot = node.boot.empty() ? Position{} : Position{node.epoch, end};
+        if (!first_start) node.epoch = node.epoch.next();
+        node.boot = boot;
+        TANIST_TRY(write_node_file(layout.node(), node));
+    }
+    return node;
+}
+
 }  // namespace tanist

@@ -46,4 +46,9 @@ Status take_lost_records(const Layout& layout, const Furthest& from, Log& log,
 Status refuse_second_instance(const Layout& layout, const Settings& settings, const NodeKey& self,
                               Control& control);
 
+// A new boot of the machine starts a new epoch: the log's unsynced tail may be gone, and its LSNs
+// must not get another meaning. So does a log that has lost records in this boot.
+Result<NodeFile> enter_epoch(const Layout& layout, NodeFile node, Lsn end, bool elected,
+                             bool log_failed);
+
 }  // namespace tanist

@@ -34,21 +34,10 @@ constexpr Nanos kSyncPatience = 5s;
 constexpr Nanos kSyncPoll = 200us;
 constexpr Nanos kSettingsSettle = std::chrono::seconds(1);
 
-// A new boot of the machine starts a new epoch: the log's unsynced tail may be gone, and its LSNs
-// must not get another meaning. So does a log that has lost records in this boot.
-Result<NodeFile> enter_epoch(const Layout& layout, NodeFile node, Lsn end, bool elected,
-                             bool log_failed) {
-    std::string boot = to_string(boot_id());
-    // With elections, only a token begins an epoch. Until then commits belong to the last one.
-    if (elected && node.epoch.value != 0) return node;
-    if (node.epoch.value == 0 || node.boot != boot || log_failed) {
-        bool first_start = node.epoch.value != 0 && node.boot.empty();
-        node.before_boot = log_failed || node.boot.empty() ? Position{} : Position{node.epoch, end};
-        if (!first_start) node.epoch = node.epoch.next();
-        node.boot = boot;
-        TANIST_TRY(write_node_file(layout.node(), node));
-    }
-    return node;
+// Includes a commit that is held back.
+Position last_logged(const Control& control) {
+    const Position captured = control.captured().position;
+    return {captured.epoch, std::max(captured.lsn, Lsn(control->prepare.lsn.load()))};
 }
 
 }  // namespace
@@ -91,11 +80,23 @@ struct Engine::State {
     void follow_settings_file();
     void open_archive_command();
     Status open_archiver(const SqliteApi& api);
+    bool has_log_failed() const;
     bool may_lack_own_commits() const;
     bool idle_long_enough();
     void hear_of(const Superseded& news);
     void fence(const Superseded& news);
 };
+
+// If the log failed in this boot, replicas are ahead although the database lacks no commit. A
+// failure takes unsynced records, or the whole log. Only a restore takes some synced ones, or
+// leaves a control block that knows less than a replica.
+bool Engine::State::has_log_failed() const {
+    const Lsn kept = log->end().position.lsn;
+    const Lsn synced = std::max(Lsn(control->durable_lsn.load()), options.furthest.synced.lsn);
+    return !node.moved && !options.database_is_at_log_end &&
+           control.captured().position.lsn > kept && (kept == Lsn(0) || synced <= kept) &&
+           options.furthest.end <= last_logged(control);
+}
 
 // Checks whether this node was superseded while it was away. The check must precede writes and the
 // epoch of a new boot, whose number may be the new primary's. A superseded engine only fences the
@@ -108,21 +109,17 @@ Status Engine::State::enter(const SqliteApi& api) {
             return ok_status();
         }
     }
-    // If the log failed in this boot, replicas are ahead although the database lacks no commit.
-    // A failure takes unsynced records, or the whole log. Only a restore takes some synced ones.
     const Lsn kept = log->end().position.lsn;
-    const Lsn synced = std::max(Lsn(control->durable_lsn.load()), options.furthest.synced.lsn);
-    const bool log_failed = !node.moved && !options.database_is_at_log_end &&
-                            control.captured().position.lsn > kept &&
-                            (kept == Lsn(0) || synced <= kept);
-    const bool compares = !options.elected && !log_failed;
+    const bool log_failed = has_log_failed();
     // A power cut loses unsynced records. Those that are not taken back are judged in the replica's
     // session. The databases of a group do not follow their pack, so a group takes none.
     const bool booted = !node.moved && node.boot != to_string(boot_id());
     const Furthest& furthest = options.furthest;
     const bool is_own = furthest.end.epoch == node.epoch;
     const bool was_restored = (booted ? furthest.synced : furthest.end) > log->end().position;
-    const bool behind = compares && was_restored;
+    const bool lacks_synced = kept != Lsn(0) && Lsn(control->durable_lsn.load()) > kept &&
+                              control->peers != 0 && !options.database_is_at_log_end;
+    const bool behind = !options.elected && !log_failed && (was_restored || lacks_synced);
     log_was_cut = (is_own && was_restored) || furthest.led_later;
     if (booted && is_own && !was_restored && !node.behind && furthest.end > log->end().position &&
         !layout.is_group() && may_lack_own_commits()) {
@@ -143,10 +140,11 @@ Status Engine::State::enter(const SqliteApi& api) {
         options.holds_epoch = false;
         return ok_status();
     }
-    node = TANIST_TRY(enter_epoch(layout, std::move(node), end, options.elected, log_failed));
+    const Lsn had = log_failed && end == Lsn(0) ? last_logged(control).lsn : end;
+    node = TANIST_TRY(enter_epoch(layout, std::move(node), had, options.elected, log_failed));
     // An epoch that an operator began since has given the earlier records up.
     const bool is_of_boot = node.before_boot.epoch.next() == node.epoch;
-    if (compares) began = is_of_boot ? node.before_boot : Position{node.epoch, end};
+    if (!options.elected) began = is_of_boot ? node.before_boot : Position{node.epoch, end};
     return ok_status();
 }
 

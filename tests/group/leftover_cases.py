@@ -8,13 +8,36 @@ def commit_and_close(lab, value):
     insert(db := lab.waiting(A, 'applied:1'), value), db.close()
 
 
+def restore_without(lab, left_out):
+    """Sets the folder back by one confirmed commit."""
+    create(A), set_up(lab), commit_and_close(lab, 1), lab.stop('a')
+    subprocess.run(f'tar cf backup --exclude={left_out} --exclude=*.sock -C a .'.split(), check=True)
+    start(lab, 'a'), commit_and_close(lab, 2), lab.stop('a')
+    subprocess.run(f'rm -r {A}-tanist/log; tar xf backup -C a', shell=True, check=True), lab.must('init', '--keep', A)
+
+
 @case
 def a_folder_that_is_restored_beside_a_newer_control_block_is_fenced(lab):
-    create(A), set_up(lab), commit_and_close(lab, 1), lab.stop('a')
-    subprocess.run('tar cf backup --exclude=control --exclude=*.sock -C a .'.split(), check=True)
-    start(lab, 'a'), commit_and_close(lab, 2), lab.stop('a')
-    subprocess.run('tar xf backup -C a'.split(), check=True), lab.must('init', '--keep', A), start(lab, 'a')
+    restore_without(lab, 'control'), start(lab, 'a')
     assert lab.must('status', A)['role'] == 'fenced' and values(B) == [1, 2]
+
+
+@case
+def a_newer_control_block_proves_a_restore_while_no_replica_answers(lab):
+    restore_without(lab, 'control'), lab.stop('b'), start(lab, 'a')
+    assert lab.must('status', A)['role'] == 'fenced'
+
+
+@case
+def a_folder_that_is_restored_without_its_log_is_fenced(lab):
+    restore_without(lab, 'log'), start(lab, 'a')
+    assert lab.must('status', A)['role'] == 'fenced' and values(B) == [1, 2]
+
+
+@case
+def a_late_replica_fences_a_folder_that_was_restored_without_its_log(lab):
+    restore_without(lab, 'log'), lab.stop('b'), start(lab, 'a'), start(lab, 'b')
+    eventually(lambda: lab.must('status', A)['role'] == 'fenced')
 
 
 @case
