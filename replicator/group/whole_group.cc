@@ -35,6 +35,16 @@ Result<Patterns> patterns_in(const SqliteApi& api, const std::string& pack) {
     return opened ? (*opened)->patterns() : opened.error();
 }
 
+// If the pack is lost, the replicas still have its databases.
+Result<std::vector<std::string>> replicated_names(const SqliteApi& api, const Layout& layout) {
+    if (path_exists(layout.db)) return TANIST_TRY(open_to_read(api, layout.db))->names();
+    const Ledger ledger(layout);
+    TANIST_TRY(ledger.loaded());
+    std::vector<std::string> names;
+    for (const auto& [name, known] : ledger.files()) names.push_back(name);
+    return names;
+}
+
 Result<KnownFile> pack_file(Pack& pack, FileView& view, const std::string& name,
                             Instant& committed) {
     TANIST_TRY(view.refresh_steadily());
@@ -259,9 +269,8 @@ Status refuse_inner_groups(const Layout& layout, const Patterns& patterns) {
 
 Status change_patterns(const SqliteApi& api, const Layout& layout, const Patterns& patterns) {
     const Result<Patterns> before = Patterns::read(layout);
-    if (!path_exists(layout.db) || (before && *before == patterns)) return patterns.write(layout);
-    const auto pack = open_to_read(api, layout.db);
-    const auto names = TANIST_TRY(pack ? (*pack)->names() : pack.error());
+    if (before && *before == patterns) return patterns.write(layout);
+    const std::vector<std::string> names = TANIST_TRY(replicated_names(api, layout));
     for (const std::string& name : names) {
         if (patterns.match(name) || (before && !before->match(name))) continue;
         return refused("the new patterns leave out " + layout.path_of(name) +
@@ -272,7 +281,7 @@ Status change_patterns(const SqliteApi& api, const Layout& layout, const Pattern
 }
 
 Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& configured) {
-    if (!path_exists(layout.db)) return configured.write(layout);
+    if (!path_exists(layout.db) && !path_exists(layout.patterns())) return configured.write(layout);
     const Result<Patterns> present = patterns_of_primary(api, layout);
     if (!present) return ok_status();  // the engine meets the same error, and reports it
     const Patterns all = TANIST_TRY(present->with(configured));

@@ -249,3 +249,20 @@ def each_new_machine_restores_the_last_one_whatever_their_clocks_say(lab):
         run('a/x.db', f'CREATE TABLE IF NOT EXISTS t(v); INSERT INTO t VALUES({machine})')
         lab.wait_archived('a'), daemon.terminate(), daemon.wait()
     assert values('a/x.db') == [0, 1, 2, 3, 4]
+
+
+def cluster_with_two_directories(lab):
+    os.mkdir('a/eu'), create('a/x.db', 1), create('a/eu/y.db', 1)
+    lab.must('init', 'a', '--pattern', '*.db', '--pattern', 'eu/*.db'), lab.cluster(), shows('b/eu/y.db', 1)
+
+
+def configure(*directories):
+    pathlib.Path('a.toml').write_text('[group]\npath = "a"\n' + ''.join(f'[[directory]]\npath = "{one}"\n' for one in directories))
+    return '--config', 'a.toml'
+
+
+@case
+def a_group_that_has_lost_its_pack_keeps_its_patterns(lab):
+    cluster_with_two_directories(lab), lab.stop('a'), os.remove('a/.group'), lab.refusal(*configure('a'))
+    assert '--drop' in str(lab.tanist('init', 'a', '--pattern', '*.db'))
+    lab.must('init', 'a'), lab.start('a'), run('a/eu/y.db', 'INSERT INTO t VALUES(2)'), shows('b/eu/y.db', 1, 2)

@@ -51,7 +51,8 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
         }));
         Result<NodeFile> primary = set_up_primary(layout);
         if (!primary || !layout.is_group()) return primary;
-        if (patterns && !path_exists(layout.db)) TANIST_TRY(patterns->write(layout));
+        if (patterns && !path_exists(layout.db))
+            TANIST_TRY(add_patterns(linked_sqlite(), layout, *patterns));
         TANIST_TRY(make_pack(linked_sqlite(), layout));
         return primary;
     }
