@@ -398,13 +398,6 @@ Result<std::unique_ptr<Node>> start_service(const Layout& layout, const NodeOpti
 
 int serve_node(const Layout& layout, const Arguments& arguments, const Settings& settings,
                int stop_fd, std::optional<File> place) {
-    // A replica takes the patterns of its primary, and keeps them when it is promoted. Wider ones
-    // would displace the files that only the former primary has.
-    if (const auto file = read_node_file(layout.node());
-        arguments.patterns && file && file->role != Role::replica) {
-        if (Status written = add_patterns(linked_sqlite(), layout, *arguments.patterns); !written)
-            return fail(written.error());
-    }
     NodeOptions options{.db_path = layout.db,
                         .settings = settings,
                         .patterns = arguments.patterns.value_or(Patterns()),

@@ -266,3 +266,10 @@ def a_group_that_has_lost_its_pack_keeps_its_patterns(lab):
     cluster_with_two_directories(lab), lab.stop('a'), os.remove('a/.group'), lab.refusal(*configure('a'))
     assert '--drop' in str(lab.tanist('init', 'a', '--pattern', '*.db'))
     lab.must('init', 'a'), lab.start('a'), run('a/eu/y.db', 'INSERT INTO t VALUES(2)'), shows('b/eu/y.db', 1, 2)
+
+
+@case
+def a_superseded_primary_keeps_the_files_of_a_pattern_that_came_too_late(lab):
+    os.mkdir('a/eu'), create('a/x.db'), create('a/eu/y.db', 1), lab.cluster(), lab.stop('a'), lab.fail_over()
+    lab.serve('a', *configure('a', 'a/eu')), insert(lab.waiting('b/x.db', 'applied:1'), 1)
+    assert values('a/eu/y.db') == [1] and not is_read_only('a/eu/y.db')

@@ -70,6 +70,10 @@ Status RoleChange::start() {
         role_.run_hook(HookEvent::demote, "", "superseded", 0);
         return ok_status();
     }
+    // A node that may follow adds no pattern. That would displace the files that only it has.
+    if (site_.options.patterns != Patterns() && role_.file().role == Role::primary &&
+        furthest.end.epoch <= role_.file().epoch)
+        TANIST_TRY(add_patterns(site_.api, site_.layout, site_.options.patterns));
     if (role_.file().role == Role::primary && role_.file().mark_pending) return finish_opening();
     TANIST_TRY(role_.start_engine(false, false, furthest));
     if (role_.file().role == Role::fenced) mark_fenced(0s);
