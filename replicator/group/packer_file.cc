@@ -224,6 +224,10 @@ Status Packer::forget(const std::string& name, Work& work) {
             work.due = boot_now() + (draining_ ? 1ms : kAbsentFor);
             return ok_status();
         }
+        // A file that has left the patterns must not hold the group up.
+        if (ledger_.get(name).marked && !find_group(Layout(layout_.path_of(name))) &&
+            !set_mark(name, work.view, false))
+            note(NoteLevel::warning, "a dropped database stays read-only", {{"name", name}});
         TANIST_TRY(pack_->remove(name));
         untidy_.insert(packed->id);
         control_->group.removed.fetch_add(1);

@@ -273,3 +273,10 @@ def a_superseded_primary_keeps_the_files_of_a_pattern_that_came_too_late(lab):
     os.mkdir('a/eu'), create('a/x.db'), create('a/eu/y.db', 1), lab.cluster(), lab.stop('a'), lab.fail_over()
     lab.serve('a', *configure('a', 'a/eu')), insert(lab.waiting('b/x.db', 'applied:1'), 1)
     assert values('a/eu/y.db') == [1] and not is_read_only('a/eu/y.db')
+
+
+@case
+def a_database_that_leaves_a_fenced_group_takes_writes(lab):
+    cluster_with_two_directories(lab), lab.must('fence', 'a'), lab.stop('a')
+    lab.must('init', 'a', '--drop', '--pattern', '*.db'), lab.start('a'), lab.must('unfence', 'a')
+    eventually(lambda: not is_read_only('a/eu/y.db'))
