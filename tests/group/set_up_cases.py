@@ -280,3 +280,23 @@ def a_database_that_leaves_a_fenced_group_takes_writes(lab):
     cluster_with_two_directories(lab), lab.must('fence', 'a'), lab.stop('a')
     lab.must('init', 'a', '--drop', '--pattern', '*.db'), lab.start('a'), lab.must('unfence', 'a')
     eventually(lambda: not is_read_only('a/eu/y.db'))
+
+
+def copy_replica(lab):
+    lab.stop('b'), subprocess.run('cp -a b copy'.split(), check=True)
+
+
+@case
+def init_makes_the_databases_of_a_copied_replica_writable(lab):
+    cluster_with_two_directories(lab), copy_replica(lab), lab.must('init', 'copy')
+    assert not is_read_only('copy/x.db') and not is_read_only('copy/eu/y.db')
+
+
+@case
+def init_drops_no_commit_that_only_the_pack_of_a_copied_replica_has(lab):
+    create('a/x.db', 1), lab.cluster()
+    with lab.write_lock('b/x.db'):
+        insert(lab.waiting('a/x.db'), 2), eventually(lambda: lab.databases('b')['pending']), copy_replica(lab)
+    assert 'tanist backup' in str(lab.tanist('init', 'copy'))
+    lab.must('backup', 'copy', 'new'), os.remove('copy/.group'), lab.must('init', 'copy')
+    assert (values('new/x.db'), values('copy/x.db')) == ([1, 2], [1])

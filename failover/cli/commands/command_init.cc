@@ -1,4 +1,5 @@
 #include "failover/cli/groups.h"
+#include "replicator/group/ledger.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
@@ -59,6 +60,36 @@ Result<bool> unmark_unless_fenced(const Layout& layout) {
     return hold.set_writable(true);
 }
 
+// A replica does not sync a group's files, so only the pack may have some commits. But a copy of a
+// running node may have a torn pack, so the operator chooses.
+Status refuse_files_behind_pack(const Layout& copy) {
+    if (!copy.is_group() || !path_exists(copy.db) ||
+        !(path_exists(copy.follows()) || path_exists(copy.behind())))
+        return ok_status();
+    const Result<FilesCompared> files = compare_files(linked_sqlite(), copy, "");
+    if (files && files->differing.empty()) return ok_status();
+    const std::string why = files ? copy.path_of(files->differing.begin()->first) +
+                                        " may lack commits of this copied replica; to get them, "
+                                        "run: tanist backup " +
+                                        copy.root() + " NEW"
+                                  : files.error().message;
+    return refused(why + "; to use the files as they are, remove " + copy.db);
+}
+
+// The packer tries again for a file that keeps its mark, and reports it.
+Status unmark_files(const Layout& group) {
+    const std::vector<std::string> names = TANIST_TRY(list_files(group));
+    for (const std::string& name : names) {
+        FileView view(linked_sqlite(), group.path_of(name));
+        if (!refuse_own_node(group.path_of(name)) || !view.hold()) continue;
+        const Result<bool> marked = view.is_marked();
+        const auto successor = view.successor();
+        FilePlace place = view.place();
+        if (marked && *marked && successor && !*successor) TANIST_TRY(view.set_mark(false, place));
+    }
+    return ok_status();
+}
+
 }  // namespace
 
 Exit run_init(const Options& options) {
@@ -74,7 +105,9 @@ Exit run_init(const Options& options) {
     }
     Result<NodeFile> before = read_node_file(layout.node());
     std::string set_aside;
+    const bool was_replica = before && before->role == Role::replica;
     if (before && is_copy(layout, *before)) {
+        TANIST_TRY(refuse_files_behind_pack(layout));
         set_aside = TANIST_TRY(set_copy_aside(layout));
         before = Error{Errc::not_found, "set aside"};
     }
@@ -85,6 +118,7 @@ Exit run_init(const Options& options) {
     if (!unsafe.empty()) return invalid(unsafe);
     TANIST_TRY(prepare_database(options, layout));
     const bool mended = TANIST_TRY(unmark_unless_fenced(layout));
+    if (layout.is_group() && (mended || was_replica)) TANIST_TRY(unmark_files(layout));
     NodeFile node = TANIST_TRY(set_up_primary(layout));
     if (options.json) {
         print_json({{"database", layout.named()},
@@ -103,6 +137,7 @@ Exit run_init(const Options& options) {
     if (!set_aside.empty()) {
         print_line("  " + layout.directory + " was copied here and is " + set_aside + " now.");
     }
+    if (was_replica) print_line("  Commits that the replica had not applied are only in that log.");
     print_line("  cluster    " + to_string(node.cluster));
     if (layout.is_group()) print_patterns(layout);
     print_line("  settings   " + layout.settings());
