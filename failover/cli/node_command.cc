@@ -3,6 +3,7 @@
 #include <functional>
 
 #include "replicator/config/state/audit.h"
+#include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/event.h"
 #include "replicator/peer/call.h"
@@ -59,6 +60,13 @@ Result<Json> read_answer(const std::string& text) {
                  answer.value("error", "tanistd gave no reason")};
 }
 
+// A voter does not start without `listen`.
+bool lacks_address(const Layout& layout) {
+    Result<Settings> settings = read_settings(layout.settings());
+    return has_voters(layout) && settings && apply_environment(*settings) &&
+           settings->listen.empty();
+}
+
 // Finds where the daemon of a database listens. Starts one for the commands that need no more.
 Result<AdminEndpoint> find_daemon(const Options& ask, const Layout& layout) {
     const NodeFile node = TANIST_TRY(read_set_up_node(layout));
@@ -66,9 +74,11 @@ Result<AdminEndpoint> find_daemon(const Options& ask, const Layout& layout) {
         const bool starts = ask.kind == Kind::fence || ask.kind == Kind::unfence ||
                             ask.kind == Kind::verify || ask.kind == Kind::resync ||
                             ask.kind == Kind::degrade;
-        if (!starts || node.role == Role::replica) {
+        if (const bool listens = node.role == Role::replica || lacks_address(layout);
+            !starts || listens) {
             return Error{Errc::unreachable, "no tanistd takes commands for " + ask.target +
-                                                "; start one: tanistd --db " + ask.target};
+                                                "; start one: tanistd --db " + ask.target +
+                                                (listens ? " --listen ENDPOINT" : "")};
         }
         TANIST_TRY(start_engine(layout.db));
     }

@@ -88,3 +88,9 @@ def a_degrade_of_applied_leaves_durable_in_force(lab):
     create(A), lab.cluster(on_timeout='degrade'), lab.must('hold', 'b'), insert(lab.waiting(A, 'applied:1', '300ms'), 1)
     insert(db := lab.waiting(A, 'durable:1'), 2)
     assert db.execute('SELECT tanist_last_commit()').fetchone() == ('confirmed',)
+
+
+@case
+def a_fence_of_a_stopped_voter_is_known_not_to_have_happened(lab):
+    elect(lab, 'abw', 'async'), lab.kill(*'abw')
+    assert '--listen' in lab.tanist('fence', 'a')['error']['message']
