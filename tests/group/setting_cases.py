@@ -142,3 +142,9 @@ def an_engine_replicates_although_its_http_port_is_taken(lab):
     create(A), lab.cluster(), lab.stop('a')
     with socket.create_server(('127.0.0.1', 0)) as taken:
         stand_in(lab, 'a/', '--http', '%s:%d' % taken.getsockname()), lab.streams('a'), insert(lab.waiting(A), 1)
+
+
+@case
+def no_switchover_begins_to_a_delayed_replica(lab):
+    create(A), lab.cluster(), restart(lab, 'b', '--apply-delay', '1h')
+    eventually(lambda: 'apply_delay' in str(lab.tanist('switchover', 'a', '--to', 'b', '--dry-run')))
