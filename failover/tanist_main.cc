@@ -284,7 +284,7 @@ void define_roles(Definition& app, Options& o) {
         .flag("--dry-run", o.dry_run, "say whether it could begin, and do nothing")
         .runs(run_switchover, "  tanist switchover app.db --to b\n",
               {Enter::node, FileOfGroup::means_all});
-    app.command("pause", "Pause automatic failover until `tanist resume`")
+    app.command("pause", "Keep the primary's role in place, also when its daemon stops")
         .node("the primary's database")
         .runs(run_pause, "  tanist pause app.db\n");
     app.command("resume", "Resume automatic failover")

@@ -66,7 +66,7 @@ Examples:
   tanistd --db tenants/ --listen tcp://0.0.0.0:7400         (a replica of a directory)
   tanistd --config /etc/tanist/app.toml
 
-SIGTERM and SIGINT finish what has arrived and exit with 0. An elected primary hands over first.
+SIGTERM and SIGINT finish what has arrived and exit with 0. A primary may hand over first.
 
 Exit codes: 0 stopped by a signal, or (--engine) no longer needed; 1 failed; 2 wrong usage or
 settings; 3 refused for safety.)";

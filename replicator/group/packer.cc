@@ -310,8 +310,8 @@ Status Packer::advance_or_retry(const std::string& name, Work& work) {
         work.damaged_until = boot_now() + std::clamp(failing, kAfterDamageLeast, kAfterDamageMost);
         const std::string remedy = behind_.contains(name)
                                        ? "run tanist switchover"
-                                       : "pause any automatic failover, stop tanistd, move " +
-                                             layout_.db + " away and run tanist init";
+                                       : "run tanist pause, stop tanistd, move " + layout_.db +
+                                             " away and run tanist init";
         // Not `corrupt`: the file is sound, so a switchover must wait for its commits.
         work.failure = {Errc::io, advanced.error().message + "; if that lasts, " + remedy};
     }

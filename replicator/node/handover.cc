@@ -55,6 +55,7 @@ void Handover::carry_out(node_order::Leave& order) {
         if (host->view().leader != failover::LeaderPhase::open)
             return order.done(is_being_elected_again(kStopAwaitsElection));
     }
+    if (elections_.manual() && paused_in_ == role_.file().epoch) return order.done(false);
     // A replica on this machine stops with the machine. A handover would only take the database
     // from the application.
     const auto is_local = [](const Member& m) {
@@ -81,6 +82,16 @@ Status Handover::execute(PendingCommand& begun) {
     const OperatorCommand& command = begun.asked;
     if (command.kind == Kind::members_move) return elections_.move(command.name, command.node);
     if (command.kind == Kind::ticket) return invalid("that is no command of this socket");
+    if (command.kind == Kind::pause || command.kind == Kind::resume) {
+        if (!role_.engine())
+            return refused(site_.layout.named() + " is not the primary; run this on its machine");
+        const bool pause = command.kind == Kind::pause;
+        const Epoch before = std::exchange(paused_in_, pause ? role_.file().epoch : Epoch());
+        begun.result["paused"] = pause;
+        begun.result["already"] = before == paused_in_;
+        begun.result["manual"] = true;
+        return ok_status();
+    }
     if (command.kind != Kind::fence && command.kind != Kind::unfence &&
         !changes_primary(command.kind)) {
         return refused("nobody votes here by itself: failover is manual, so there is nothing to " +

@@ -148,3 +148,11 @@ def an_engine_replicates_although_its_http_port_is_taken(lab):
 def no_switchover_begins_to_a_delayed_replica(lab):
     create(A), lab.cluster(), restart(lab, 'b', '--apply-delay', '1h')
     eventually(lambda: 'apply_delay' in str(lab.tanist('switchover', 'a', '--to', 'b', '--dry-run')))
+
+
+@case
+def a_paused_manual_primary_keeps_its_role_for_one_stop(lab):
+    create(A), lab.cluster(), open('a/.group-tanist/tanist.toml', 'a').write('hand_over_on_stop = true'), restart(lab, 'a')
+    lab.streams('a'), lab.must('pause', 'a'), restart(lab, 'a')
+    assert lab.must('status', 'a')['role'] == 'primary'
+    lab.streams('a'), lab.stop('a'), eventually(lambda: lab.must('status', 'b')['role'] == 'primary')

@@ -30,6 +30,13 @@ Exit run(const Options& options, Kind kind, const std::string& done, const std::
                    options.json);
         return kExitFailed;
     }
+    if (flag(result, "manual")) {
+        return print_done(
+            result,
+            options.target + (kind == Kind::pause ? " keeps its role at the next stop of its daemon"
+                                                  : " is not paused; failover is manual"),
+            options.json);
+    }
     return print_done(result, options.target + (flag(result, "already") ? already : done),
                       options.json);
 }

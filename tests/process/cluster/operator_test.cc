@@ -87,8 +87,8 @@ TEST_CASE_FIXTURE(Operated, "operator: fences and unfences from elsewhere, and t
     CHECK(audited(db, "fence", "done"));
     CHECK(audited(db, "unfence", "done"));
     // What is refused for a reason of the node's is in the log as well.
-    CHECK(tanist("pause " + at_primary() + " --as ops").code == 3);
-    CHECK(audited(db, "pause", "nobody votes"));
+    CHECK(tanist("pause " + at_replica() + " --as ops").code == 3);
+    CHECK(audited(replica.db, "pause", "is not the primary"));
     CHECK(tanist("fence " + at_replica() + " --as ops").code == 3);
     CHECK(audited(replica.db, "fence", "is a replica"));
 }
