@@ -123,7 +123,7 @@ void define_members(Definition& app, Options& o) {
         .runs(run_members_move, "  tanist members move app.db b tcp://10.0.0.7:7400\n");
     members
         .command("forget-voters", "End automatic failover on a node, while all daemons are stopped")
-        .node("the node's database")
+        .argument("database", o.target, "the node's database")
         .runs(run_members_forget_voters, "  tanist members forget-voters app.db\n");
     members.command("remove", "Stop replicating to a daemon")
         .node("the primary's database")
