@@ -303,6 +303,40 @@ Status refuse_databases(const Layout& layout) {
                    "init, or a replica with --replace");
 }
 
+Status write_patterns_of_copy(const Patterns& patterns, const std::string& directory) {
+    return write_new_file(directory + Patterns::kOfCopy, true,
+                          [&](File& file) { return file.write_at(0, view_of(patterns.lines())); });
+}
+
+// A copy of a running node may have a torn pack. So if the two differ, the operator chooses.
+Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout) {
+    const auto is_marked = [&] {
+        FileView view(api, layout.db);
+        const Result<bool> marked = view.refresh_steadily() ? view.is_marked() : false;
+        return marked && *marked;
+    };
+    if (!path_exists(layout.db) ||
+        !(path_exists(layout.follows()) || path_exists(layout.behind()) || is_marked()))
+        return ok_status();
+    const std::string give_up = "; to use the files as they are, remove " + layout.db;
+    const Result<std::vector<std::string>> names = replicated_names(api, layout);
+    if (!names) return refused(names.error().message + give_up);
+    const auto exists = [&](const std::string& name) { return path_exists(layout.path_of(name)); };
+    if (std::ranges::none_of(*names, exists)) {
+        TANIST_TRY(extract_all(api, layout.db, layout.root(), ""));
+        return ok_status();
+    }
+    const FilesCompared files = TANIST_TRY(compare_files(api, layout, ""));
+    for (const std::string& name : *names) {
+        if (!files.differing.contains(name)) continue;
+        return refused(
+            layout.path_of(name) +
+            " may lack commits that this former replica had; to get them, run `tanist backup " +
+            layout.root() + " NEW`" + give_up);
+    }
+    return ok_status();
+}
+
 Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::string& pack,
                                              const std::string& directory,
                                              const std::string& only) {
@@ -319,9 +353,7 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
     const Patterns patterns = TANIST_TRY(opened->patterns());
     for (const std::string& below : patterns.directories())
         TANIST_TRY(make_parents(directory, below));
-    TANIST_TRY(write_new_file(directory + Patterns::kOfCopy, false, [&](File& file) {
-        return file.write_at(0, view_of(patterns.lines()));
-    }));
+    TANIST_TRY(write_patterns_of_copy(patterns, directory));
     TANIST_TRY(sync_file_system(directory));
     return names;
 }

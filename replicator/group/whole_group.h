@@ -31,6 +31,11 @@ Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& 
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name);
 // refused: the directory has a database that a replica or a restore would displace.
 Status refuse_databases(const Layout& layout);
+// For a new cluster, whose files will be the truth. On a replica only the pack may have some
+// commits. If the directory has none of that pack's databases, this writes them. refused: one
+// differs from the pack.
+Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout);
+Status write_patterns_of_copy(const Patterns& patterns, const std::string& directory);
 
 // Writes the databases of a pack into a directory, as plain, writable and durable files. `only`:
 // one name, or "" for all. Replaces no file. Returns the names.

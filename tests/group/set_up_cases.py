@@ -300,3 +300,20 @@ def init_drops_no_commit_that_only_the_pack_of_a_copied_replica_has(lab):
     assert 'tanist backup' in str(lab.tanist('init', 'copy'))
     lab.must('backup', 'copy', 'new'), os.remove('copy/.group'), lab.must('init', 'copy')
     assert (values('new/x.db'), values('copy/x.db')) == ([1, 2], [1])
+
+
+@case
+def a_copy_without_its_pack_keeps_its_patterns(lab):
+    cluster_with_two_directories(lab), copy_replica(lab), os.remove('copy/.group'), lab.must('init', 'copy')
+    assert not is_read_only('copy/eu/y.db')
+
+
+def archive_and_stop(lab):
+    create('a/x.db', 1), lab.cluster('a', archive=lab.folder + '/archive'), lab.wait_archived('a'), lab.stop('a')
+    return '--archive', 'archive', '--restore-if-missing', 'true'
+
+
+@case
+def a_restored_replica_begins_a_new_cluster_with_its_databases(lab):
+    lab.start('b', *archive_and_stop(lab)), lab.stop('b'), shutil.rmtree('b/.group-tanist'), lab.cluster('bc')
+    shows('c/x.db', 1)

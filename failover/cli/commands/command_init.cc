@@ -60,20 +60,11 @@ Result<bool> unmark_unless_fenced(const Layout& layout) {
     return hold.set_writable(true);
 }
 
-// A replica does not sync a group's files, so only the pack may have some commits. But a copy of a
-// running node may have a torn pack, so the operator chooses.
-Status refuse_files_behind_pack(const Layout& copy) {
-    if (!copy.is_group() || !path_exists(copy.db) ||
-        !(path_exists(copy.follows()) || path_exists(copy.behind())))
-        return ok_status();
-    const Result<FilesCompared> files = compare_files(linked_sqlite(), copy, "");
-    if (files && files->differing.empty()) return ok_status();
-    const std::string why = files ? copy.path_of(files->differing.begin()->first) +
-                                        " may lack commits of this copied replica; to get them, "
-                                        "run: tanist backup " +
-                                        copy.root() + " NEW"
-                                  : files.error().message;
-    return refused(why + "; to use the files as they are, remove " + copy.db);
+// Without a pack, only the copied directory has the patterns.
+Status keep_patterns_of_copy(const Layout& copy) {
+    if (path_exists(copy.db) || !path_exists(copy.patterns())) return ok_status();
+    const Patterns patterns = TANIST_TRY(Patterns::read(copy));
+    return write_patterns_of_copy(patterns, copy.root());
 }
 
 // The packer tries again for a file that keeps its mark, and reports it.
@@ -106,8 +97,11 @@ Exit run_init(const Options& options) {
     Result<NodeFile> before = read_node_file(layout.node());
     std::string set_aside;
     const bool was_replica = before && before->role == Role::replica;
-    if (before && is_copy(layout, *before)) {
-        TANIST_TRY(refuse_files_behind_pack(layout));
+    const bool is_new = before ? is_copy(layout, *before) : before.error().code == Errc::not_found;
+    if (is_new && layout.is_group())
+        TANIST_TRY(check_files_of_former_replica(linked_sqlite(), layout));
+    if (is_new && before) {
+        TANIST_TRY(keep_patterns_of_copy(layout));
         set_aside = TANIST_TRY(set_copy_aside(layout));
         before = Error{Errc::not_found, "set aside"};
     }

@@ -25,7 +25,7 @@ Result<NodeFile> follow_with_restored(const Layout& layout) {
     NodeFile node = TANIST_TRY(set_up_replica(layout, true));
     note(NoteLevel::info, "a restored database waits for its primary",
          {{"otherwise", "to begin a new cluster, stop this, remove " + layout.directory +
-                            " and run: tanist init " + layout.db}});
+                            " and run: tanist init " + layout.named()}});
     return node;
 }
 
@@ -45,6 +45,8 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
         !path_exists(layout.restoring()))
         TANIST_TRY(refuse_databases(layout));
     if (node.role == Role::primary || (node.role == Role::unknown && settings.listen.empty())) {
+        if (layout.is_group() && node.role == Role::unknown)
+            TANIST_TRY(check_files_of_former_replica(linked_sqlite(), layout));
         TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary, [&](const auto& copy) {
             return layout.is_group() ? extract_restored(linked_sqlite(), copy, layout)
                                      : ok_status();
