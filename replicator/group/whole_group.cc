@@ -195,7 +195,7 @@ Status await_answer(const Layout& layout, const Control& control, const std::str
 
 }  // namespace
 
-Result<std::vector<std::string>> list_files(const Layout& layout) {
+Result<std::vector<std::string>> list_files(const Layout& layout, std::string_view suffix) {
     const Patterns patterns = TANIST_TRY(Patterns::read(layout));
     std::vector<std::string> names;
     for (const std::string& directory : patterns.directories()) {
@@ -203,7 +203,9 @@ Result<std::vector<std::string>> list_files(const Layout& layout) {
         if (!path_exists(layout.path_of(directory))) continue;  // the packer reports it
         const auto files = TANIST_TRY(list_directory(layout.path_of(directory)));
         for (const std::string& file : files) {
-            if (patterns.match(directory + file)) names.push_back(directory + file);
+            const std::string stem = file.substr(0, file.size() - suffix.size());
+            if (file.ends_with(suffix) && patterns.match(directory + stem))
+                names.push_back(directory + file);
         }
     }
     return names;
@@ -364,6 +366,10 @@ Status extract_restored(const SqliteApi& api, const std::string& pack, const Lay
     // The files of the first try may be torn or written since. The packer saves those that differ.
     if (TANIST_TRY(is_there(layout.restoring()))) return replace_file(layout.follows(), {});
     TANIST_TRY(refuse_databases(layout));
+    if (const auto wals = TANIST_TRY(list_files(layout, "-wal")); !wals.empty()) {
+        return refused(layout.path_of(wals.front()) +
+                       " may have more than the archive; put its database back, or move it away");
+    }
     TANIST_TRY(replace_file(layout.restoring(), {}));
     TANIST_TRY(extract_all(api, pack, layout.root(), ""));
     return ok_status();

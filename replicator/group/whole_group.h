@@ -10,8 +10,8 @@
 
 namespace tanist {
 
-// The names of the files that the group's patterns match.
-Result<std::vector<std::string>> list_files(const Layout& layout);
+// The names of the files that the group's patterns match, once `suffix` is taken off.
+Result<std::vector<std::string>> list_files(const Layout& layout, std::string_view suffix = "");
 // Makes the pack of a primary from its files, unless it has one. The pack gets its name when it is
 // complete, so no replica ever takes a part of it for the whole. Requires: the group's directory.
 Status make_pack(const SqliteApi& api, const Layout& layout);

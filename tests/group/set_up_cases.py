@@ -317,3 +317,9 @@ def archive_and_stop(lab):
 def a_restored_replica_begins_a_new_cluster_with_its_databases(lab):
     lab.start('b', *archive_and_stop(lab)), lab.stop('b'), shutil.rmtree('b/.group-tanist'), lab.cluster('bc')
     shows('c/x.db', 1)
+
+
+@case
+def a_restore_of_a_missing_group_deletes_no_wal(lab):
+    os.mkdir('b'), pathlib.Path('b/x.db-wal').write_text('commits')
+    assert 'x.db-wal may have more' in lab.refusal('--db', 'b/', *archive_and_stop(lab))
