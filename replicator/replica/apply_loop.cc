@@ -319,6 +319,7 @@ void ApplyLoop::run() {
     }
     end_sync();
     begin_turn();
+    if (applier_ && shared_.promoted.load()) maintain_database(true);
     apply_what_is_due();
     unpacker_.reset();
     // Writers wait for a promotion, and its engine goes on in this WAL.

@@ -69,3 +69,9 @@ def a_held_replica_is_equal_although_the_primary_has_shrunk(lab):
     create(A, megabytes=1), run(A, 'PRAGMA auto_vacuum=full; VACUUM'), set_up(lab)
     insert(lab.waiting(A, 'applied:1'), 1), lab.must('hold', B), lab.waiting(A).execute('DROP TABLE ballast')
     assert lab.must('verify', A)['differing_pages'] == 0
+
+
+@case
+def a_replica_whose_file_was_replaced_a_moment_ago_is_not_promoted(lab):
+    create_with_backup(0), set_up(lab), lab.kill('a'), os.rename('backup', B)
+    assert 'error' in lab.tanist('promote', B, '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
