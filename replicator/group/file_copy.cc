@@ -100,6 +100,15 @@ Status write_again(const std::string& path) {
     return file.write_again(UINT64_MAX);
 }
 
+// A new connection would begin a second WAL, and the readers' last close would write the first one
+// over it. A program that is just opening the file looks the same for a moment.
+Status refuse_readers_of_lost_wal(const std::string& path) {
+    if (path_exists(path + "-wal")) return ok_status();
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    if (!file || lock_on(*file, kDatabaseLocks) != LockKind::shared) return ok_status();
+    return Error{Errc::busy, path + " has readers, and their -wal is gone; let them close it"};
+}
+
 Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& packed) {
     const auto present = [&](uint32_t pgno, MutableBytes out) { return view.read(pgno, out); };
     const auto next = [&](uint32_t pgno, MutableBytes out) { return pack.read(packed, pgno, out); };
@@ -420,6 +429,7 @@ Status FileCopy::record_closed(const PackedFile& packed) {
 
 Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages) {
     if (!handle_) {
+        TANIST_TRY(refuse_readers_of_lost_wal(path_));
         auto opened = connect_to(api_, path_);
         if (!opened) return is_no_database(opened.error()) ? create(pack, packed) : opened.error();
         TANIST_TRY((*opened)->run("PRAGMA synchronous=OFF"));

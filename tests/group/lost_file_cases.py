@@ -74,3 +74,10 @@ def a_replica_says_that_its_edited_rule_is_not_in_force(lab):
     assert 'not in force' in lab.must('status', 'b')['problem']
     lab.kill('b'), lab.start('b')
     assert 'settings' not in lab.must('status', 'b')['problems']
+
+
+@case
+def a_replica_begins_no_second_wal_beside_its_readers(lab):
+    create('a/x.db', 1), lab.cluster(), (reader := lab.connect('b/x.db')).execute('SELECT * FROM t').fetchall()
+    os.remove('b/x.db-wal'), insert(lab.waiting('a/x.db'), 2)
+    eventually(lambda: '-wal is gone' in str(lab.databases('b'))), reader.close(), shows('b/x.db', 1, 2)
