@@ -331,6 +331,7 @@ void ShipLoop::end_settled() {
         if (!peer->settling || !capture_.barrier_passed(*peer->settling)) continue;
         peer->settling.reset();
         auto settled = settled_point(*peer);
+        if (capture_.view().is_restored.load()) settled = Error{Errc::busy, kRestoredInUse};
         if (settled)
             step(*peer, replica_progress_event::SyncSourceEnded{settled->position});
         else
@@ -477,6 +478,10 @@ void ShipLoop::check_log(Lsn from, Lsn last) {
 
 void ShipLoop::act(Peer& peer, replica_progress_action::StartSync&) {
     auto base = settled_point(peer);
+    if (capture_.view().is_restored.load()) {
+        base = Error{Errc::busy, kRestoredInUse};
+        capture_.request_barrier();  // for the next try
+    }
     auto link = peer_auth_->connect(peer.member.endpoint, peer.server);
     if (!link || !base) {
         if (link) link_->close(*link);

@@ -216,3 +216,9 @@ def a_commit_that_a_failover_discards_while_it_waits_is_not_confirmed(lab):
     eventually(lambda: any((lab.must('status', node + '/x.db')['failover'] or {}).get('gate') == 'open' for node in 'bc'))
     start(lab, 'a'), shows(DB)
     assert program.process.wait(PATIENCE) != 0 and 'disk I/O error' in open('program.log').read()
+
+
+@case
+def a_backup_before_the_first_engine_of_a_boot_has_a_warning(lab):
+    set_up(lab), lab.program(DB, 'PRAGMA synchronous=NORMAL;' + TWENTY), lab.cut_power('a')
+    assert 'since the boot' in lab.must('backup', DB, 'out')['warning']

@@ -75,3 +75,11 @@ def a_held_replica_is_equal_although_the_primary_has_shrunk(lab):
 def a_replica_whose_file_was_replaced_a_moment_ago_is_not_promoted(lab):
     create_with_backup(0), set_up(lab), lab.kill('a'), os.rename('backup', B)
     assert 'error' in lab.tanist('promote', B, '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
+
+
+@case
+def no_replica_gets_a_mixture_of_a_restored_file_and_the_former_wal(lab):
+    create_with_backup(0), set_up(lab), insert(db := lab.waiting(A), 3), subprocess.run(['cp', 'backup', A])
+    start(lab, 'c'), lab.add(A, 'c'), eventually(lambda: 'was replaced while' in open('a.log').read())
+    assert values('c/x.db') is None and 'was replaced while' in lab.must('backup', A, 'out')['warning']
+    db.close(), shows('c/x.db', 1)

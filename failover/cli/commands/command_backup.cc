@@ -34,6 +34,16 @@ std::string why_behind(const Layout& node, const Json& status) {
     return follows ? "" : "does not follow its primary";
 }
 
+// "": a single primary's file is the one that its log describes, as far as is known.
+std::string why_file_is_in_doubt(const Layout& node) {
+    const Result<Control> control = Control::open(node.control(), false, false);
+    if (control && static_cast<Role>((*control)->role.load()) != Role::unknown)
+        return (*control)->notice_topic == Topic::restore ? control->notice() : "";
+    if (!path_exists(node.waited()) || !path_exists(node.db + "-wal")) return "";
+    return "the copy may lack confirmed commits, because no engine has run since the boot; start "
+           "tanistd first";
+}
+
 // A nightly backup of a replica that has stopped following would succeed for ever. "": no doubt.
 std::string warning_of(const Layout& layout) {
     const ActingAsOwner owner(layout.db);
@@ -43,6 +53,9 @@ std::string warning_of(const Layout& layout) {
     if (const std::string why = why_behind(node, status); !why.empty())
         return "the copy may be old, because this node " + why + "; see: tanist status " +
                node.named();
+    if (!node.is_group() && text(status, "role") == "primary") {
+        if (std::string why = why_file_is_in_doubt(node); !why.empty()) return why;
+    }
     if (file && text(status, "role") == "replica") {
         for (const auto& [name, sentence] : read_group_problems(node)) {
             if (name == file->name || name == ".") return "the copy may be old: " + sentence;
