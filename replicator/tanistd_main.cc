@@ -97,7 +97,7 @@ constexpr auto kSettingOptions = std::to_array<SettingOption>({
     {"base_every", "copy the database to the archive at least this often: 1d"},
     {"keep", "how far back the archive can restore: 30d"},
     {"restore_if_missing", "true: restore a missing database first"},
-    {"archive_command", "run this for each closed file of the log (%p, %n)"},
+    {"archive_command", "run this for each closed file of the log (%p, %e, %n)"},
     {"archive_timeout", "end one that runs longer, and try again"},
     {"verify_every", "compare the replicas with the primary: 24h, or off"},
     {"apply_delay", "apply each commit so much later (replica): 1h"},

@@ -37,7 +37,12 @@ std::optional<LogPoint> ArchiveCommandLoop::find_kept() {
             place.same_lsn = place.base;
         }
     }
-    return begin_archive_at(kept, place);
+    const std::optional<LogPoint> begins = begin_archive_at(kept, place);
+    if (kept && !begins) {
+        note(NoteLevel::warning, "the archive begins anew, because the log has another history",
+             {{"archived", to_string(kept->position)}});
+    }
+    return begins;
 }
 
 void ArchiveCommandLoop::start() {
