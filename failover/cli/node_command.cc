@@ -8,6 +8,7 @@
 #include "replicator/os/event.h"
 #include "replicator/peer/call.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/status/advice.h"
 #include "replicator/wire/address/endpoint_probe.h"
 #include "replicator/wire/admin_endpoint.h"
 
@@ -74,11 +75,9 @@ Result<AdminEndpoint> find_daemon(const Options& ask, const Layout& layout) {
         const bool starts = ask.kind == Kind::fence || ask.kind == Kind::unfence ||
                             ask.kind == Kind::verify || ask.kind == Kind::resync ||
                             ask.kind == Kind::degrade;
-        if (const bool listens = node.role == Role::replica || lacks_address(layout);
-            !starts || listens) {
+        if (!starts || node.role == Role::replica || lacks_address(layout)) {
             return Error{Errc::unreachable, "no tanistd takes commands for " + ask.target +
-                                                "; start one: tanistd --db " + ask.target +
-                                                (listens ? " --listen ENDPOINT" : "")};
+                                                "; start one: " + start_command(layout, node.role)};
         }
         TANIST_TRY(start_engine(layout.db));
     }

@@ -322,7 +322,7 @@ Json find_way_on(const Layout& layout, const Json& status) {
     const Result<NodeFile> node = read_node_file(layout.node());
     if (node && node->behind) return way_without_primary(layout, status, *keys, self);
     if (self.said.role == "fenced") return way_of_primary(self);
-    const bool has_data = text(status, "data") == "whole" || text(status, "data") == "damaged";
+    const bool has_data = text(status, "data") != "empty" && path_exists(layout.db);
     const bool leaderless =
         self.said.votes ? self.said.leaderless
                         : text(status, "link") == "waiting" && has_data && !has_voters(layout);

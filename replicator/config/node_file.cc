@@ -48,10 +48,12 @@ Result<NodeFile> read_node_file(const std::string& path) {
     const bool has_log = path_exists(directory_of(path) + Layout::kLog);
     if (!path_exists(path)) {
         if (!has_log) return Error{Errc::not_found, path + " does not exist"};
-        return corrupt(path +
-                       " is missing, so this node's role is unknown; put that file back, or stop "
-                       "tanistd, move " +
-                       directory_of(path) + " away, and set the node up again");
+        return corrupt(
+            path +
+            " is missing, so this node's role is unknown; put that file back, or stop "
+            "tanistd, move " +
+            directory_of(path) +
+            " away, and set the node up again: as a replica, if another member can lead");
     }
     const NodeFields fields = TANIST_TRY(read_node_fields(path));
     const auto text = [&](const char* name) { return std::get<std::string>(fields.at(name)); };

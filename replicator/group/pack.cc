@@ -159,8 +159,8 @@ void Pack::write_back_when_due() {
 
 Error Pack::damaged() const {
     return corrupt(handle_->path() +
-                   " is damaged; on a replica remove it, on a primary "
-                   "stop tanistd, move it away and run tanist init");
+                   " is damaged; on a replica whose primary runs remove it, on a primary "
+                   "run tanist pause, stop tanistd, move it away and run tanist init");
 }
 
 Result<int64_t> Pack::integer(const char* sql, Statements::Values values) {

@@ -39,9 +39,10 @@ Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
     allow_many_descriptors();
     const std::string extra = watch_.patterns().first_missing_in(configured);
     if (extra.empty() || configured == Patterns()) return;
-    const std::string sentence = "the group keeps the pattern " + extra +
-                                 ", which the configuration lacks; add it there, or stop tanistd "
-                                 "and give the right ones to: tanist init --pattern";
+    const std::string sentence =
+        "the group keeps the pattern " + extra +
+        ", which the configuration lacks; add it there, or pause and stop tanistd "
+        "and give the right ones to: tanist init --pattern";
     note(NoteLevel::warning, "a pattern is not configured", {{"reason", sentence}});
     control_.set_notice(sentence);
 }

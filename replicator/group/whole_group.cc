@@ -87,10 +87,11 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
         }
     }
     if (!missing.empty()) {
-        return refused(layout.path_of(*missing.begin()) +
-                       " is missing or cannot be read, so the replicas would "
-                       "delete it; copy it from a replica, or remove " +
-                       layout.ledger());
+        return refused(
+            layout.path_of(*missing.begin()) +
+            " is missing or cannot be read, so the replicas would "
+            "delete it; promote a replica, fetch it from one with `tanist backup`, or remove " +
+            layout.ledger());
     }
     ledger.save();
     return pack.commit();

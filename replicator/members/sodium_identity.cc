@@ -44,7 +44,8 @@ Result<Identity> Identity::load(const std::string& path) {
     if (!TANIST_TRY(read_key_file(path, kIdentityPrefix, identity.seed_))) {
         return corrupt(path +
                        " is not an identity file; restore it from a backup, or "
-                       "remove it and add this node to its cluster again");
+                       "let another node lead, move " +
+                       directory_of(path) + " away and add this node again");
     }
     identity.derive();
     return identity;

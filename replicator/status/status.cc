@@ -17,6 +17,7 @@
 #include "replicator/shm/bypass.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/rules_in_force.h"
+#include "replicator/status/advice.h"
 #include "replicator/status/application_log.h"
 #include "replicator/status/differences.h"
 #include "replicator/status/silence.h"
@@ -146,7 +147,7 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
     return std::string(
                store ? "the engine archives with other settings than the newest"
                      : "nothing is archived, because the engine began before `archive` was set") +
-           "; restart process " + std::to_string(control->engine_pid.load());
+           "; " + restart_advice(control, layout);
 }
 
 // "" unless tanist.toml is invalid, or has other commit settings than at the start of the service.
@@ -162,8 +163,7 @@ std::string why_rule_is_old(const Control& control, const Layout& layout, Role r
     const uint64_t known = control->rule_of_file.load();
     if (!wanted || known == 0 || known == commit_settings_hash(*wanted)) return "";
     return "the settings for commits in " + layout.settings() +
-           " have changed, and are not in force; restart process " +
-           std::to_string(control->engine_pid.load());
+           " have changed, and are not in force; " + restart_advice(control, layout);
 }
 
 // "" unless the other settings in tanist.toml have changed since the daemon's start.
@@ -172,7 +172,7 @@ std::string describe_unread_settings(const Control& control, const Layout& layou
     const Result<Settings> now = read_settings(layout.settings());
     if (read.pid != control->engine_pid.load() || !now || now->file_hash == read.file_hash)
         return "";
-    return layout.settings() + " has changed; restart process " + std::to_string(read.pid) +
+    return layout.settings() + " has changed; " + restart_advice(control, layout) +
            " to put that in force";
 }
 
@@ -187,9 +187,8 @@ std::string why_unsealed(const Control& control, const Layout& layout, Role role
     if (seal != LogSeal::plain) return "";
     const Result<Settings> wanted = read_settings_with_rule(layout);
     if (!wanted || !wanted->encrypt_at_rest) return "";
-    return "nothing is encrypted, because the daemon began before encrypt_at_rest was set; restart "
-           "process " +
-           std::to_string(control->engine_pid.load());
+    return "nothing is encrypted, because the daemon began before encrypt_at_rest was set; " +
+           restart_advice(control, layout);
 }
 
 // The rule that commits should wait for and do not; null: there is none. With manual failover a
@@ -274,10 +273,10 @@ uint32_t engine_process(const Layout& layout) {
 }
 
 std::string no_engine(const Layout& layout, Role role) {
-    if (role == Role::replica || has_voters(layout)) {
+    if (needs_service(layout, role)) {
         return std::string("no tanistd runs for this ") +
-               (role == Role::replica ? "replica" : "voter") + "; start `tanistd --db " +
-               layout.named() + " --listen ENDPOINT`";
+               (role == Role::replica ? "replica" : "voter") + "; start `" +
+               start_command(layout, role) + "`";
     }
     return "the engine does not run, so nothing is shipped; the next commit through the extension "
            "starts it, and so does `tanistd --engine --db " +

@@ -156,3 +156,11 @@ def a_paused_manual_primary_keeps_its_role_for_one_stop(lab):
     lab.streams('a'), lab.must('pause', 'a'), restart(lab, 'a')
     assert lab.must('status', 'a')['role'] == 'primary'
     lab.streams('a'), lab.stop('a'), eventually(lambda: lab.must('status', 'b')['role'] == 'primary')
+
+
+@case
+def advice_fits_the_role_of_its_node(lab):
+    elect(lab, 'abw', 'async'), lab.kill('w'), lab.set('a', verify_every='9h'), lab.start('n')
+    assert '--witness --listen' in lab.problems('w') and '--witness --listen' in str(lab.tanist('doctor', 'w'))
+    assert 'tanist pause' in lab.must('status', 'a')['notice']
+    assert 'has none yet' in str(lab.tanist('doctor', 'n'))

@@ -41,9 +41,10 @@ void print_findings(const Findings& findings) {
 Exit run_doctor(const Options& options) {
     const Layout layout(options.target);
     const Result<NodeFile> node = read_node_file(layout.node());
-    const bool has_data = !node || node->role != Role::witness;
+    const bool awaits_data = node && node->role == Role::replica && !path_exists(layout.db);
+    const bool has_data = !node || (node->role != Role::witness && !awaits_data);
     if (has_data && !path_exists(layout.db)) {
-        return Error{Errc::not_found, layout.named() + " does not exist"};
+        return Error{Errc::not_found, (node ? layout.db : layout.named()) + " does not exist"};
     }
     // Before this process opens the database itself, and while root can see every process.
     Findings processes;
@@ -61,6 +62,8 @@ Exit run_doctor(const Options& options) {
     };
     findings.erase(std::remove_if(findings.begin() + of_place, findings.end(), misleads),
                    findings.end());
+    if (awaits_data)
+        findings.warns("database", "this replica has none yet", "its primary sends it");
     find_replication(layout, findings);
     if (has_data && layout.is_group()) find_group_files(layout, findings);
     const size_t failures = std::ranges::count(findings, FindingLevel::fail, &Finding::level);

@@ -10,6 +10,7 @@
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
+#include "replicator/status/advice.h"
 #include "replicator/status/status.h"
 
 namespace tanist {
@@ -26,18 +27,20 @@ void find_engine(const Layout& layout, const Json& status, Role role, Findings& 
         findings.passes(check, "running");
     } else if (role == Role::replica) {
         findings.fails(check, "not running: nothing reaches this replica",
-                       "tanistd --db " + layout.named() + " --listen ENDPOINT");
+                       start_command(layout, role));
+    } else if (needs_service(layout, role)) {
+        findings.fails(check, "not running: this node neither votes nor leads",
+                       start_command(layout, role));
     } else {
         findings.warns(check, "not running: commits stay on this machine until it does",
-                       "it starts with the next application that loads the extension, or: "
-                       "tanistd --db " +
-                           layout.db);
+                       "it starts with the next application that loads the extension, or: " +
+                           start_command(layout, role));
     }
     if (std::string problem = text(at(status, "problems"), "engine"); !problem.empty()) {
         findings.fails(check, problem, "see " + layout.engine_log());
     }
     if (std::string problem = text(at(status, "problems"), "settings"); !problem.empty()) {
-        findings.fails(check, problem, "restart its tanistd");
+        findings.fails(check, problem, "");
     }
     if (text(status, "link") == "waiting" && flag(at(status, "engine"), "alive"))
         findings.warns(check, "no primary is connected", "run `tanist doctor` on the primary");
@@ -189,12 +192,18 @@ void find_replicas(const Layout& layout, const Json& status, Findings& findings)
     }
 }
 
-void find_log(const Layout& layout, Findings& findings) {
+void find_log(const Layout& layout, const Json& status, Findings& findings) {
     if (!path_exists(layout.log())) return findings.passes("log", "not begun yet");
     auto cipher = log_cipher_of(layout.log());
     Result<LogWalk> walk = cipher ? walk_log(layout.log(), *cipher, true, {}) : cipher.error();
     if (!cipher || (!walk && walk.error().code == Errc::refused))
         return findings.fails("log", walk.error().message, "keep the log: no damage was found");
+    if (!walk && text(status, "role") == "replica") {
+        return findings.fails("log", walk.error().message,
+                              "if the primary is lost, keep the log and promote; only while it "
+                              "runs, stop the engine and move " +
+                                  layout.log() + " away");
+    }
     if (!walk) {
         return findings.fails("log", walk.error().message,
                               "stop the engine, move " + layout.log() +
@@ -226,9 +235,10 @@ void find_replication(const Layout& layout, Findings& findings) {
     Result<NodeFile> node = read_node_file(layout.node());
     if (!node) {
         const bool absent = node.error().code == Errc::not_found;
-        findings.push_back({"replication", absent ? FindingLevel::warn : FindingLevel::fail,
-                            absent ? "not set up" : node.error().message,
-                            absent ? "tanist init " + layout.named() : "restore the file"});
+        findings.push_back(
+            {"replication", absent ? FindingLevel::warn : FindingLevel::fail,
+             absent ? "not set up" : node.error().message,
+             absent ? "for a new cluster: tanist init " + layout.named() : "restore the file"});
         return;
     }
     if (const std::string copy = describe_copy(layout, *node); !copy.empty()) {
@@ -249,7 +259,7 @@ void find_replication(const Layout& layout, Findings& findings) {
         find_restore(layout, node->group, findings);
     }
     find_authority(layout, status, node->group, findings);
-    find_log(layout, findings);
+    find_log(layout, status, findings);
     find_other_problems(at(status, "problems"), findings);
 }
 

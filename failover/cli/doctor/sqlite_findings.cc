@@ -5,6 +5,7 @@
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/sqlite_query.h"
+#include "replicator/status/advice.h"
 
 namespace tanist {
 namespace {
@@ -73,7 +74,10 @@ void find_mark(const Layout& layout, Findings& findings) {
     findings.fails("read-only mark",
                    "the database is a copy of a replica or of a fenced one: SQLite refuses "
                    "every write to it",
-                   "tanist init " + layout.db);
+                   (node ? ""
+                         : "to follow its primary again: " + start_command(layout, Role::replica) +
+                               "; for a new cluster: ") +
+                       "tanist init " + layout.named());
 }
 
 }  // namespace

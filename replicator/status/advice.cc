@@ -1,0 +1,23 @@
+#include "replicator/status/advice.h"
+
+#include "replicator/members/member_list.h"
+
+namespace tanist {
+
+bool needs_service(const Layout& layout, Role role) {
+    return role == Role::replica || role == Role::witness || has_voters(layout);
+}
+
+std::string start_command(const Layout& layout, Role role) {
+    return "tanistd --db " + layout.named() + (role == Role::witness ? " --witness" : "") +
+           (needs_service(layout, role) ? " --listen ENDPOINT" : "");
+}
+
+std::string restart_advice(const Control& control, const Layout& layout) {
+    const bool may_hand_over = static_cast<Role>(control->role.load()) == Role::primary &&
+                               !control->rule_follows_files.load() && read_own_address(layout);
+    return "restart process " + std::to_string(control->engine_pid.load()) +
+           (may_hand_over ? " (after `tanist pause`, if it shall stay the primary)" : "");
+}
+
+}  // namespace tanist

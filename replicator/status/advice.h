@@ -1,0 +1,18 @@
+// Remedies that depend on a node's role. Any thread may call.
+#pragma once
+
+#include <string>
+
+#include "replicator/os/layout.h"
+#include "replicator/shm/control_block.h"
+
+namespace tanist {
+
+// True if no application can start this node's daemon.
+bool needs_service(const Layout& layout, Role role);
+// "tanistd --db app.db", with the options that the role needs.
+std::string start_command(const Layout& layout, Role role);
+// "restart process 12". If the stop may hand the primary's role over, it also names `tanist pause`.
+std::string restart_advice(const Control& control, const Layout& layout);
+
+}  // namespace tanist
