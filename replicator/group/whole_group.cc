@@ -97,6 +97,21 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
     return pack.commit();
 }
 
+// Extracting a database would delete the WAL of its name.
+Status refuse_wals(const Layout& layout) {
+    const std::vector<std::string> wals = TANIST_TRY(list_files(layout, "-wal"));
+    if (wals.empty()) return ok_status();
+    return refused(layout.path_of(wals.front()) +
+                   " may have later commits; put its database back, or move it away");
+}
+
+// True for the pack of a replica or of a fenced node.
+bool is_marked_pack(const SqliteApi& api, const Layout& layout) {
+    FileView view(api, layout.db);
+    const Result<bool> marked = view.refresh_steadily() ? view.is_marked() : false;
+    return marked && *marked;
+}
+
 Status extract_named(Pack& pack, const std::string& name, const Extraction& how) {
     const auto packed = TANIST_TRY(pack.find(name));
     if (!packed) return invalid("the group has no database " + name + " at that position");
@@ -313,29 +328,28 @@ Status write_patterns_of_copy(const Patterns& patterns, const std::string& direc
 
 // A copy of a running node may have a torn pack. So if the two differ, the operator chooses.
 Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout) {
-    const auto is_marked = [&] {
-        FileView view(api, layout.db);
-        const Result<bool> marked = view.refresh_steadily() ? view.is_marked() : false;
-        return marked && *marked;
-    };
-    if (!path_exists(layout.db) ||
-        !(path_exists(layout.follows()) || path_exists(layout.behind()) || is_marked()))
+    if (!path_exists(layout.db) || !(path_exists(layout.follows()) ||
+                                     path_exists(layout.behind()) || is_marked_pack(api, layout)))
         return ok_status();
     const std::string give_up = "; to use the files as they are, remove " + layout.db;
     const Result<std::vector<std::string>> names = replicated_names(api, layout);
     if (!names) return refused(names.error().message + give_up);
+    // The pack may have the only copy of the patterns.
+    const Patterns patterns = TANIST_TRY(patterns_in(api, layout.db));
+    TANIST_TRY(write_patterns_of_copy(patterns, layout.root()));
     const auto exists = [&](const std::string& name) { return path_exists(layout.path_of(name)); };
     if (std::ranges::none_of(*names, exists)) {
+        TANIST_TRY(refuse_wals(layout));
         TANIST_TRY(extract_all(api, layout.db, layout.root(), ""));
         return ok_status();
     }
     const FilesCompared files = TANIST_TRY(compare_files(api, layout, ""));
     for (const std::string& name : *names) {
         if (!files.differing.contains(name)) continue;
-        return refused(
-            layout.path_of(name) +
-            " may lack commits that this former replica had; to get them, run `tanist backup " +
-            layout.root() + " NEW`" + give_up);
+        return refused(layout.path_of(name) +
+                       " differs from the pack of this former replica, and may lack commits; to "
+                       "get the pack's state, run `tanist backup " +
+                       layout.root() + " NEW`" + give_up);
     }
     return ok_status();
 }
@@ -367,10 +381,7 @@ Status extract_restored(const SqliteApi& api, const std::string& pack, const Lay
     // The files of the first try may be torn or written since. The packer saves those that differ.
     if (TANIST_TRY(is_there(layout.restoring()))) return replace_file(layout.follows(), {});
     TANIST_TRY(refuse_databases(layout));
-    if (const auto wals = TANIST_TRY(list_files(layout, "-wal")); !wals.empty()) {
-        return refused(layout.path_of(wals.front()) +
-                       " may have more than the archive; put its database back, or move it away");
-    }
+    TANIST_TRY(refuse_wals(layout));
     TANIST_TRY(replace_file(layout.restoring(), {}));
     TANIST_TRY(extract_all(api, pack, layout.root(), ""));
     return ok_status();
@@ -437,6 +448,7 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api,
                                                         const Layout& layout) {
     std::map<std::string, std::string> late;
     if (TANIST_TRY(is_there(layout.follows()))) return late;
+    if (!path_exists(layout.directory) && is_marked_pack(api, layout)) return late;
     const Result<Control> control = Control::open(layout.control(), false, false);
     if (!control || !packer_runs(layout, *control)) {
         const FilesCompared files = TANIST_TRY(compare_files(api, layout, ""));

@@ -298,6 +298,8 @@ def init_drops_no_commit_that_only_the_pack_of_a_copied_replica_has(lab):
     with lab.write_lock('b/x.db'):
         insert(lab.waiting('a/x.db'), 2), eventually(lambda: lab.databases('b')['pending']), copy_replica(lab)
     assert 'tanist backup' in str(lab.tanist('init', 'copy'))
+    shutil.rmtree('copy/.group-tanist')
+    assert 'tanist backup' in str(lab.tanist('init', 'copy'))
     lab.must('backup', 'copy', 'new'), os.remove('copy/.group'), lab.must('init', 'copy')
     assert (values('new/x.db'), values('copy/x.db')) == ([1, 2], [1])
 
@@ -322,4 +324,4 @@ def a_restored_replica_begins_a_new_cluster_with_its_databases(lab):
 @case
 def a_restore_of_a_missing_group_deletes_no_wal(lab):
     os.mkdir('b'), pathlib.Path('b/x.db-wal').write_text('commits')
-    assert 'x.db-wal may have more' in lab.refusal('--db', 'b/', *archive_and_stop(lab))
+    assert 'x.db-wal may have later' in lab.refusal('--db', 'b/', *archive_and_stop(lab))

@@ -45,8 +45,12 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
         !path_exists(layout.restoring()))
         TANIST_TRY(refuse_databases(layout));
     if (node.role == Role::primary || (node.role == Role::unknown && settings.listen.empty())) {
-        if (layout.is_group() && node.role == Role::unknown)
-            TANIST_TRY(check_files_of_former_replica(linked_sqlite(), layout));
+        if (layout.is_group() && node.role == Role::unknown && holds_replica(layout.db)) {
+            return refused(
+                layout.db +
+                " is left from a replica; remove it for a restore, or go on from it: tanist init " +
+                layout.named());
+        }
         TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary, [&](const auto& copy) {
             return layout.is_group() ? extract_restored(linked_sqlite(), copy, layout)
                                      : ok_status();
