@@ -167,6 +167,15 @@ struct ControlReplicaFile {
     std::atomic<uint64_t> backfilled;
 };
 
+// A primary's database file as an engine has last seen it. See primary/capture/capture_file.cc.
+struct ControlPrimaryFile {
+    std::atomic<uint64_t> inode;       // 0: no engine has seen it
+    std::atomic<int64_t> modified_ns;  // since the checkpoint below; 0: unknown; set last
+    std::atomic<uint64_t> counters;    // a hash of those in its header
+    std::atomic<uint64_t> wal_birth;   // a hash of birth_of() its -wal
+    std::atomic<uint32_t> salt1, salt2, backfilled;
+};
+
 // A LateFiles, under a sequence word. Each entry has a range of the file after kControlBytes for
 // its names. That range is not mapped, and takes disk space only once it is used.
 struct ControlLateFiles {
@@ -421,6 +430,7 @@ struct ControlBlock {
     // Of the -shm and -wal that the engine reads; stored before that time. No WAL is open: 0.
     std::atomic<uint64_t> index_inode;
     std::atomic<uint64_t> wal_inode;
+    ControlPrimaryFile primary_file;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -5,7 +5,9 @@
 // Other changes never cost a commit. A commit or a checkpoint after a restore makes one database of
 // file and WAL, as it does in plain SQLite.
 //
-// The file `changed` records a change for the next engine, until a gap is logged for it.
+// The file `changed` records a change for the next engine, until a gap is logged for it. The
+// control block has the file's last state, because an unbroken WAL proves nothing about the file.
+#include "replicator/base/hash.h"
 #include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
 #include "replicator/primary/capture/capture_state.h"
@@ -57,8 +59,10 @@ void Capturer::State::recall_written_pages(LogReader& reader, Lsn last) {
 // The first commit may give an empty WAL new salts, as a restart does. But the pin allows no
 // restart before that commit is captured, so the file is still as it was seen.
 void Capturer::State::follow_first_commit(const WalSalt& salt, uint32_t frame_count) {
-    if (file_seen && file_seen->wal.frames == 0 && frame_count > 0 && pin.held())
+    if (file_seen && file_seen->wal.frames == 0 && frame_count > 0 && pin.held()) {
         file_seen->wal = {salt, frame_count, 0};
+        publish_file();
+    }
 }
 
 void Capturer::State::see_file() {
@@ -70,6 +74,42 @@ void Capturer::State::see_file() {
     const Result<FileStat> stat = stat_path(handle.path());
     if (stat) file_seen = {*now, *stat, options.overwrites->sample()};
     if (!file_is_as_of(*now)) file_seen.reset();
+    publish_file();
+}
+
+void Capturer::State::publish_file() const {
+    ControlPrimaryFile& shown = control->primary_file;
+    shown.modified_ns.store(0);
+    shown.wal_birth.store(wal_birth);
+    shown.inode.store(db_inode);
+    if (!file_seen) return;
+    shown.salt1.store(file_seen->wal.salt.salt1);
+    shown.salt2.store(file_seen->wal.salt.salt2);
+    shown.backfilled.store(file_seen->wal.backfilled);
+    shown.counters.store(hash64(file_seen->sample.counters));
+    shown.modified_ns.store(file_seen->stat.modified_ns);
+}
+
+// The change since the last engine. It is `none` also if a checkpoint may explain it.
+FileChange Capturer::State::compare_with_published(const WalExtent& wal) const {
+    const ControlPrimaryFile& shown = control->primary_file;
+    const Result<FileStat> file = stat_path(handle.path());
+    if (!file || shown.inode == 0) return FileChange::none;
+    const bool is_other = file->inode != shown.inode;
+    WalExtent then{{shown.salt1, shown.salt2}, 0, shown.backfilled};
+    // A first commit gives an empty WAL new salts. If a restart gave them, a gap is due anyway.
+    const CapturedPoint end = control.captured();
+    if (end.frame == 0 && then.salt == WalSalt{end.salt1, end.salt2}) then.salt = wal.salt;
+    if (!is_other &&
+        (shown.modified_ns == 0 || file->modified_ns == shown.modified_ns || !file_is_as_of(then)))
+        return FileChange::none;
+    // A WAL that was written or copied since may belong to this file.
+    const bool wal_is_older = wal.frames > 0 && wal.frames == end.frame &&
+                              wal.salt == WalSalt{end.salt1, end.salt2} &&
+                              shown.wal_birth == wal_birth;
+    const bool is_proved =
+        is_other || hash64(options.overwrites->sample().counters) != shown.counters;
+    return wal_is_older && is_proved ? FileChange::restored : FileChange::unknown;
 }
 
 // The change since the last call. A write sets the file's time before its bytes arrive, so a
@@ -78,6 +118,7 @@ FileChange Capturer::State::compare_file() {
     const bool was_cut = checkpoints.take_cut();
     if (options.overwrites->take_truncation() || was_cut) return FileChange::restored;
     const Result<FileStat> now = stat_path(handle.path());
+    if (now && now->inode != db_inode) return FileChange::unknown;
     if (!file_seen || !now || now->id() != file_seen->stat.id()) return FileChange::none;
     const FileStat before = std::exchange(file_seen->stat, *now);
     const bool is_changed = before.bytes != now->bytes || before.modified_ns != now->modified_ns;
@@ -107,7 +148,14 @@ void Capturer::State::record_change(FileChange change, const WalExtent& at) {
 // An unreadable note matches no WAL, so it causes a gap.
 void Capturer::State::resume_from_change() {
     const std::string path = Layout(handle.path()).changed();
-    if (!path_exists(path)) return;
+    const WalExtent wal = wal_extent().value_or(WalExtent{});
+    const bool compares = !path_exists(path) && !options.database_is_at_log_end;
+    const FileChange found = compares ? compare_with_published(wal) : FileChange::none;
+    if (found == FileChange::restored) control.set_notice(kRestoredInUse, Topic::restore);
+    if (found != FileChange::none)
+        record_change(found, found == FileChange::restored ? wal : WalExtent{});
+    publish_file();
+    if (!path_exists(path) && file_change == FileChange::none) return;
     const Result<Bytes> bytes = read_file(path, sizeof(WalExtent));
     ByteReader in(bytes ? ByteView(*bytes) : ByteView());
     restored_at = {{in.u32(), in.u32()}, in.u32(), in.u32()};
@@ -140,6 +188,7 @@ FileChange Capturer::State::check_file(bool in_use) {
         record_change(found, {});
     }
     see_file();
+    if (found != FileChange::none) publish_file();
     file_checked_at = end;
     file_checked_ns = checked_ns;
     if (file_change != FileChange::restored) return file_change;

@@ -138,6 +138,7 @@ Result<std::optional<CleanStop>> Capturer::State::close_cleanly(bool program_clo
     if (!pin.held()) return nothing;
     TANIST_TRY(capture_until_caught_up());
     if (known.wal.frame != 0) return nothing;
+    see_file();
     // Without a WAL, nothing says where the database stands in a log that a power cut shortens.
     TANIST_TRY(log.sync());
     if (!program_closes) found_stop.reset();  // the wal-index may stay, so the note needs its mark

@@ -89,6 +89,8 @@ struct Capturer::State {
     void recall_written_pages(LogReader& reader, Lsn last);
     void follow_first_commit(const WalSalt& salt, uint32_t frame_count);
     void see_file();
+    void publish_file() const;
+    FileChange compare_with_published(const WalExtent& wal) const;
     void record_change(FileChange change, const WalExtent& at);
     void resume_from_change();
     void forget_change();
@@ -195,6 +197,8 @@ struct Capturer::State {
     volatile void* index = nullptr;  // region 0 of the wal-index
     uint64_t index_inode = 0;
     uint64_t wal_inode = 0;
+    uint64_t wal_birth = 0;  // see ControlPrimaryFile
+    uint64_t db_inode = 0;
     bool saw_other_index = false;  // the name of the -shm meant another file at the last poll
 
     CapturePoint known;

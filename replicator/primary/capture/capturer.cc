@@ -41,6 +41,8 @@ Result<std::unique_ptr<Capturer>> Capturer::start(SqliteHandle& handle, SqliteHa
     if (region == nullptr) return Error{Errc::io, handle.path() + " has no wal-index"};
     state->index = region;
     state->index_inode = inode_at(handle.path() + "-shm");
+    state->db_inode = inode_at(handle.path());
+    state->wal_birth = hash64(view_of(birth_of(handle.path() + "-wal")));
     state->wal_inode = inode_at(handle.path() + "-wal");
     // Readers hold slots only for moments. If all four are taken, maintain_wal() takes the pin
     // later.

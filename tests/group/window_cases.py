@@ -1,0 +1,52 @@
+"""A file changes, and a stop or a change of role follows before the next check."""
+import shutil
+
+from groups import *
+from sync_cases import A, B, set_up, start
+
+
+def open_beside_other_file(lab):
+    """The file `other` has a row in a page that no commit writes."""
+    create(A, 1), shutil.copy(A, 'other'), run('other', 'INSERT INTO ballast VALUES(7)'), set_up(lab)
+    insert(db := lab.waiting(A, 'applied:1'), 2)
+    return db
+
+
+def copy_over(path):
+    subprocess.run(['cp', 'other', path], check=True)
+
+
+def end_equal():
+    eventually(lambda: digest(A) == digest(B) is not None)
+
+
+@case
+def a_file_that_is_moved_in_just_before_a_stop_is_replicated(lab):
+    db = open_beside_other_file(lab)
+    os.rename('other', A), lab.stop('a'), db.close(), start(lab, 'a'), end_equal()
+
+
+@case
+def a_file_that_is_copied_in_between_two_engines_is_replicated(lab):
+    db = open_beside_other_file(lab)
+    lab.stop('a'), copy_over(A), start(lab, 'a'), db.close(), shows(B, 1), end_equal()
+
+
+@case
+def a_folder_that_is_copied_back_after_a_crash_keeps_its_wal(lab):
+    create(A), set_up(lab), lab.program(A, 'INSERT INTO t VALUES(1)'), shows(B, 1), lab.kill('a')
+    lab.processes[-1].kill(), lab.processes[-1].wait()
+    subprocess.run('cp -a a moved && rm -r a && mv moved a', shell=True, check=True), lab.must('init', '--keep', A), start(lab, 'a')
+    insert(lab.waiting(A, 'applied:1'), 2), shows(B, 1, 2)
+
+
+@case
+def a_commit_hides_no_copy_between_two_engines(lab):
+    (db := open_beside_other_file(lab)).execute("PRAGMA tanist_ack='async'")
+    lab.stop('a'), copy_over(A), insert(db, 3), start(lab, 'a'), db.close(), end_equal()
+
+
+@case
+def a_file_that_is_copied_in_after_a_kill_is_replicated(lab):
+    db = open_beside_other_file(lab)
+    lab.kill('a'), copy_over(A), start(lab, 'a'), db.close(), end_equal()
