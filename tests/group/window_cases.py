@@ -50,3 +50,9 @@ def a_commit_hides_no_copy_between_two_engines(lab):
 def a_file_that_is_copied_in_after_a_kill_is_replicated(lab):
     db = open_beside_other_file(lab)
     lab.kill('a'), copy_over(A), start(lab, 'a'), db.close(), end_equal()
+
+
+@case
+def a_primary_whose_file_was_overwritten_syncs_as_a_replica(lab):
+    db = open_beside_other_file(lab)
+    copy_over(A), lab.must('switchover', A), db.close(), end_equal(), shows(B, 1, 2)

@@ -375,13 +375,18 @@ Status RoleChange::become_replica(std::optional<WriteHold> hold) {
         end = TANIST_TRY(std::move(log))->end();
     auto intent = TANIST_TRY(IntentFile::open(site_.layout.intent()));
     intent.set_database(site_.layout.db);
-    TANIST_TRY(intent.write({.done = end, .target = end, .durable = end}, true));
+    // If the engine still owed a gap, the file may differ from its log.
+    const bool differs = TANIST_TRY(is_there(site_.layout.changed()));
+    TANIST_TRY(intent.write(differs ? Intent{.done = end, .syncing = true}
+                                    : Intent{.done = end, .target = end, .durable = end},
+                            true));
     NodeFile next = role_.file();
     next.role = Role::replica;
     next.epoch = std::max(next.epoch, next.superseded_by);
     next.superseded_by = {};
     next.behind = false;
     TANIST_TRY(role_.write(next));
+    static_cast<void>(remove_path(site_.layout.changed()));  // or a later gap removes it
     role_.show(Role::replica);
     return role_.start_replica();
 }
