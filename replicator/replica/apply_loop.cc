@@ -45,6 +45,21 @@ Result<std::array<uint64_t, 2>> wal_inodes(const std::string& db) {
     return std::array{wal.inode, index.inode};
 }
 
+// True if the WAL lacks its header or its last frame. A reader's checkpoint may truncate the WAL,
+// but resets the wal-index first.
+bool is_wal_cut(SqliteHandle& database) {
+    const auto before = database.header();
+    if (!before || !*before || (*before)->max_frame == 0) return false;
+    uint8_t first[kWalHeaderBytes] = {};
+    const Result<FileStat> wal = stat_path(database.path() + "-wal");
+    if (!wal || !database.read_wal(0, first)) return false;
+    if (decode_wal_header(first) &&
+        wal->bytes >= wal_frame_offset((*before)->max_frame + 1, (*before)->page_bytes))
+        return false;
+    const auto after = database.header();
+    return after && *after == *before;
+}
+
 }  // namespace
 
 Status ApplyLoop::open(std::string* sync_reason) {
@@ -165,10 +180,11 @@ void ApplyLoop::maintain_database(bool idle) {
         happened = why_not_ours(applier_->handle(), applier_->recent_pages(),
                                 {database_.inode, intent_written_ns(), extent});
     }
-    if (happened.ok() && happened->empty()) {
-        if (found) database_ = *found;
+    if (!happened || happened->empty()) {
+        if (happened && found) database_ = *found;
         const auto inodes = wal_inodes(shared_.layout.db);
-        wal_is_lost_ = inodes && *inodes != wal_inodes_;
+        wal_is_lost_ = (inodes && *inodes != wal_inodes_) ||
+                       (!intent_.fsync_failed() && is_wal_cut(applier_->handle()));
         if (wal_is_lost_) happened = std::string("has lost its -wal or -shm");
     }
     if (happened.ok() && !happened->empty()) give_up_database(*happened);

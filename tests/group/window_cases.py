@@ -56,3 +56,9 @@ def a_file_that_is_copied_in_after_a_kill_is_replicated(lab):
 def a_primary_whose_file_was_overwritten_syncs_as_a_replica(lab):
     db = open_beside_other_file(lab)
     copy_over(A), lab.must('switchover', A), db.close(), end_equal(), shows(B, 1, 2)
+
+
+@case
+def a_replica_whose_wal_was_emptied_does_not_lead_without_its_commits(lab):
+    db = open_beside_other_file(lab)
+    os.truncate(B + '-wal', 0), lab.tanist('switchover', A), shows(B, 1, 2), end_equal()
