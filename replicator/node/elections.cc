@@ -390,7 +390,7 @@ void Elections::follow_addresses() {
 }
 
 // The engine's reports may be some seconds old, so the best members are asked, one after the other.
-// A member that withholds its vote or is locked is taken only if no other can lead. If a replica
+// A member that withholds its vote or is unready is taken only if no other can lead. If a replica
 // differs, either side may be damaged, so only an operator chooses that replica.
 Result<Member> Elections::successor(const std::string& name) {
     const std::vector<Member> members = other_members();
@@ -416,7 +416,7 @@ Result<Member> Elections::successor(const std::string& name) {
             if (!later) later = refused(member.name + " may be damaged; see: tanist verify");
             continue;
         }
-        if (said.withholds <= Nanos(0) && said.locked.empty()) return member;
+        if (said.withholds <= Nanos(0) && said.unready.empty()) return member;
         if (!later) later = member;
     }
     return later;

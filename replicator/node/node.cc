@@ -17,7 +17,7 @@
 #include "replicator/os/this_process/program.h"
 #include "replicator/peer/find_newer_epoch.h"
 #include "replicator/process/daemonize.h"
-#include "replicator/sqlite/lock_holder.h"
+#include "replicator/replica/outside_writes.h"
 #include "replicator/status/status.h"
 #include "replicator/wire/limits/heap_guard.h"
 
@@ -192,13 +192,9 @@ bool Node::serve(const Incoming& incoming, const Envelope& envelope) {
     return true;
 }
 
-// Only this process can tell a program's write lock from that of the apply thread.
 std::string Node::status_for_member() const {
     Json status = status_document(layout_);
-    if (role() == Role::replica && !layout_.is_group()) {
-        if (const LockHolder locks(layout_.db); locks.holder(kLockWrite) != 0)
-            status["locked"] = locks.describe_writer(layout_.db);
-    }
+    if (role() == Role::replica) status["unready"] = why_unready_to_lead(layout_, control_);
     return json_line(status);
 }
 

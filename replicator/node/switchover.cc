@@ -28,7 +28,7 @@ std::pair<std::string, Nanos> why_not_yet(const PolledStatus& member, Epoch elec
             return {"applies nothing: " + member.engine_problem, Nanos(0)};
         return {"applies nothing just now; if that lasts, see its status", kPollAgain};
     }
-    if (!member.locked.empty()) return {"cannot take over: " + member.locked, kPollAgain};
+    if (!member.unready.empty()) return {"cannot take over: " + member.unready, kPollAgain};
     // The successor signs its list anew, which would undo every change that it has missed.
     if (member.list != std::pair(list.epoch, list.version))
         return {"lacks the newest member list; it is told soon", kPollAgain};

@@ -156,7 +156,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.apply_stalled_seconds = real(json, "apply_stalled_seconds").value_or(0);
     into.differs = text(at(json, "problems"), "differs");
     into.engine_problem = text(at(json, "problems"), "engine");
-    into.locked = text(json, "locked");
+    into.unready = text(json, "unready");
     into.database = text(json, "database");
     const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
     for (const Json& member : at(json, "members")) {

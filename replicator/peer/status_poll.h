@@ -41,7 +41,7 @@ struct PolledStatus {
     std::string members;              // digest of the names, keys and rights in that list
     std::string differs;              // its problem of that kind; "": none
     std::string engine_problem;       // likewise
-    std::string locked;               // names the program that has a replica's write lock
+    std::string unready;              // why a replica might fail to take over just now
     std::string unmet;                // the rule at which its commits fail; "": none
     AckRule ack;                      // at which they would fail after a promotion
     uint32_t needed = 0;              // replicas, by the connections of the last primary

@@ -1,4 +1,5 @@
 #include "replicator/replica/outside_writes.h"
+#include "replicator/sqlite/lock_holder.h"
 
 namespace tanist {
 namespace {
@@ -61,6 +62,20 @@ void OutsideWrites::end_turn(SqliteHandle& database, bool may_have_written, std:
     kept.backfilled.store(now->backfilled);
     kept.salts.store(now->frames == 0 ? 0 : now->salts);
     kept.modified_ns.store(seen_->file.modified_ns);
+}
+
+std::string why_unready_to_lead(const Layout& layout, const Control& control) {
+    const ControlReplicaFile& kept = control->replica_file;
+    const int64_t modified_ns = kept.modified_ns.load();
+    const Result<FileStat> file = stat_path(layout.db), wal = stat_path(layout.db + "-wal");
+    const bool is_there = file && wal && path_exists(layout.db + "-shm");
+    const bool is_between_turns = modified_ns != 0 && kept.modified_ns.load() == modified_ns;
+    if (!is_there || (is_between_turns &&
+                      (file->modified_ns != modified_ns || (kept.salts != 0 && wal->bytes == 0))))
+        return layout.db + " or its WAL has changed, and is not checked yet";
+    if (layout.is_group()) return "";  // no program opens a pack
+    const LockHolder locks(layout.db);
+    return locks.holder(kLockWrite) != 0 ? locks.describe_writer(layout.db) : "";
 }
 
 }  // namespace tanist

@@ -12,6 +12,7 @@
 #include <optional>
 #include <tuple>
 
+#include "replicator/os/layout.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/sqlite/overwrite_watch.h"
 #include "replicator/sqlite/sqlite_handle.h"
@@ -50,5 +51,9 @@ class OutsideWrites {
     OverwriteWatch overwrites_;
     std::optional<Seen> seen_;
 };
+
+// Why a promotion might fail that begins now, before the apply thread's next turn; "": no reason is
+// seen. Any thread of the replica's daemon, because only that can tell its own locks from others.
+std::string why_unready_to_lead(const Layout& layout, const Control& control);
 
 }  // namespace tanist

@@ -62,3 +62,10 @@ def a_primary_whose_file_was_overwritten_syncs_as_a_replica(lab):
 def a_replica_whose_wal_was_emptied_does_not_lead_without_its_commits(lab):
     db = open_beside_other_file(lab)
     os.truncate(B + '-wal', 0), lab.tanist('switchover', A), shows(B, 1, 2), end_equal()
+
+
+@case
+def a_switchover_to_a_file_that_was_just_replaced_leaves_a_primary(lab):
+    db = open_beside_other_file(lab)
+    os.rename('other', B), lab.tanist('switchover', A), shows(B, 1, 2)
+    assert 'primary' in [lab.must('status', path)['role'] for path in (A, B)]
