@@ -65,6 +65,8 @@ Status restore_if_missing(DatabaseFile& file) {
     const bool fits =
         TANIST_TRY(run_restore(file.layout, file.settings, file.own_archive, file.only_if_main));
     file.not_restored = !fits;
+    // A restore sets the database up, also an attached one.
+    if (path_exists(file.layout.node())) file.only_if_main = false;
     return ok_status();
 }
 
