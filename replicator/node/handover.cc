@@ -9,6 +9,7 @@ namespace {
 constexpr Nanos kPausePatience = 5s;
 constexpr Nanos kElectedWithin = 10s;
 constexpr Nanos kStopAwaitsElection = 2s;
+constexpr Nanos kStopAwaitsArchive = 2s;
 constexpr Nanos kSuccessorPoll = 15ms;
 
 // A failure shows the plan, and when to try again.
@@ -64,6 +65,9 @@ void Handover::carry_out(node_order::Leave& order) {
     if (elections_.manual() && !site_.settings.failover.hand_over_on_stop &&
         std::ranges::all_of(elections_.other_members(), is_local))
         return order.done(false);
+    // The successor may be stopping, too. Writers go on meanwhile.
+    if (role_.engine() && !std::exchange(has_awaited_archive_, true))
+        role_.engine()->await_archive(kStopAwaitsArchive);
     node_order::Command command{
         .asked = {.kind = Kind::switchover, .who = "tanistd, which is asked to end"},
         .answer = [done = std::move(order.done)](const Json& said) {

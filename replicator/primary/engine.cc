@@ -474,6 +474,13 @@ void Engine::stop(Nanos patience) {
     state_->ship_lock.release();
 }
 
+void Engine::await_archive(Nanos patience) {
+    if (!state_->archiver) return;
+    if (state_->packer) static_cast<void>(state_->packer->flush(patience / 4));
+    capture_for_archive(*state_->capture, patience / 4);
+    state_->archiver->drain(patience / 2);
+}
+
 Status Engine::await_replicas(Nanos patience) {
     const Instant give_up = boot_now() + patience;
     const Status packed = state_->packer ? state_->packer->flush(patience) : ok_status();

@@ -71,6 +71,8 @@ class Engine {
     // Waits until each streaming replica has the commits from before this call on its disk.
     // unreachable: none of them got that far.
     Status await_replicas(Nanos patience);
+    // The same for the archive. If it still lacks commits, the daemon's log has a warning.
+    void await_archive(Nanos patience);
     void keep_open(bool keeps);        // see CaptureLoop
     Status settle_under_write_lock();  // see Capturer
     void append_barrier();             // appends an EPOCH record of this epoch soon

@@ -69,3 +69,11 @@ def a_switchover_to_a_file_that_was_just_replaced_leaves_a_primary(lab):
     db = open_beside_other_file(lab)
     os.rename('other', B), lab.tanist('switchover', A), shows(B, 1, 2)
     assert 'primary' in [lab.must('status', path)['role'] for path in (A, B)]
+
+
+@case
+def a_primary_archives_its_commits_before_it_hands_over_at_a_stop(lab):
+    create(A), set_up(lab), lab.stop('a'), open(A + '-tanist/tanist.toml', 'a').write('hand_over_on_stop = true')
+    start(lab, 'a', '--archive', 'kept', '--archive-every', '1h'), lab.wait_archived(A)
+    insert(lab.waiting(A, 'applied:1'), 1), lab.stop('a'), lab.must('restore', 'kept', 'out.db')
+    assert (lab.must('status', B)['role'], values('out.db')) == ('primary', [1])
