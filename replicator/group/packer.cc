@@ -169,7 +169,16 @@ Packer::Work& Packer::touch(const std::string& name) {
     work.due = work.due.ns == 0 ? work.changed_at : std::min(work.due, work.changed_at);
     if (work.pending_since.ns == 0) work.pending_since = work.changed_at;
     work.changed = true;
+    work.overwritten |= overwritten_.erase(name) != 0;
     return work;
+}
+
+// A later scan finds the changes again, but not who made them.
+void Packer::clear_work() {
+    for (const auto& [name, work] : work_) {
+        if (work.overwritten) overwritten_.insert(name);
+    }
+    work_.clear();
 }
 
 void Packer::start_over(const std::string& name) {
@@ -212,7 +221,7 @@ void Packer::round() {
     // Behind a closed gate, only the files that programs without the extension create get marks.
     const bool packs = gate_ != Gate::closed || draining_;
     round_at_ = boot_now();
-    if (!packs) work_.clear();
+    if (!packs) clear_work();
     const Status done = packs ? pack_what_is_due() : mark_all();
     if (done && packs) {
         answer();
@@ -465,7 +474,7 @@ Status Packer::set_writable(bool writable) {
     }
     if (!is_repeated) {
         not_before_ = {};
-        work_.clear();
+        clear_work();
         pack_.reset();  // a connection that has seen the pack's own mark never writes again
     }
     wake_.signal();
@@ -481,7 +490,7 @@ Status Packer::close_gate(Nanos patience) {
     const auto lock = enter();
     if (gate_ != Gate::closed) TANIST_TRY(refuse_unpacked_commits());
     gate_ = Gate::closed;
-    work_.clear();
+    clear_work();
     pack_.reset();
     scan_due_ = {};
     wake_.signal();

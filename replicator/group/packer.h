@@ -92,6 +92,7 @@ class Packer {
     Nanos until_due() const;
     Work& touch(const std::string& name);
     void start_over(const std::string& name);
+    void clear_work();
     bool listen();
     void round();
     Status open_pack();
@@ -141,6 +142,7 @@ class Packer {
     Ledger ledger_;
     std::unique_ptr<Pack> pack_;  // null after an error
     std::map<std::string, Work> work_;
+    NameSet overwritten_;                  // Work::overwritten of the files without a Work
     std::deque<std::string> backlog_;      // files that may have changed unseen
     NameSet arrivals_;                     // they may be known under another name
     NameSet behind_;                       // as in Layout::behind()

@@ -77,3 +77,10 @@ def a_primary_archives_its_commits_before_it_hands_over_at_a_stop(lab):
     start(lab, 'a', '--archive', 'kept', '--archive-every', '1h'), lab.wait_archived(A)
     insert(lab.waiting(A, 'applied:1'), 1), lab.stop('a'), lab.must('restore', 'kept', 'out.db')
     assert (lab.must('status', B)['role'], values('out.db')) == ('primary', [1])
+
+
+@case
+def a_replica_keeps_a_database_that_was_overwritten_behind_a_fence(lab):
+    create(A, 1), lab.cluster(), lab.must('backup', A, 'other'), run(A, 'INSERT INTO t VALUES(2)'), lab.must('fence', 'a')
+    copy_over(A), eventually(lambda: open(A, 'rb').read(19)[18] == 3), lab.must('unfence', 'a'), shows(B, 1)
+    assert removed('b') == [[1, 2]]
