@@ -3,6 +3,7 @@
 
 #include "replicator/group/file_copy.h"
 #include "replicator/os/notes.h"
+#include "replicator/peer/local/diverged_tail.h"
 #include "replicator/replica/apply_loop.h"
 #include "replicator/shm/outdated_schemas.h"
 #include "replicator/sync/page_hashes.h"
@@ -10,6 +11,7 @@
 namespace tanist {
 namespace {
 
+constexpr const char* kLagHasEnded = "a sync has ended the lag of this replica";
 // Commits may wait for the sync. So a larger database is copied only if the sync changes a quarter.
 constexpr uint64_t kAlwaysSavedBytes = 256u << 20;
 
@@ -36,6 +38,19 @@ Result<std::string> save_database(PageReader& pages, const Layout& layout, uint6
     };
     std::string path = TANIST_TRY(dated_path(layout.removed(), base_name(layout.db)));
     TANIST_TRY(write_new_file(path, true, fill));
+    return path;
+}
+
+// The same with the commits that only the log has. "": there are none.
+Result<std::string> save_at_log_end(const ReplicaShared& shared) {
+    std::string path = TANIST_TRY(dated_path(shared.layout.removed(), base_name(shared.layout.db)));
+    const std::string unfinished = unfinished_path(path);
+    const Result<bool> copied = copy_at_log_end(shared.api, shared.layout, *shared.log, unfinished);
+    if (copied && !*copied) return std::string();
+    Status kept = copied ? sync_database(unfinished) : copied.error();
+    if (kept) kept = rename_path(unfinished, path);
+    if (!kept) TANIST_TRY(remove_path(unfinished));
+    TANIST_TRY(kept ? sync_directory(shared.layout.removed()) : kept);
     return path;
 }
 
@@ -132,6 +147,8 @@ void ApplyLoop::sync_failed(const Error& error) {
 // state. Commits may wait for this replica, so the sync goes on without a copy.
 void ApplyLoop::save_former_state() {
     const bool is_delayed = shared_.settings.apply_delay != 0s;
+    if (is_delayed && applier_ && shared_.layout.is_group())
+        shared_.control.set_notice(kLagHasEnded);
     if (shared_.layout.is_group() || !applier_ || shared_.installing.load() ||
         (!is_delayed && shared_.settings.keep_removed == 0s))
         return;
@@ -148,8 +165,14 @@ void ApplyLoop::save_former_state() {
         "the state before the sync " +
         (copy ? "is kept for a while as " + *copy : "is not kept: " + copy.error().message);
     note(is_delayed || !copy ? NoteLevel::warning : NoteLevel::info, sentence);
-    if (is_delayed)
-        shared_.control.set_notice("a sync has ended the lag of this replica; " + sentence);
+    if (!is_delayed) return;
+    shared_.control.set_notice(kLagHasEnded + ("; " + sentence));
+    if (const Result<std::string> later = copy ? save_at_log_end(shared_) : copy; !later) {
+        note(NoteLevel::warning, "the delayed commits are not kept",
+             {{"reason", later.error().message}});
+    } else if (!later->empty()) {
+        note(NoteLevel::warning, "the delayed commits are kept in a second copy", {{"as", *later}});
+    }
 }
 
 // The sync's log must be durable up to the end of the copy before the database may reach that

@@ -84,3 +84,11 @@ def a_replica_keeps_a_database_that_was_overwritten_behind_a_fence(lab):
     create(A, 1), lab.cluster(), lab.must('backup', A, 'other'), run(A, 'INSERT INTO t VALUES(2)'), lab.must('fence', 'a')
     copy_over(A), eventually(lambda: open(A, 'rb').read(19)[18] == 3), lab.must('unfence', 'a'), shows(B, 1)
     assert removed('b') == [[1, 2]]
+
+
+@case
+def a_delayed_replica_keeps_its_waiting_commits_through_a_sync(lab):
+    db = open_beside_other_file(lab)
+    lab.stop('b'), start(lab, 'b', '--apply-delay', '1h'), db.execute("PRAGMA tanist_ack='durable:1'"), insert(db, 3), db.close()
+    os.rename('other', A), shows(B, 1)
+    assert [values(path) for path in sorted(glob.glob(B + '-tanist/removed/*.db'))] == [[1, 2], [1, 2, 3]]
