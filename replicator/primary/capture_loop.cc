@@ -126,8 +126,11 @@ void CaptureLoop::stop() {
     while (poll()) {
     }
     const bool in_use = is_in_use();
-    if (capturer_->check_file(in_use) == FileChange::restored && !in_use) drop_wal();
+    const bool is_restored = capturer_->check_file(in_use) == FileChange::restored;
+    if (is_restored && !in_use) drop_wal();
     if (!capturer_) return;
+    // The lock keeps the close from writing the former WAL back. The next engine sets it aside.
+    if (is_restored && file_lock_.take()) return detach();
     if (keeps_open_.load()) return detach();
     if (auto closed = capturer_->close_cleanly(false); !closed) {
         note(NoteLevel::warning, "clean stop not recorded", {{"reason", closed.error().message}});

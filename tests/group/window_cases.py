@@ -92,3 +92,11 @@ def a_delayed_replica_keeps_its_waiting_commits_through_a_sync(lab):
     lab.stop('b'), start(lab, 'b', '--apply-delay', '1h'), db.execute("PRAGMA tanist_ack='durable:1'"), insert(db, 3), db.close()
     os.rename('other', A), shows(B, 1)
     assert [values(path) for path in sorted(glob.glob(B + '-tanist/removed/*.db'))] == [[1, 2], [1, 2, 3]]
+
+
+@case
+def neither_a_switchover_nor_a_restart_joins_the_former_wal_to_a_new_file(lab):
+    db = open_beside_other_file(lab)
+    lab.must('verify', A), os.rename('other', A), eventually(lambda: 'was replaced' in lab.problems(A))
+    assert 'error' in lab.tanist('switchover', A)
+    lab.stop('a'), db.close(), start(lab, 'a'), shows(B, 1), end_equal()

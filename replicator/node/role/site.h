@@ -31,7 +31,8 @@ struct Site {
 
     // Blocks all writers of the database.
     Result<WriteHold> hold_writers(Nanos patience) const {
-        return WriteHold::take(api, layout.db, patience);
+        // The path may have another file by now, which must not get the former one's WAL.
+        return WriteHold::take(api, layout.db, patience, {.checkpoints_at_close = false});
     }
 };
 

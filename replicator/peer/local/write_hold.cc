@@ -22,9 +22,10 @@ Result<bool> has_mark(SqliteHandle& handle) {
 
 }  // namespace
 
-Result<WriteHold> WriteHold::take(const SqliteApi& api, const std::string& db, Nanos patience) {
+Result<WriteHold> WriteHold::take(const SqliteApi& api, const std::string& db, Nanos patience,
+                                  const SqliteHandle::Options& how) {
     WriteHold hold;
-    hold.handle_ = TANIST_TRY(SqliteHandle::open(api, db, {}));
+    hold.handle_ = TANIST_TRY(SqliteHandle::open(api, db, how));
     const Instant deadline = boot_now() + patience;
     for (Nanos pause = kRetryFirst;; pause = std::min(2 * pause, kRetryEvery)) {
         Status locked = hold.handle_->lock(kLockWrite, 1, true);

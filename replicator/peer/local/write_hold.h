@@ -18,7 +18,8 @@ namespace tanist {
 class WriteHold {
   public:
     // busy: another writer kept the lock for longer than `patience`.
-    static Result<WriteHold> take(const SqliteApi& api, const std::string& db, Nanos patience);
+    static Result<WriteHold> take(const SqliteApi& api, const std::string& db, Nanos patience,
+                                  const SqliteHandle::Options& how = {});
     WriteHold(WriteHold&&) noexcept = default;
     WriteHold& operator=(WriteHold&&) noexcept = default;
     ~WriteHold();
