@@ -41,6 +41,13 @@ def a_folder_that_is_copied_back_after_a_crash_keeps_its_wal(lab):
 
 
 @case
+def a_file_that_is_replaced_by_its_own_copy_after_a_crash_keeps_its_wal(lab):
+    create(A), set_up(lab), lab.program(A, 'INSERT INTO t VALUES(1)'), shows(B, 1), lab.kill('a')
+    lab.processes[-1].kill(), lab.processes[-1].wait(), shutil.copy(A, 'same'), os.rename('same', A), start(lab, 'a')
+    insert(lab.waiting(A, 'applied:1'), 2), shows(B, 1, 2)
+
+
+@case
 def a_commit_hides_no_copy_between_two_engines(lab):
     (db := open_beside_other_file(lab)).execute("PRAGMA tanist_ack='async'")
     lab.stop('a'), copy_over(A), insert(db, 3), start(lab, 'a'), db.close(), end_equal()
@@ -97,6 +104,6 @@ def a_delayed_replica_keeps_its_waiting_commits_through_a_sync(lab):
 @case
 def neither_a_switchover_nor_a_restart_joins_the_former_wal_to_a_new_file(lab):
     db = open_beside_other_file(lab)
-    lab.must('verify', A), os.rename('other', A), eventually(lambda: 'was replaced' in lab.problems(A))
+    run('other', 'CREATE TABLE u(v)'), os.rename('other', A), eventually(lambda: 'was replaced' in lab.problems(A))
     assert 'error' in lab.tanist('switchover', A)
     lab.stop('a'), db.close(), start(lab, 'a'), shows(B, 1), end_equal()

@@ -90,7 +90,7 @@ void Capturer::State::publish_file() const {
     shown.modified_ns.store(file_seen->stat.modified_ns);
 }
 
-// The change since the last engine. It is `none` also if a checkpoint may explain it.
+// The change since the last engine. A change that a checkpoint may explain counts as `none`.
 FileChange Capturer::State::compare_with_published(const WalExtent& wal) const {
     const ControlPrimaryFile& shown = control->primary_file;
     const Result<FileStat> file = stat_path(handle.path());
@@ -107,8 +107,9 @@ FileChange Capturer::State::compare_with_published(const WalExtent& wal) const {
     const bool wal_is_older = wal.frames > 0 && wal.frames == end.frame &&
                               wal.salt == WalSalt{end.salt1, end.salt2} &&
                               shown.wal_birth == wal_birth;
+    // Another inode alone proves no restore: the file may be a copy that still needs this WAL.
     const bool is_proved =
-        is_other || hash64(options.overwrites->sample().counters) != shown.counters;
+        shown.modified_ns != 0 && hash64(options.overwrites->sample().counters) != shown.counters;
     return wal_is_older && is_proved ? FileChange::restored : FileChange::unknown;
 }
 
