@@ -27,6 +27,7 @@ Status Elections::open(const NodeKey& self) {
     self_ = self;
     // A killed daemon may have left a control block that shows a primary with an open gate.
     site_.control.set_failover("");
+    site_.control->paused_in.store(0);
     auto found = TANIST_TRY(find_own_voters(site_.layout, self_));
     (found.missing.empty() ? list_id_ : at_least_) = found.id;
     missing_ = found.missing;

@@ -56,7 +56,8 @@ void Handover::carry_out(node_order::Leave& order) {
         if (host->view().leader != failover::LeaderPhase::open)
             return order.done(is_being_elected_again(kStopAwaitsElection));
     }
-    if (elections_.manual() && paused_in_ == role_.file().epoch) return order.done(false);
+    if (elections_.manual() && site_.control->paused_in == role_.file().epoch.value)
+        return order.done(false);
     // A replica on this machine stops with the machine. A handover would only take the database
     // from the application.
     const auto is_local = [](const Member& m) {
@@ -90,9 +91,9 @@ Status Handover::execute(PendingCommand& begun) {
         if (!role_.engine())
             return refused(site_.layout.named() + " is not the primary; run this on its machine");
         const bool pause = command.kind == Kind::pause;
-        const Epoch before = std::exchange(paused_in_, pause ? role_.file().epoch : Epoch());
+        const uint64_t epoch = pause ? role_.file().epoch.value : 0;
         begun.result["paused"] = pause;
-        begun.result["already"] = before == paused_in_;
+        begun.result["already"] = site_.control->paused_in.exchange(epoch) == epoch;
         begun.result["manual"] = true;
         return ok_status();
     }

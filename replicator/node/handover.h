@@ -97,7 +97,6 @@ class Handover {
     RoleChange& change_;
     Elections& elections_;
     std::optional<PendingCommand> pending_;
-    Epoch paused_in_;  // manual failover: in this epoch, a stop does not hand over
     bool has_awaited_archive_ = false;
     Epoch opened_;  // the epoch in which the gate was last opened
     // Stops advancing while this node is a primary with a closed gate.

@@ -431,6 +431,8 @@ struct ControlBlock {
     std::atomic<uint64_t> index_inode;
     std::atomic<uint64_t> wal_inode;
     ControlPrimaryFile primary_file;
+    // Manual failover: in this epoch, the stop of the running daemon does not hand over. 0: none.
+    std::atomic<uint64_t> paused_in;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -440,6 +440,10 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     if (role != Role::primary) return;
     add_problem(json, "commits", why_commits_fail(json));
     add_notice(json, describe_bypass(control));
+    if (control->paused_in != 0 && control->paused_in == control->epoch &&
+        !control->rule_follows_files)
+        add_notice(json,
+                   "paused: the next stop does not hand over; `tanist resume` ends the pause");
 }
 
 void add_live(Json& json, const Control& control, const Layout& layout, Role role) {

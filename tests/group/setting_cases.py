@@ -153,7 +153,9 @@ def no_switchover_begins_to_a_delayed_replica(lab):
 @case
 def a_paused_manual_primary_keeps_its_role_for_one_stop(lab):
     create(A), lab.cluster(), open('a/.group-tanist/tanist.toml', 'a').write('hand_over_on_stop = true'), restart(lab, 'a')
-    lab.streams('a'), lab.must('pause', 'a'), restart(lab, 'a')
+    lab.streams('a'), lab.must('pause', 'a')
+    assert 'paused' in lab.must('status', 'a')['notice']
+    restart(lab, 'a')
     assert lab.must('status', 'a')['role'] == 'primary'
     lab.streams('a'), lab.stop('a'), eventually(lambda: lab.must('status', 'b')['role'] == 'primary')
 
