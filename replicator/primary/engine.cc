@@ -476,7 +476,8 @@ void Engine::stop(Nanos patience) {
 
 void Engine::await_archive(Nanos patience) {
     if (!state_->archiver) return;
-    if (state_->packer) static_cast<void>(state_->packer->flush(patience / 4));
+    if (state_->packer && !state_->packer->flush(patience / 4))
+        note(NoteLevel::warning, "some commits are not packed yet, so the archive may lack them");
     capture_for_archive(*state_->capture, patience / 4);
     state_->archiver->drain(patience / 2);
 }
