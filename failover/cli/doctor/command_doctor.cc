@@ -63,7 +63,7 @@ Exit run_doctor(const Options& options) {
     findings.erase(std::remove_if(findings.begin() + of_place, findings.end(), misleads),
                    findings.end());
     if (awaits_data)
-        findings.warns("database", "this replica has none yet", "its primary sends it");
+        findings.fails("database", "this replica has none yet", "wait for a sync from the primary");
     find_replication(layout, findings);
     if (has_data && layout.is_group()) find_group_files(layout, findings);
     const size_t failures = std::ranges::count(findings, FindingLevel::fail, &Finding::level);
