@@ -63,7 +63,7 @@ bool is_kept_by_vote(const Control& control, const AckRule& rule) {
 }
 
 // `degraded` is the rule that a committer has given up. One that needs fewer replicas may be met.
-// So may a lower level: a replica that applies nothing still stores records.
+// A lower level may be met, too: a replica that applies nothing still stores records.
 bool is_given_up(const Control& control, uint32_t degraded, const AckRule& rule) {
     if (degraded == 0) return false;
     const uint32_t peers = control->peers.load();

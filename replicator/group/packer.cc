@@ -173,7 +173,7 @@ Packer::Work& Packer::touch(const std::string& name) {
     return work;
 }
 
-// A later scan finds the changes again, but not who made them.
+// A later scan finds the changes again, but cannot tell a cp from a commit.
 void Packer::clear_work() {
     for (const auto& [name, work] : work_) {
         if (work.overwritten) overwritten_.insert(name);

@@ -90,7 +90,7 @@ Status fill_pack(const SqliteApi& api, const Layout& layout, Pack& pack) {
         return refused(
             layout.path_of(*missing.begin()) +
             " is missing or cannot be read, so the replicas would "
-            "delete it; promote a replica, fetch it from one with `tanist backup`, or remove " +
+            "delete it; promote a replica, fetch the file with `tanist backup`, or remove " +
             layout.ledger());
     }
     ledger.save();

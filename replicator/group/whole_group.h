@@ -31,9 +31,10 @@ Status add_patterns(const SqliteApi& api, const Layout& layout, const Patterns& 
 Result<uint64_t> packed_bytes(const SqliteApi& api, const Layout& layout, const std::string& name);
 // refused: the directory has a database that a replica or a restore would displace.
 Status refuse_databases(const Layout& layout);
-// For a new cluster, whose files will be the truth. On a replica only the pack may have some
-// commits. If the directory has none of that pack's databases, this writes them. refused: one
-// differs from the pack.
+
+// Call before a new cluster makes the files the truth. A replica's pack may have commits that its
+// files lack. If all databases of that pack are missing, extracts them. refused: a database differs
+// from the pack.
 Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout);
 Status write_patterns_of_copy(const Patterns& patterns, const std::string& directory);
 

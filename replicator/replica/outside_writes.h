@@ -52,8 +52,8 @@ class OutsideWrites {
     std::optional<Seen> seen_;
 };
 
-// Why a promotion might fail that begins now, before the apply thread's next turn; "": no reason is
-// seen. Any thread of the replica's daemon, because only that can tell its own locks from others.
+// Returns why a promotion might fail now, or "". Any thread of the replica's daemon may call.
+// Another process would take the daemon's locks for a program's.
 std::string why_unready_to_lead(const Layout& layout, const Control& control);
 
 }  // namespace tanist

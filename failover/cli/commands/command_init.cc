@@ -131,7 +131,8 @@ Exit run_init(const Options& options) {
     if (!set_aside.empty()) {
         print_line("  " + layout.directory + " was copied here and is " + set_aside + " now.");
     }
-    if (was_replica) print_line("  Commits that the replica had not applied are only in that log.");
+    if (was_replica)
+        print_line("  Any unapplied commits of the replica are only in that directory.");
     print_line("  cluster    " + to_string(node.cluster));
     if (layout.is_group()) print_patterns(layout);
     print_line("  settings   " + layout.settings());
