@@ -128,9 +128,11 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     const int rc = api.open_v2(path.c_str(), &handle->db_, flags, api.stock_vfs());
     if (rc != SQLITE_OK) return refusal(rc, path, "it cannot be opened");
     api.busy_timeout(handle->db_, options.busy_timeout_ms);
-    if (!options.checkpoints_at_close)
+    const Status entered = handle->enter_wal_mode(options);
+    // A file may look damaged only through another file's WAL. A checkpoint would make that true.
+    if (!options.checkpoints_at_close || (!entered && entered.error().code == Errc::corrupt))
         api.db_config(handle->db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, static_cast<int*>(nullptr));
-    TANIST_TRY(handle->enter_wal_mode(options));
+    TANIST_TRY(entered);
     TANIST_TRY(handle->find_files());
     return handle;
 }

@@ -104,6 +104,14 @@ def a_delayed_replica_keeps_its_waiting_commits_through_a_sync(lab):
 @case
 def neither_a_switchover_nor_a_restart_joins_the_former_wal_to_a_new_file(lab):
     db = open_beside_other_file(lab)
-    run('other', 'CREATE TABLE u(v)'), os.rename('other', A), eventually(lambda: 'was replaced' in lab.problems(A))
+    run('other', 'CREATE VIEW u AS SELECT 1'), os.rename('other', A), eventually(lambda: 'was replaced' in lab.problems(A))
     assert 'error' in lab.tanist('switchover', A)
     lab.stop('a'), db.close(), start(lab, 'a'), shows(B, 1), end_equal()
+
+
+@case
+def a_refused_start_writes_no_former_wal_into_a_larger_file(lab):
+    db = open_beside_other_file(lab)
+    run('other', 'CREATE TABLE u(v)'), os.rename('other', A), eventually(lambda: 'was replaced' in lab.problems(A)), lab.stop('a'), db.close()
+    assert 'malformed' in lab.refusal('--db', A)
+    os.rename(A + '-wal', 'former-wal'), start(lab, 'a'), shows(B, 1), end_equal()
