@@ -100,6 +100,12 @@ Result<std::optional<Intent>> read_intent(const std::string& path) {
     return file.read();
 }
 
+std::optional<Intent> peek_intent(const std::string& path) {
+    const Result<File> file = File::open(path, File::Mode::read);
+    const auto newest = file ? newest_slot(*file, 0, kSlots) : file.error();
+    return newest && *newest ? std::optional((*newest)->intent) : std::nullopt;
+}
+
 // An intent of an earlier boot must keep that boot's id, unless it names no point.
 Status IntentFile::set_fsync_failed(bool fsync_failed) {
     if (std::exchange(fsync_failed_, fsync_failed) == fsync_failed) return ok_status();

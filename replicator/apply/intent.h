@@ -84,5 +84,8 @@ class IntentFile {
 
 // IntentFile::open() and read().
 Result<std::optional<Intent>> read_intent(const std::string& path);
+// Creates and syncs nothing, so a power cut may take this intent back. Nothing: also after an
+// error.
+std::optional<Intent> peek_intent(const std::string& path);
 
 }  // namespace tanist

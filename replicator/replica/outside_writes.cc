@@ -1,4 +1,6 @@
 #include "replicator/replica/outside_writes.h"
+
+#include "replicator/apply/intent.h"
 #include "replicator/sqlite/lock_holder.h"
 
 namespace tanist {
@@ -68,7 +70,10 @@ std::string why_unready_to_lead(const Layout& layout, const Control& control) {
     const ControlReplicaFile& kept = control->replica_file;
     const int64_t modified_ns = kept.modified_ns.load();
     const Result<FileStat> file = stat_path(layout.db), wal = stat_path(layout.db + "-wal");
-    const bool is_there = file && wal && path_exists(layout.db + "-shm");
+    // The apply thread may be in the turn that finds a new file.
+    const Intent intent = peek_intent(layout.intent()).value_or(Intent{});
+    const bool is_there = file && wal && path_exists(layout.db + "-shm") && !intent.syncing &&
+                          (intent.inode == 0 || intent.inode == file->inode);
     const bool is_between_turns = modified_ns != 0 && kept.modified_ns.load() == modified_ns;
     if (!is_there || (is_between_turns &&
                       (file->modified_ns != modified_ns || (kept.salts != 0 && wal->bytes == 0))))
