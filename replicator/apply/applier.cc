@@ -267,8 +267,8 @@ Status Applier::install(PageSource& pages, const LogPoint& point) {
     // Pages that the sync found in place may never have been synced to the disk: see
     // make_durable().
     TANIST_TRY(watch_fsync(*handle_, intent_, handle_->sync_db()));
+    recent_.save_durably(point);
     TANIST_TRY(intent_.write_at_rest(Intent::at(point, point), true));
-    recent_.save(point);
     syncing_ = false;
     file_differs_ = false;
     settled_ = {};

@@ -131,6 +131,11 @@ void RecentPages::save(const LogPoint& at) const {
     if (file) static_cast<void>(file->write_at(0, bytes));
 }
 
+void RecentPages::save_durably(const LogPoint& at) const {
+    save(at);
+    if (!path_.empty()) static_cast<void>(sync_file_and_name(path_));
+}
+
 void RecentPages::add_oldest(const PageHash& page) {
     by_pgno_[page.pgno] = entries_.insert(entries_.end(), {page});
     highest_ = std::max(highest_, page.pgno);

@@ -43,6 +43,8 @@ class RecentPages {
                                     Lsn through);
     // Not durable. A failure is ignored: load() can go on from an older file, or without one.
     void save(const LogPoint& at) const;
+    // For the pages of a sync, which no log has.
+    void save_durably(const LogPoint& at) const;
 
     // A commit has become visible. It has left `db_pages` pages.
     void record(const std::vector<PageHash>& written, uint32_t db_pages);
