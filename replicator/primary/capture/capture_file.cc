@@ -90,8 +90,24 @@ void Capturer::State::publish_file() const {
     shown.modified_ns.store(file_seen->stat.modified_ns);
 }
 
+// A recovery forgets how far checkpoints came. But each that wrote has left a frame in the file.
+Result<bool> Capturer::State::may_be_checkpointed(const WalExtent& since) {
+    if (file_is_as_of(since)) return false;
+    const std::optional<WalIndexHeader> now = read_wal_index_header(index);
+    if (!now || now->salt != since.salt || now->max_frame == 0) return true;
+    Bytes page(now->page_bytes), frame(kWalFrameHeaderBytes + page.size());
+    // After a recovery, a checkpoint begins at the first frame again.
+    for (uint32_t number = now->max_frame; number > 0; --number) {
+        TANIST_TRY(handle.read_wal(wal_frame_offset(number, now->page_bytes), frame));
+        const Pgno pgno = decode_wal_frame_header(frame).pgno;
+        TANIST_TRY(handle.read_db(uint64_t{pgno.value - 1} * page.size(), page));
+        if (std::ranges::equal(page, ByteView(frame).last(page.size()))) return true;
+    }
+    return wal_extent() != WalExtent{now->salt, now->max_frame, 0};
+}
+
 // The change since the last engine. A change that a checkpoint may explain counts as `none`.
-FileChange Capturer::State::compare_with_published(const WalExtent& wal) const {
+FileChange Capturer::State::compare_with_published(const WalExtent& wal) {
     const ControlPrimaryFile& shown = control->primary_file;
     const Result<FileStat> file = stat_path(handle.path());
     if (!file || shown.inode == 0) return FileChange::none;
@@ -100,9 +116,12 @@ FileChange Capturer::State::compare_with_published(const WalExtent& wal) const {
     // A first commit gives an empty WAL new salts. If a restart gave them, a gap is due anyway.
     const CapturedPoint end = control.captured();
     if (end.frame == 0 && then.salt == WalSalt{end.salt1, end.salt2}) then.salt = wal.salt;
-    if (!is_other &&
-        (shown.modified_ns == 0 || file->modified_ns == shown.modified_ns || !file_is_as_of(then)))
-        return FileChange::none;
+    if (!is_other) {
+        if (shown.modified_ns == 0 || file->modified_ns == shown.modified_ns)
+            return FileChange::none;
+        const Result<bool> is_explained = may_be_checkpointed(then);
+        if (!is_explained || *is_explained) return FileChange::none;
+    }
     // A WAL that was written or copied since may belong to this file.
     const bool wal_is_older = wal.frames > 0 && wal.frames == end.frame &&
                               wal.salt == WalSalt{end.salt1, end.salt2} &&
@@ -131,10 +150,12 @@ FileChange Capturer::State::compare_file() {
     return differs ? FileChange::restored : is_changed ? FileChange::unknown : FileChange::none;
 }
 
-// The note is not synced: a program may open the restored file at any moment.
+// A later check syncs the note. A program may open a restored file at any moment, so its WAL must
+// go first.
 void Capturer::State::record_change(FileChange change, const WalExtent& at) {
     file_change = change;
     restored_at = at;
+    change_is_synced = false;
     Bytes bytes;
     ByteWriter out(bytes);
     for (const uint32_t word : {at.salt.salt1, at.salt.salt2, at.frames, at.backfilled})
@@ -190,6 +211,8 @@ FileChange Capturer::State::check_file(bool in_use) {
     }
     see_file();
     if (found != FileChange::none) publish_file();
+    if (in_use && found != FileChange::restored && !std::exchange(change_is_synced, true))
+        static_cast<void>(sync_file_and_name(Layout(handle.path()).changed()));
     file_checked_at = end;
     file_checked_ns = checked_ns;
     if (file_change != FileChange::restored) return file_change;

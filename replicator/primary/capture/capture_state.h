@@ -90,7 +90,8 @@ struct Capturer::State {
     void follow_first_commit(const WalSalt& salt, uint32_t frame_count);
     void see_file();
     void publish_file() const;
-    FileChange compare_with_published(const WalExtent& wal) const;
+    Result<bool> may_be_checkpointed(const WalExtent& since);
+    FileChange compare_with_published(const WalExtent& wal);
     void record_change(FileChange change, const WalExtent& at);
     void resume_from_change();
     void forget_change();
@@ -215,6 +216,7 @@ struct Capturer::State {
     std::optional<WalExtent> file_checked_at;  // by the last check_file()
     int64_t file_checked_ns = 0;               // the same, by the file system's clock
     FileChange file_change = FileChange::none;
+    bool change_is_synced = true;
     WalExtent restored_at;
     // The note of the clean stop, as long as nothing was written since.
     std::optional<CleanStop> unchanged_stop;
