@@ -484,7 +484,7 @@ CommitWait::End CommitWait::await_grant(DatabaseFile& file, Instant deadline) {
 }
 
 // A refused commit may already be durable in this node's log. After a power cut the database is
-// brought to the end of that log (primary/local_log.h). So the ABORT is made durable before the
+// brought to the end of that log (recovery/local_log.h). So the ABORT is made durable before the
 // application gets the refusal. False: no engine did that in time.
 bool CommitWait::await_abort(DatabaseFile& file) {
     if (word_ == 0) return true;  // never posted

@@ -423,7 +423,7 @@ int WalGate::lock_for_restart(DatabaseFile& file, sqlite3_file* real) {
                      SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
 }
 
-// After a power cut, the WAL tells where the database stands in its log (primary/local_log.h). A
+// After a power cut, the WAL tells where the database stands in its log (recovery/local_log.h). A
 // TRUNCATE checkpoint leaves no WAL. So if commits wait, the log must be durable first: the power
 // cut could also take the log's end.
 bool WalGate::log_is_durable(DatabaseFile& file) {

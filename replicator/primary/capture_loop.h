@@ -26,7 +26,7 @@
 #include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture/capturer.h"
 #include "replicator/primary/pages/file_use.h"
-#include "replicator/primary/wal_floor.h"
+#include "replicator/primary/recovery/wal_floor.h"
 #include "replicator/process/file_watch.h"
 #include "replicator/sqlite/shared_lock.h"
 

@@ -20,7 +20,8 @@
 #include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture_loop.h"
 #include "replicator/primary/engine_archive.h"
-#include "replicator/primary/local_log.h"
+#include "replicator/primary/recovery/file_fit.h"
+#include "replicator/primary/recovery/local_log.h"
 #include "replicator/primary/ship_loop.h"
 #include "replicator/primary/verifier.h"
 #include "replicator/process/daemonize.h"
@@ -78,7 +79,7 @@ struct Engine::State {
     void publish_rule();
     void keep_rules();
     void follow_settings_file();
-    void open_archive_command();
+    Status unless_following(Status checked);
     Status open_archiver(const SqliteApi& api);
     bool has_log_failed() const;
     bool may_lack_own_commits() const;
@@ -202,12 +203,21 @@ Status Engine::State::open(const SqliteApi& api) {
     const Lsn end = log->end().position.lsn;
     log_was_cut |= end == Lsn(0) || Lsn(control->durable_lsn.load()) > end;
     if (options.elected && log_was_cut) TANIST_TRY(options.host->suspect_log());
-    const bool will_follow =
-        node.superseded_by.value != 0 || options.furthest.end.epoch > node.epoch;
-    if (!will_follow && !options.database_is_at_log_end && !layout.is_group())
-        TANIST_TRY(refuse_removed_wal(api, layout, *log, *control));
+    if (!options.database_is_at_log_end && !layout.is_group()) {
+        TANIST_TRY(unless_following(check_file_fits_wal(layout, *log, control->primary_file)));
+        TANIST_TRY(unless_following(refuse_removed_wal(api, layout, *log, *control)));
+    }
     begin_acks();
     return ok_status();
+}
+
+// A database that has lost commits must not lead. But if a later primary exists, a sync repairs it.
+Status Engine::State::unless_following(Status checked) {
+    const bool follows = node.superseded_by.value != 0 || options.furthest.end.epoch > node.epoch;
+    if (checked || checked.error().code != Errc::corrupt || !follows) return checked;
+    note(NoteLevel::warning, "the database has lost commits; the new primary will repair it",
+         {{"database", layout.db}});
+    return options.elected ? options.host->suspect_log() : ok_status();
 }
 
 // A fenced primary keeps its role in the control block, too.
@@ -233,25 +243,6 @@ void Engine::State::begin_acks() {
     if (log_was_cut || log->recovery().created) control.forget_risk();
     if (!log->recovery().created) return;
     for (ControlCommitLsn& entry : control->commit_lsn) entry.lsn.store(0);
-}
-
-// Only an engine that holds the epoch archives. Only a service is given a command, so another
-// engine keeps the log for that service.
-void Engine::State::open_archive_command() {
-    control.set_archive(ArchiveKind::command, {});
-    const bool has_command = !options.settings.archive.command.empty();
-    // The position outlasts a service without the command, so that a later one reports the gap.
-    if (has_command && !path_exists(layout.archived())) {
-        static_cast<void>(rename_path(layout.archived_earlier(), layout.archived()));
-    } else if (!has_command && !options.stands_in) {
-        static_cast<void>(rename_path(layout.archived(), layout.archived_earlier()));
-    }
-    const bool keeps_log = options.stands_in && path_exists(layout.archived());
-    if (!(has_command || keeps_log) || !options.holds_epoch) return;
-    archive = std::make_unique<ArchiveCommandLoop>(
-        ArchiveCommandLoopOptions{layout, options.settings.archive, node.epoch,
-                                  has_command && options.host != nullptr},
-        *log, control);
 }
 
 Status Engine::State::open_archiver(const SqliteApi& api) {
@@ -331,12 +322,16 @@ Status Engine::State::run(const SqliteApi& api) {
     // A promoted database was read-only until now, and writers would wait for this search.
     if (!options.database_is_at_log_end) TANIST_TRY(refuse_foreign_writers(layout.db));
     std::optional<AfterBoot> after_boot;
-    if (may_lack_own_commits()) after_boot = {TANIST_TRY(replay_local_log(api, layout, *log))};
+    if (may_lack_own_commits()) {
+        const auto replayed = replay_local_log(api, layout, *log);
+        if (!replayed) TANIST_TRY(unless_following(replayed.error()));
+        after_boot = {replayed ? *replayed : std::nullopt};
+    }
     // The role admits writers, and tells the next engine that the work after the boot is done.
     const bool compares = after_boot && log->end().position.lsn != Lsn(0);
     const auto show_role = [this] { control->role.store(static_cast<uint32_t>(node.role)); };
     if (!options.database_is_at_log_end && !compares) show_role();
-    open_archive_command();
+    archive = archive_command_of_primary(options, layout, node.epoch, *log, control);
     capture = std::make_unique<CaptureLoop>(
         api,
         CaptureLoopOptions{layout, options.settings, node.epoch, options.database_is_at_log_end,

@@ -2,7 +2,9 @@
 #pragma once
 
 #include "replicator/archive/archiver.h"
+#include "replicator/primary/archive_command/archive_command_loop.h"
 #include "replicator/primary/capture_loop.h"
+#include "replicator/primary/engine.h"
 
 namespace tanist {
 
@@ -12,5 +14,11 @@ Result<std::unique_ptr<Archiver>> archiver_of_primary(const SqliteApi& api, cons
                                                       Control& control, CaptureLoop& capture);
 // Waits until the log has every visible commit, or warns. Requires: capture still runs.
 void capture_for_archive(CaptureLoop& capture, Nanos patience);
+
+// Only an engine that holds the epoch archives. Only a service is given a command, so another
+// engine keeps the log for that service. Null: this engine does neither.
+std::unique_ptr<ArchiveCommandLoop> archive_command_of_primary(const EngineOptions& options,
+                                                               const Layout& layout, Epoch epoch,
+                                                               Log& log, Control& control);
 
 }  // namespace tanist

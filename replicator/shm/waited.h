@@ -1,5 +1,5 @@
 // `<db>-tanist/waited`. If this file exists, a commit of this database has waited for replicas.
-// After a power cut the database must then be found in its own log (primary/local_log.h).
+// After a power cut the database must then be found in its own log (recovery/local_log.h).
 //
 // The file names the WAL that was begun last, and where the WAL before it ended. If another
 // connection restarted the WAL, the connection that begins it draws random salts (sqlite3WalFrames,

@@ -64,6 +64,12 @@ Error refusal(int rc, const std::string& path, const std::string& sqlite_says) {
             return {Errc::invalid,
                     "this user has no permission to write " + path +
                         " or its directory, which WAL mode needs; run this as their owner"};
+        case SQLITE_CORRUPT:
+            if (!is_missing_or_empty(path + "-wal"))
+                return corrupt(
+                    "cannot read " + path + ": " + sqlite_says +
+                    "; if you restored it, end its programs and move the former -wal away");
+            [[fallthrough]];
         default:
             return error_of(rc, "cannot read " + path + ": " + sqlite_says);
     }

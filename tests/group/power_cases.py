@@ -222,3 +222,31 @@ def a_commit_that_a_failover_discards_while_it_waits_is_not_confirmed(lab):
 def a_backup_before_the_first_engine_of_a_boot_has_a_warning(lab):
     set_up(lab), lab.program(DB, 'PRAGMA synchronous=NORMAL;' + TWENTY), lab.cut_power('a')
     assert 'since the boot' in lab.must('backup', DB, 'out')['warning']
+
+
+LEAVES_NO_TRACE = 'UPDATE u SET v = 3; UPDATE u SET v = 2;'
+
+
+def lose_twenty_to_a_reader_after_a_boot(lab, last=''):
+    lab.program(DB, LEAVES_NO_TRACE + 'PRAGMA wal_checkpoint(TRUNCATE); PRAGMA synchronous=NORMAL;' + TWENTY + last)
+    boot(lab)
+    assert values(DB) == []
+
+
+@case
+def a_last_commit_that_restores_its_pages_hides_no_lost_commits(lab):
+    set_up(lab), lose_twenty_to_a_reader_after_a_boot(lab, LEAVES_NO_TRACE), refuses_to_start(lab)
+
+
+@case
+def a_primary_that_lost_commits_follows_the_promoted_replica(lab):
+    set_up(lab), lose_twenty_to_a_reader_after_a_boot(lab)
+    lab.must('promote', 'b/x.db', '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
+    start(lab, 'a'), shows(DB, *range(20)), become_equal('b', 'a')
+
+
+@case
+def a_voter_that_lost_commits_follows_the_next_primary(lab):
+    set_up_voters(lab), lose_twenty_to_a_reader_after_a_boot(lab)
+    eventually(lambda: any(lab.must('status', node + '/x.db')['failover']['gate'] == 'open' for node in 'bc'))
+    start(lab, 'a'), shows(DB, *range(20)), become_equal('b', 'a')

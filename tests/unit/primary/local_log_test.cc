@@ -1,4 +1,4 @@
-#include "replicator/primary/local_log.h"
+#include "replicator/primary/recovery/local_log.h"
 
 #include <doctest/doctest.h>
 

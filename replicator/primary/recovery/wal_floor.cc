@@ -1,4 +1,4 @@
-#include "replicator/primary/wal_floor.h"
+#include "replicator/primary/recovery/wal_floor.h"
 
 #include <optional>
 

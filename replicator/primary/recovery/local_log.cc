@@ -1,4 +1,4 @@
-#include "replicator/primary/local_log.h"
+#include "replicator/primary/recovery/local_log.h"
 
 #include <algorithm>
 
@@ -7,6 +7,7 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/notes.h"
 #include "replicator/primary/capture/clean_stop.h"
+#include "replicator/primary/recovery/file_fit.h"
 #include "replicator/shm/waited.h"
 #include "replicator/sqlite/sqlite_handle.h"
 #include "replicator/sync/page_reader.h"
@@ -114,36 +115,29 @@ Result<WalEnd> end_of_wal(SqliteHandle& handle, Log& log, const WalIndexHeader& 
     return end;
 }
 
-// Whether the database has the pages of a commit. `read_image` gets an index into `pages`.
-Result<bool> shows_pages(SqliteHandle& handle, const RecordHeader& record,
-                         const std::vector<Pgno>& pages,
-                         const std::function<Status(uint32_t, MutableBytes)>& read_image) {
+// The commit's own pages prove nothing: it may have given them the content that they had before
+// earlier commits, as a queue does. So all commits of its WAL are compared.
+Result<bool> shows_commit(SqliteHandle& handle, LogReader& log, const RecordHeader& record) {
     PageReader reader = TANIST_TRY(PageReader::open(handle));
     if (reader.page_bytes() != record.page_bytes) return false;
-    Bytes logged(record.page_bytes);
-    Bytes shown(record.page_bytes);
-    for (uint32_t i = 0; i < pages.size(); ++i) {
-        TANIST_TRY(read_image(i, logged));
-        TANIST_TRY(reader.read(pages[i].value, shown));
-        if (shown != logged) return false;
-    }
-    return true;
-}
-
-Result<bool> shows_commit(SqliteHandle& handle, LogReader& log, const RecordHeader& record) {
-    const std::vector<Pgno> pages = TANIST_TRY(log.page_list(record));
-    return shows_pages(handle, record, pages, [&](uint32_t index, MutableBytes image) {
-        return log.read_image(record, index, image);
-    });
+    const auto read = [&](Pgno page, MutableBytes image) { return reader.read(page.value, image); };
+    const auto is_of_wal = [&](const RecordHeader& earlier) {
+        return same_wal(earlier, {record.wal.salt1, record.wal.salt2});
+    };
+    return TANIST_TRY(find_other_pages(log, record.lsn, is_of_wal, read)).empty();
 }
 
 Result<bool> shows_payload(SqliteHandle& handle, const RecordHeader& record, ByteView payload) {
     const std::vector<Pgno> pages = TANIST_TRY(decode_page_list(record, payload));
-    return shows_pages(handle, record, pages, [&](uint32_t index, MutableBytes image) {
-        const uint64_t at = page_image_offset(record.page_count, record.page_bytes, index);
-        std::ranges::copy(payload.subspan(at, image.size()), image.begin());
-        return ok_status();
-    });
+    PageReader reader = TANIST_TRY(PageReader::open(handle));
+    if (reader.page_bytes() != record.page_bytes) return false;
+    Bytes shown(record.page_bytes);
+    for (uint32_t i = 0; i < pages.size(); ++i) {
+        TANIST_TRY(reader.read(pages[i].value, shown));
+        const uint64_t at = page_image_offset(record.page_count, record.page_bytes, i);
+        if (!std::ranges::equal(shown, payload.subspan(at, shown.size()))) return false;
+    }
+    return true;
 }
 
 // True: a clean stop or this node's replica has synced the database at the log's end. Capture finds
@@ -359,8 +353,8 @@ Result<Replayed> replay_local_log(const SqliteApi& api, const Layout& layout, Lo
         Error error = std::move(replayed).error();
         if (error.code == Errc::corrupt) {
             error.message +=
-                "; commits that replicas confirmed may be missing in it. To go on with "
-                "the database as it is, and make the replicas equal to it, remove " +
+                "; it may lack commits that replicas confirmed, so let a replica take over, or to "
+                "give those commits up on all nodes remove " +
                 layout.waited();
         }
         return error;

@@ -1,0 +1,115 @@
+#include "replicator/primary/recovery/file_fit.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "replicator/apply/wal_writer.h"
+#include "replicator/sqlite/shared_lock.h"
+#include "replicator/sqlite/wal_format.h"
+
+namespace tanist {
+namespace {
+
+constexpr uint64_t kImagesMax = 8192;  // a start looks no further back in the log
+
+Result<WalHeader> read_wal_header(const File& wal) {
+    std::array<uint8_t, kWalHeaderBytes> bytes;
+    TANIST_TRY(wal.read_exactly_at(0, bytes));
+    return decode_wal_header(bytes);
+}
+
+// The last commit before this WAL. not_found: the log does not end in this WAL, or has a gap there.
+Result<Lsn> last_commit_before(LogReader& log, Lsn lsn, const WalSalt& salt) {
+    for (bool is_logged = false;; lsn = Lsn(lsn.value - 1)) {
+        const RecordHeader record = TANIST_TRY(log.header_of(lsn));
+        const bool is_of_wal = WalSalt{record.wal.salt1, record.wal.salt2} == salt;
+        const bool is_earlier = record.kind == RecordKind::commit && !is_of_wal;
+        if (is_earlier && is_logged) return lsn;
+        if (is_earlier || record.kind == RecordKind::gap) return Error{Errc::not_found, {}};
+        is_logged |= is_of_wal;
+    }
+}
+
+// Removes the pages that a checkpoint of this WAL may have written or cut off.
+Status remove_pages_of(const File& wal, const WalHeader& header, std::set<Pgno>& pages) {
+    const uint64_t end = TANIST_TRY(wal.stat()).bytes;
+    std::array<uint8_t, kWalFrameHeaderBytes> bytes;
+    for (uint64_t at = kWalHeaderBytes; at + bytes.size() <= end && !pages.empty();
+         at += bytes.size() + header.page_bytes) {
+        TANIST_TRY(wal.read_exactly_at(at, bytes));
+        const WalFrameHeader frame = decode_wal_frame_header(bytes);
+        if (frame.salt != header.salt && frame.salt != WalSalt{}) continue;
+        pages.erase(frame.pgno);
+        if (frame.db_pages != 0) pages.erase(pages.upper_bound(Pgno(frame.db_pages)), pages.end());
+    }
+    return ok_status();
+}
+
+// The WAL is read after the file, so it has all that a checkpoint has written meanwhile.
+Result<bool> lacks_logged_page(const std::string& db, Log& log) {
+    const File wal = TANIST_TRY(File::open_unchecked(db + "-wal", File::Mode::read));
+    const WalHeader header = TANIST_TRY(read_wal_header(wal));
+    const std::unique_ptr<LogReader> reader = log.reader();
+    const Lsn last = TANIST_TRY(last_commit_before(*reader, log.end().position.lsn, header.salt));
+    const SharedLock file = TANIST_TRY(SharedLock::open(db));
+    uint64_t images = 0;
+    const auto is_recent = [&](const RecordHeader& record) {
+        return std::exchange(images, images + record.page_count) < kImagesMax;
+    };
+    const auto read = [&](Pgno page, MutableBytes image) -> Status {
+        std::ranges::fill(image, 0);
+        const auto at = static_cast<off_t>(uint64_t{page.value - 1} * image.size());
+        if (::pread(file.fd(), image.data(), image.size(), at) < 0) return Error{Errc::io, {}};
+        return ok_status();
+    };
+    std::set<Pgno> pages = TANIST_TRY(find_other_pages(*reader, last, is_recent, read));
+    TANIST_TRY(remove_pages_of(wal, header, pages));
+    return !pages.empty() && TANIST_TRY(read_wal_header(wal)).salt == header.salt &&
+           TANIST_TRY(wal.stat()).inode == inode_at(db + "-wal");
+}
+
+}  // namespace
+
+Result<std::set<Pgno>> find_other_pages(LogReader& log, Lsn last,
+                                        const std::function<bool(const RecordHeader&)>& goes_on,
+                                        const std::function<Status(Pgno, MutableBytes)>& read) {
+    std::set<Pgno> compared, others;
+    uint32_t db_pages = UINT32_MAX;
+    for (Lsn lsn = last;; lsn = Lsn(lsn.value - 1)) {
+        const Result<RecordHeader> record = log.header_of(lsn);
+        if (!record || record->kind == RecordKind::gap) return others;
+        if (!TANIST_TRY(log.takes_effect(*record))) continue;
+        if (!goes_on(*record)) return others;
+        db_pages = std::min(db_pages, record->db_pages);
+        const std::vector<Pgno> pages = TANIST_TRY(log.page_list(*record));
+        const size_t known = others.size();
+        Bytes logged(record->page_bytes), found(record->page_bytes);
+        for (uint32_t i = record->page_count; i-- > 0;) {
+            if (pages[i].value > db_pages || !compared.insert(pages[i]).second) continue;
+            TANIST_TRY(log.read_image(*record, i, logged));
+            TANIST_TRY(read(pages[i], found));
+            // A change of role writes its mark without a record.
+            if (pages[i] == Pgno(1)) set_primary_page_1(logged), set_primary_page_1(found);
+            if (found != logged) others.insert(pages[i]);
+        }
+        if (others.size() > known) TANIST_TRY(log.check_payload(*record));
+    }
+}
+
+Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryFile& seen) {
+    const Result<FileStat> file = stat_path(layout.db);
+    if (!file || (file->inode == seen.inode && file->modified_ns == seen.modified_ns))
+        return ok_status();
+    // An engine has seen the restore, so the next one sets the WAL aside.
+    const Result<Bytes> noted = read_if_there(layout.changed(), 4096);
+    if (noted && std::ranges::any_of(*noted, std::identity())) return ok_status();
+    if (const Result<bool> lacks = lacks_logged_page(layout.db, log); !lacks || !*lacks)
+        return ok_status();
+    static_cast<void>(File::open(layout.changed(), File::Mode::create));
+    return corrupt(layout.db +
+                   " does not fit its -wal, because it lacks earlier commits; if you restored it, "
+                   "end its programs and move that -wal away, otherwise let a replica take over");
+}
+
+}  // namespace tanist

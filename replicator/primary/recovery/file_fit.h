@@ -1,0 +1,29 @@
+// Checks at a start that a primary's database file is the one that its WAL was written for.
+// SQLite joins a WAL to any file of the right name, such as a backup that came after a crash.
+//
+// A checkpoint writes only pages that the WAL has. So the file must have each other page as the log
+// has it. The log reaches back to the WAL before (wal_floor.h), and it outlives a boot.
+#pragma once
+
+#include <functional>
+#include <set>
+
+#include "replicator/log/log.h"
+#include "replicator/os/layout.h"
+#include "replicator/shm/control_layout.h"
+
+namespace tanist {
+
+// The pages that `read` does not give as the log has them at `last`. Walks back to a gap, to the
+// log's start, or to a commit for which `goes_on` is false. corrupt: the log is damaged.
+Result<std::set<Pgno>> find_other_pages(LogReader& log, Lsn last,
+                                        const std::function<bool(const RecordHeader&)>& goes_on,
+                                        const std::function<Status(Pgno, MutableBytes)>& read);
+
+// corrupt: the file lacks a logged page. Layout::changed() then exists, so the extension's last
+// close writes nothing back. Only the pages that were logged last are compared. If anything cannot
+// be read, there is no error. Opens no connection, and other programs may use the database
+// meanwhile.
+Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryFile& seen);
+
+}  // namespace tanist
