@@ -7,6 +7,7 @@
 #include "replicator/archive/lineage.h"
 #include "replicator/base/text/utc_time.h"
 #include "replicator/config/state/diverged.h"
+#include "replicator/config/state/led.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/setup.h"
@@ -16,6 +17,7 @@
 #include "replicator/process/unfinished_file.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/integrity.h"
+#include "replicator/status/status.h"
 
 namespace tanist {
 namespace {
@@ -109,6 +111,18 @@ std::vector<std::string> select_saved(const Options& options) {
     return paths;
 }
 
+std::string say_none_saved(const Layout& layout, const std::string& sentence) {
+    const Json status = status_document(layout);
+    const Epoch last = parse_position(text(status, "position")).value_or(Position()).epoch;
+    const Result<Epoch> led = read_led(layout);
+    const bool ends_in_own_epoch =
+        text(status, "role") == "replica" && led && *led == last && last != Epoch(0);
+    if (!ends_in_own_epoch && !status.contains("superseded_by")) return sentence;
+    return "Not known yet: this former primary has not compared its commits with the new one; see: "
+           "tanist status " +
+           layout.named();
+}
+
 Exit list_saved_databases(const Options& options) {
     const Layout layout(options.target);
     // list_diverged() takes a folder that cannot be read for an empty one.
@@ -134,11 +148,10 @@ Exit list_saved_databases(const Options& options) {
         rows.push_back({name, to_string(utc_time_of(saved_ns)),
                         deleted ? "was deleted; the failover may have brought it back" : path});
     }
+    const std::string none = options.only.empty() ? "No database of this node was saved."
+                                                  : options.only + " was not saved on this node.";
     return print_done({{"database", layout.named()}, {"diverged", list}},
-                      !list.empty()          ? table(rows)
-                      : options.only.empty() ? "No database of this node was saved."
-                                             : options.only + " was not saved on this node.",
-                      options.json);
+                      !list.empty() ? table(rows) : say_none_saved(layout, none), options.json);
 }
 
 Status refuse_stale_pack(const Layout& layout) {

@@ -199,6 +199,17 @@ Json way_to_rejoin(const Layout& layout, const MemberList& list, const Asked& se
             {"command", "cp members " + shell_word(layout.members())}};
 }
 
+// A primary needs no address, but its successor must dial it. A list without keys has dropped it.
+Json way_to_get_address(const MemberList& list, const Asked& self, const std::string& listens,
+                        const Asked& other) {
+    const Result<Member> own = find_member(list.nodes, self.name);
+    if (!other.said.open || listens.empty() || !own || !own->endpoint.empty()) return {};
+    const std::string name = shell_word(self.name), address = shell_word(listens);
+    return way(other.name + " is the primary, and has no address of this node", other,
+               own->plain ? "members add" : "members move",
+               own->plain ? " " + address + " --name " + name : " " + name + " " + address);
+}
+
 // The others tell a removed member nothing, so they look dead to it.
 void warn_if_shut_out(Json& way, const std::vector<PolledStatus>& answers) {
     const auto silent = std::ranges::find_if(
@@ -265,6 +276,8 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     for (const Asked& node : answering) {
         if (Json rejoin = way_to_rejoin(layout, keys, self, node); rejoin.is_object())
             return rejoin;
+        if (Json tell = way_to_get_address(keys, self, listens, node); tell.is_object())
+            return tell;
         if (node.said.role == "fenced" && !node.said.votes &&
             node.said.log_end >= best_of(answering)->said.log_end)
             return way(node.said.suspect ? "start the replicas, or to set their commits aside"

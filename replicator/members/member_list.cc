@@ -116,6 +116,10 @@ Status add_member(MemberList& list, Member member) {
     for (const Member* other :
          {list.named(member.name), list.named(member.endpoint), list.node_of(member.key)}) {
         if (other == nullptr) continue;
+        if (other->endpoint.empty() && !is_operator(other->rights) && !other->holds(list.author))
+            return refused("member " + other->name +
+                           " is there already, without an address; give it one with `tanist "
+                           "members move`, or remove it first if it lost its directory");
         return refused("member " + other->name + " (" + other->endpoint +
                        ") is there already; remove it first if it lost its directory");
     }

@@ -372,7 +372,9 @@ void Elections::deliver(failover::event::Received vote) {
 
 Status Elections::move(const std::string& name, const std::string& endpoint) {
     const auto change = [&](MemberList& next, const NodeKey&) -> Status {
-        Member moved = TANIST_TRY(find_member(next.others({}), name));
+        std::vector<Member> nodes = next.nodes;  // a former primary may have no address yet
+        std::erase_if(nodes, [](const Member& node) { return is_operator(node.rights); });
+        Member moved = TANIST_TRY(find_member(nodes, name));
         if (moved.endpoint == endpoint) return ok_status();
         std::erase(next.nodes, moved);
         moved.endpoint = endpoint;

@@ -120,8 +120,10 @@ Exit run_diverged_list(const Options& options) {
                         facts["common"], say_age(facts["saved_unix_ns"]), facts["primary"]});
     }
     return print_done({{"database", Layout(options.target).db}, {"diverged", all}},
-                      all.empty() ? "No commits of this node were discarded by a failover."
-                                  : table(rows) + doubts,
+                      all.empty()
+                          ? say_none_saved(Layout(options.target),
+                                           "No commits of this node were discarded by a failover.")
+                          : table(rows) + doubts,
                       options.json);
 }
 

@@ -1,0 +1,40 @@
+"""The primary has no address, as in docs/tasks/make-a-replica.md. Then its replica is promoted."""
+import re
+import shlex
+
+from groups import *
+
+A, B = 'a/my x.db', 'b/my x.db'
+
+
+def set_up(lab, *options):
+    """Returns the primary's engine."""
+    create(A, 1), lab.must('init', A), os.mkdir('b'), lab.serve('b', '--db', B, *options)
+    invitations = filter(None, (re.search(r'tanist://\S+invite=[\w-]+', line) for line in lab.nodes['b'].stdout))
+    lab.must('members', 'add', A, next(invitations)[0] if options else lab.endpoint('b'), '--name', 'b')
+    engine = lab.spawn([lab.build + '/tanistd', '--db', A], 'a.log')
+    shows(B, 1)
+    return engine
+
+
+def says(lab, *words):
+    return subprocess.run([lab.build + '/tanist', *words], capture_output=True, text=True).stdout
+
+
+def rejoins_by_its_status(lab, *options):
+    engine = set_up(lab, *options)
+    engine.kill(), engine.wait(), run(A, 'INSERT INTO t VALUES(2)'), lab.must('promote', B, '--yes'), lab.serve('a', '--db', A, *options)
+    assert 'Not known yet' in says(lab, 'diverged', 'list', A)
+    lab.must(*shlex.split(lab.must('status', A)['way_on']['command'])[1:])
+    run(B, 'INSERT INTO t VALUES(3)'), shows(A, 1, 3)
+    assert lab.must('diverged', 'list', A)['diverged'] and lab.must('switchover', B)
+
+
+@case
+def a_former_primary_without_an_address_rejoins_by_its_status(lab):
+    rejoins_by_its_status(lab)
+
+
+@case
+def a_former_primary_with_a_key_and_no_address_rejoins_by_its_status(lab):
+    rejoins_by_its_status(lab, '--curve', 'true')
