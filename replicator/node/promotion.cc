@@ -236,6 +236,11 @@ void Handover::look_for_renewals(PromotionPlan& plan) {
 PromotionPlan Handover::plan_promotion() {
     PromotionPlan plan;
     const FailoverHost* host = elections_.host();
+    // A primary without an address cannot be asked, and no vote of it is missed.
+    if (role_.replica() && is_primary_outside(elections_.list(), elections_.self()) &&
+        role_.replica()->hears_open_primary())
+        plan.unsafe.push_back(
+            "the primary lives and takes writes; fence it there first (tanist fence)");
     const Epoch highest = ask_members(plan);
     if (elections_.list().version == 0) {
         plan.unsafe.push_back(

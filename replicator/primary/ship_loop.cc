@@ -255,6 +255,7 @@ void ShipLoop::receive_all() {
             peer.deltas.in_chunks = (welcome->capabilities & kTakesDeltaChunks) != 0;
             peer.takes_needed = (welcome->capabilities & kTakesNeeded) != 0;
             peer.takes_lag = (welcome->capabilities & kTakesLag) != 0;
+            peer.takes_open = (welcome->capabilities & kTakesOpen) != 0;
             peer.takes_verdict = (welcome->capabilities & kTakesVerdict) != 0;
             if (!reached_by(peer, welcome->node)) continue;
             member_list_sender_->say_list(member);
@@ -448,6 +449,8 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Send& action) {
         heartbeat->sent_ns = boot_now().ns;
         if (peer.takes_needed) heartbeat->needed = needed_by_connections(control_, boot_now());
         if (peer.takes_lag) heartbeat->lag_ms = lag_to_tell(peer);
+        heartbeat->is_open =
+            peer.takes_open && static_cast<Role>(control_->role.load()) == Role::primary;
         action.message.envelope.offset = control_->durable_lsn.load();
     }
     if (!send_message(*link_, action.on_sync_socket ? peer.sync : peer.main, action.message))

@@ -85,6 +85,7 @@ class ShipLoop {
         bool takes_deltas = false;
         bool takes_needed = false;
         bool takes_lag = false;
+        bool takes_open = false;
         bool takes_verdict = false;
         bool is_held = false;
         LinkId main = 0;

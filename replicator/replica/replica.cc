@@ -263,6 +263,17 @@ bool Replica::hides_records() const {
     return log.whole && log.applied < log.end.position.lsn && !state_->shared.may_show_all.load();
 }
 
+bool Replica::hears_open_primary() const {
+    // An earlier heartbeat may have been on its way since before a fence or a kill.
+    const Instant counts_from = boot_now() + limits::kHeartbeatEvery;
+    for (;; pause_for(10ms)) {
+        const Instant heard = state_->shared.heard_open_at.load();
+        if (heard >= counts_from) return true;
+        if (boot_now() > heard + limits::kHeartbeatIdleEvery + limits::kHeartbeatEvery)
+            return false;
+    }
+}
+
 bool Replica::had_all() const { return state_->shared.had_all.load(); }
 
 bool Replica::lost_sync() const { return state_->shared.lost_sync.load(); }

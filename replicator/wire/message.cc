@@ -14,7 +14,7 @@ uint16_t flags_known(MessageType type) {
     if (type == MessageType::data)
         return kDataLast | kDataReceiptWanted | kDataDeltas | kDataDeltaChunk;
     if (type == MessageType::sync_pages) return kSyncPagesLast;
-    return 0;
+    return type == MessageType::heartbeat ? kHeartbeatOpen : 0;
 }
 
 size_t body_bytes_max(MessageType type) {
@@ -229,6 +229,14 @@ Result<Body> take_body<SyncEnd>(ByteReader& in, uint16_t /*flags*/) {
 }
 
 template <>
+Result<Body> take_body<Heartbeat>(ByteReader& in, uint16_t flags) {
+    Heartbeat m;
+    transfer(in, m);
+    m.is_open = (flags & kHeartbeatOpen) != 0;
+    return Body(m);
+}
+
+template <>
 Result<Body> take_body<SyncPages>(ByteReader& in, uint16_t flags) {
     SyncPages m;
     m.last = (flags & kSyncPagesLast) != 0;
@@ -294,6 +302,7 @@ const char* why_invalid(const Body& body) {
 }
 
 uint16_t flags_of(const Body& body) {
+    if (auto* beat = std::get_if<Heartbeat>(&body)) return beat->is_open ? kHeartbeatOpen : 0;
     auto* pages = std::get_if<SyncPages>(&body);
     return pages != nullptr && pages->last ? kSyncPagesLast : uint16_t{0};
 }

@@ -128,6 +128,7 @@ constexpr uint32_t kTakesLongRuns = 16;     // of deltas, up to kRunBytesMax
 constexpr uint32_t kTakesDeltaChunks = 32;  // it knows kDataDeltaChunk
 constexpr uint32_t kTakesVerdict = 64;      // it knows MessageType::verdict
 constexpr uint32_t kTakesLag = 128;         // it reads Heartbeat::lag_ms
+constexpr uint32_t kTakesOpen = 256;        // it knows kHeartbeatOpen
 
 enum class ReplicaState : uint16_t { empty = 1, following = 2, needs_sync = 3 };
 
@@ -176,7 +177,9 @@ struct Heartbeat {
     // The replica's lag as the primary sees it; 0 below a second. Only after kTakesLag. The replica
     // cannot measure it: heartbeats wait behind the records, and capture may be held up.
     uint32_t lag_ms = 0;
+    bool is_open = false;  // the primary is not fenced; only after kTakesOpen
 };
+constexpr uint16_t kHeartbeatOpen = 1;
 
 struct Ack {
     Lsn received;

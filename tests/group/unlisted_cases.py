@@ -38,3 +38,10 @@ def a_former_primary_without_an_address_rejoins_by_its_status(lab):
 @case
 def a_former_primary_with_a_key_and_no_address_rejoins_by_its_status(lab):
     rejoins_by_its_status(lab, '--curve', 'true')
+
+
+@case
+def a_primary_without_an_address_is_replaced_only_after_its_fence(lab):
+    set_up(lab), insert(lab.waiting(A, 'applied:1'), 2)
+    assert 'the primary lives' in lab.tanist('promote', B, '--yes')['error']
+    lab.must('fence', A), lab.must('promote', B, '--yes')

@@ -188,7 +188,7 @@ void Receiver::State::welcome() {
     welcome.name = self.name;
     welcome.state = state;
     welcome.capabilities = kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesNeeded |
-                           kTakesVerdict | kTakesLag | (self.late ? kAppliesLate : 0) |
+                           kTakesVerdict | kTakesLag | kTakesOpen | (self.late ? kAppliesLate : 0) |
                            (self.held ? kIsHeld : 0);
     welcome.end = received.position;
     welcome.end_chain = received.chain;
@@ -381,7 +381,7 @@ void Receiver::State::heartbeat(const Heartbeat& beat) {
     // step of its clock.
     const Nanos told = std::chrono::milliseconds(beat.lag_ms);
     const Nanos lag = beat.lag_ms == 0 ? told : std::max(told, copies.delay());
-    emit(act::PrimaryHeard{beat.end, beat.log_bytes, beat.needed, lag});
+    emit(act::PrimaryHeard{beat.end, beat.log_bytes, beat.needed, lag, beat.is_open});
     if (settles) return ack_after(last_ack);
     ack();
 }

@@ -211,6 +211,7 @@ struct PrimaryHeard {
     uint64_t log_bytes;
     uint8_t needed;  // see Heartbeat
     Nanos lag;
+    bool is_open = false;
 };
 struct Report {
     std::string what;

@@ -168,14 +168,14 @@ TEST_CASE_FIXTURE(ReceiverFixture,
                   "receiver: the primary is told that it applies late on purpose") {
     open_session();
     CHECK(sent<Welcome>()->capabilities == (kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks |
-                                            kTakesNeeded | kTakesVerdict | kTakesLag));
+                                            kTakesNeeded | kTakesVerdict | kTakesLag | kTakesOpen));
     actions = receiver.step(receiver_event::Late{true}, now);
     CHECK(sent<Refuse>()->code == RefuseCode::unknown_session);  // the next session tells it
     hello(5, group, 78);
     actions = receiver.step(receiver_event::AppendAbandoned{LogPoint{}}, Instant{2});
     CHECK(sent<Welcome>()->capabilities ==
           (kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesNeeded | kTakesVerdict |
-           kTakesLag | kAppliesLate));
+           kTakesLag | kTakesOpen | kAppliesLate));
 }
 
 // FENCED: the answer carries the higher epoch, by which the sender learns that it is over.
