@@ -169,7 +169,8 @@ Status refuse_link_left_behind(const Layout& layout) {
         return refuse_link_out_of_group(given_name, layout);
     return Error{Errc::refused, given_name + " is replicated, and is now a link to " + layout.db +
                                     "; stop its tanistd, then run: mv " + left + " " +
-                                    layout.directory + " && tanist init --keep " + layout.db};
+                                    layout.directory + " && tanist init --keep " +
+                                    layout.argument()};
 }
 
 }  // namespace

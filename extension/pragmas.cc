@@ -67,7 +67,8 @@ Error not_reachable(const DatabaseFile& file) {
     std::string sentence = "the engine of " + file.layout.named() + " does not answer";
     if (!file.last_error.empty()) sentence += " (" + file.last_error + ")";
     return Error{Errc::unreachable, sentence + "; see " + file.layout.engine_log() +
-                                        ", or run `tanistd --engine --db " + file.layout.db + "`"};
+                                        ", or run `tanistd --engine --db " +
+                                        file.layout.argument() + "`"};
 }
 
 Result<std::string> captured_position(DatabaseFile& file) {

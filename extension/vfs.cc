@@ -14,6 +14,7 @@
 #include "extension/wal_file.h"
 #include "extension/wal_mode.h"
 #include "extension/wrapped_file.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/patterns.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/owner.h"
@@ -373,8 +374,8 @@ std::string why_literal(const std::string& name) {
     }
     const std::string path = name.substr(scheme + 6, query - scheme - 6);
     return "this program does not read URIs and would write to a file named \"" +
-           name.substr(scheme + 1) + "\"; run `tanist init " + path + "` once and open \"" + path +
-           "\", which needs no parameters";
+           name.substr(scheme + 1) + "\"; run `tanist init " + shell_word(path) +
+           "` once and open \"" + path + "\", which needs no parameters";
 }
 
 // Null: not replicated. If `refusal` is set, the database cannot be replicated.

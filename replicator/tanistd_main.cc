@@ -466,7 +466,7 @@ std::optional<Error> why_unfit(const Layout& layout, const NodeFile& node,
                                                      ? " is a replica; it is served with --listen"
                                                      : " is not set up for replication; run: "
                                                        "tanist init " +
-                                                           layout.db)};
+                                                           layout.argument())};
     }
     if (settings.listen.empty()) {
         return invalid(role == Role::replica

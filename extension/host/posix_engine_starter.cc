@@ -166,7 +166,7 @@ Error cannot_start(const Layout& layout, const std::string& why) {
     return Error{Errc::unreachable,
                  "no engine could be started for " + layout.db + ": " + why +
                      "; commits go on and are shipped when one runs (`tanistd --engine --db " +
-                     layout.db + "`)"};
+                     layout.argument() + "`)"};
 }
 
 // Returns the reading end of the daemon's output; the caller closes it.

@@ -13,6 +13,7 @@
 #include "extension/load/entry.h"
 #include "extension/load/functions.h"
 #include "extension/vfs.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/patterns.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -43,7 +44,8 @@ Status check_plain(sqlite3* db) {
     return Error{Errc::refused, path +
                                     " was opened with vfs=tanist, but it is not set up and no "
                                     "replicas= arrived here; run `tanist init " +
-                                    path + "` and `tanist members add " + path + " ENDPOINT` once"};
+                                    shell_word(path) + "` and `tanist members add " +
+                                    shell_word(path) + " ENDPOINT` once"};
 }
 
 // Null: the connection has no more databases. An older SQLite names only the first without SQL.

@@ -120,7 +120,7 @@ std::string say_none_saved(const Layout& layout, const std::string& sentence) {
     if (!ends_in_own_epoch && !status.contains("superseded_by")) return sentence;
     return "Not known yet: this former primary has not compared its commits with the new one; see: "
            "tanist status " +
-           layout.named();
+           layout.argument();
 }
 
 Exit list_saved_databases(const Options& options) {

@@ -2,6 +2,7 @@
 
 #include <functional>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/setup.h"
@@ -43,9 +44,9 @@ Result<std::string> exchange(Call& call, const Options& ask, Nanos patience,
                      "tanistd got the command and has ended before it answered, so the outcome is "
                      "not known; run tanist status on each member"};
     }
-    return Error{
-        Errc::unknown_outcome,
-        "tanistd took the command and did not answer in time; see: tanist status " + ask.target};
+    return Error{Errc::unknown_outcome,
+                 "tanistd took the command and did not answer in time; see: tanist status " +
+                     shell_word(ask.target)};
 }
 
 Result<Json> read_answer(const std::string& text) {

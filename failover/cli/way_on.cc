@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "replicator/base/ack_rule.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/identity.h"
@@ -22,17 +23,6 @@ struct Asked {
 };
 
 // Paths and names come from other nodes, and an operator pastes them into a shell.
-std::string shell_word(const std::string& word) {
-    const auto plain = [](unsigned char c) {
-        return std::isalnum(c) != 0 ||
-               std::string_view("/._:-").find(static_cast<char>(c)) != std::string_view::npos;
-    };
-    if (std::all_of(word.begin(), word.end(), plain)) return word;
-    std::string quoted = "'";
-    for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
-    return quoted + "'";
-}
-
 Json way(const std::string& why, const Asked& on, const std::string& verb,
          const std::string& rest) {
     return {{"why", why},

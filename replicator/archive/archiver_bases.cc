@@ -4,6 +4,7 @@
 #include "replicator/archive/archiver.h"
 #include "replicator/archive/lineage.h"
 #include "replicator/base/hash.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 
@@ -120,7 +121,8 @@ Result<bool> Archiver::judge_offer(const Catalog& catalog, const ArchivedFile& o
     const bool accepted = wrong && wrong->value == 0;
     if (wrong && !accepted) {
         note(NoteLevel::error, "a replica's base differs from this database and is not used",
-             {{"page", std::to_string(wrong->value)}, {"remedy", "tanist verify " + options_.db}});
+             {{"page", std::to_string(wrong->value)},
+              {"remedy", "tanist verify " + shell_word(options_.db)}});
     }
     if (!accepted) TANIST_TRY(history_.remove(offer));
     TANIST_TRY(history_.remove(hashes));

@@ -116,15 +116,15 @@ std::string describe_copy(const Layout& layout, const NodeFile& node) {
     if (!is_copy(layout, node)) return "";
     const std::string keep =
         "; if it was moved here or restored, or an earlier version made it: tanist init --keep " +
-        layout.db;
+        layout.argument();
     const std::string copied = layout.directory + " was copied here, so Tanist ignores it";
     if (node.role == Role::replica) {
-        return copied + "; to begin a new replica with this file: tanistd --db " + layout.db +
-               " --listen ENDPOINT" + keep;
+        return copied + "; to begin a new replica with this file: tanistd --db " +
+               layout.argument() + " --listen ENDPOINT" + keep;
     }
     return copied + "; if the original " + to_string(node.role) +
            " is lost, promote a replica; to begin a new cluster with this file: tanist init " +
-           layout.db + keep;
+           layout.argument() + keep;
 }
 
 }  // namespace tanist

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/group/file_copy.h"
 #include "replicator/group/pack_job.h"
 #include "replicator/os/clock.h"
@@ -261,7 +262,8 @@ Status make_pack(const SqliteApi& api, const Layout& layout) {
 
 Status check_pack(const SqliteApi& api, const std::string& path) {
     if (!path_exists(path))
-        return invalid(path + " is missing; make it anew: tanist init " + directory_of(path));
+        return invalid(path + " is missing; make it anew: tanist init " +
+                       shell_word(directory_of(path)));
     TANIST_TRY(check_group_directory(directory_of(path)));
     const Result<FileStat> found = stat_path(path);
     if (real_path(path) != path ||
@@ -349,7 +351,7 @@ Status check_files_of_former_replica(const SqliteApi& api, const Layout& layout)
         return refused(layout.path_of(name) +
                        " differs from the pack of this former replica, and may lack commits; to "
                        "get the pack's state, run `tanist backup " +
-                       layout.root() + " NEW`" + give_up);
+                       layout.argument() + " NEW`" + give_up);
     }
     return ok_status();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/log/log_state.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/random.h"
@@ -16,7 +17,7 @@ constexpr size_t kThroughBytes = 256u << 10;
 // These errors need the operator's decision about the log's directory.
 Error with_remedy(Error error, const std::string& directory) {
     if (error.code == Errc::corrupt || error.code == Errc::invalid) {
-        error.message += "; nothing was changed. `tanist log verify " + directory +
+        error.message += "; nothing was changed. `tanist log verify " + shell_word(directory) +
                          "` describes it; move that directory away to begin a new log, which "
                          "synchronises the replica anew";
     } else if (error.code == Errc::version) {

@@ -1,5 +1,6 @@
 #include "replicator/members/log_key.h"
 
+#include "replicator/base/text/printable.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/members/identity.h"
 #include "replicator/os/file.h"
@@ -60,7 +61,7 @@ Result<std::shared_ptr<const LogCipher>> log_cipher(const Layout& layout,
     if (!settings.encrypt_at_rest_key.empty()) {
         return refused("the key " + settings.encrypt_at_rest_key +
                        " is missing; put it there, or for a first key run: tanist log make-key " +
-                       settings.encrypt_at_rest_key);
+                       shell_word(settings.encrypt_at_rest_key));
     }
     TANIST_TRY(make_log_key(layout.log_key()));
     return load_log_key(layout.log_key());

@@ -193,7 +193,7 @@ Status refuse_old_daemon(const Layout& layout, const MemberList& list) {
     Result<File> lock = File::open(layout.ship_lock(), File::Mode::read);
     const Result<bool> is_free = lock ? lock->try_lock(false) : Result<bool>(true);
     if (is_free && *is_free) return ok_status();
-    return Error{Errc::version, "an earlier version of tanistd serves " + layout.db +
+    return Error{Errc::version, "an earlier version of tanistd serves " + layout.named() +
                                     "; restart it before you change the members"};
 }
 

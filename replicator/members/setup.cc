@@ -84,7 +84,7 @@ Result<NodeFile> begin_anew(const Layout& layout) {
         return refused(layout.directory + "/" + name +
                        " was not made by Tanist here, so it is not obeyed. Remove it, or, if it is "
                        "yours: tanist init --keep " +
-                       layout.db + " (for a replica: tanistd --config FILE)");
+                       layout.argument() + " (for a replica: tanistd --config FILE)");
     }
     TANIST_TRY(remove_path(layout.identity()));  // the directory's creator may know the key
     return NodeFile{};
@@ -115,7 +115,7 @@ Result<std::string> set_copy_aside(const Layout& layout) {
     // A mount point, or a directory of an image (overlayfs).
     return refused(layout.directory + " was copied here and cannot be set aside (" +
                    renamed.error().message + "); empty it, or keep it: tanist init --keep " +
-                   layout.db);
+                   layout.argument());
 }
 
 Status check_place(const Layout& layout) {
@@ -166,7 +166,7 @@ Result<NodeFile> find_node(const Layout& layout) {
           {"remedy",
            "if it was moved here: stop tanistd, rename the directory back, and run tanist "
            "init --keep " +
-               layout.db}});
+               layout.argument()}});
     return NodeFile{};
 }
 
@@ -233,7 +233,7 @@ Result<NodeFile> read_set_up_node(const Layout& layout) {
     if (node || node.error().code != Errc::not_found) return node;
     return Error{
         Errc::not_found,
-        layout.named() + " is not set up for replication; run: tanist init " + layout.named()};
+        layout.named() + " is not set up for replication; run: tanist init " + layout.argument()};
 }
 
 }  // namespace tanist

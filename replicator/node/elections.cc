@@ -237,7 +237,7 @@ Status Elections::start_manual() {
         return refused(
             "this node has no vote in its group yet; if all voters are lost, stop its "
             "tanistd and run: tanist members forget-voters " +
-            site_.layout.db);
+            site_.layout.argument());
     }
     started_with_ = known.nodes;
     known.cluster = role_.file().cluster;

@@ -172,7 +172,7 @@ Status Handover::begin_pause(PendingCommand& begun) {
         if (view.token && view.token->leader() == elections_.host()->self()) {
             return refused(site_.layout.db +
                            " was not elected since it started; see: tanist status " +
-                           site_.layout.db);
+                           site_.layout.argument());
         }
         const Member* leader =
             view.token ? elections_.host()->list().find(view.token->leader()) : nullptr;
@@ -248,7 +248,7 @@ void Handover::give_up() {
             Error{Errc::unknown_outcome, pending_->target +
                                              " was told to take over and has not said that it did; "
                                              "this node gave its epoch up; see: tanist status " +
-                                             site_.layout.db});
+                                             site_.layout.argument()});
     }
     const bool forces = elections_.manual() && pending_->asked.force && view.refusals.empty();
     if (forces && !std::exchange(pending_->unheard, true) && begin_promotion(*pending_)) return;

@@ -267,7 +267,7 @@ PromotionPlan Handover::plan_promotion() {
         plan.impossible = site_.layout.db +
                           " is held, so it lacks commits that its log has; first: tanist hold "
                           "--release " +
-                          site_.layout.db;
+                          site_.layout.argument();
     }
     if (role_.replica() && role_.file().cluster.is_zero()) {
         plan.impossible =

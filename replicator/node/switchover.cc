@@ -69,8 +69,8 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     const Member* voter = voters.at(target.endpoint);
     const PeerState state = site_.control.peer_at(target.endpoint).value_or(PeerReport{}).state;
     if (voter == nullptr || state != PeerState::streaming || !said.reached) {
-        const std::string why =
-            target.name + " does not follow just now; see: tanist status " + site_.layout.db;
+        const std::string why = target.name + " does not follow just now; see: tanist status " +
+                                site_.layout.argument();
         const bool may_pass = said.role == "replica" && state != PeerState::refused;
         return may_pass ? begun.not_yet(why) : refused(why);
     }
@@ -106,7 +106,7 @@ Status Handover::begin_switchover(PendingCommand& begun) {
     if (!elections_.list().may_lead(target.key)) {
         return refused(target.name +
                        "'s key may not lead this cluster; allow it: tanist members allow-lead " +
-                       site_.layout.db + " " + target.name);
+                       site_.layout.argument() + " " + target.name);
     }
     TANIST_TRY(check_successor(begun, target));
     const PeerReport report = site_.control.peer_at(target.endpoint).value_or(PeerReport{});

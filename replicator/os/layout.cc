@@ -1,5 +1,6 @@
 #include "replicator/os/layout.h"
 
+#include "replicator/base/text/printable.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -21,5 +22,7 @@ std::string database_of_directory(const std::string& directory) {
     const bool is_one = directory.size() > end.size() && directory.ends_with(end);
     return is_one ? directory.substr(0, directory.size() - end.size()) : std::string();
 }
+
+std::string Layout::argument() const { return shell_word(named()); }
 
 }  // namespace tanist

@@ -82,6 +82,7 @@ struct Layout {
     bool is_group() const { return db.ends_with(kPack); }
     std::string root() const { return db.substr(0, db.rfind('/')); }
     std::string named() const { return is_group() ? root() : db; }  // as the operator calls it
+    std::string argument() const;  // named(), for a command that the operator may paste
     std::string path_of(const std::string& name) const { return root() + "/" + name; }
     std::string settings() const { return directory + "/tanist.toml"; }
     std::string rule() const { return directory + "/rule"; }

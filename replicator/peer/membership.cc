@@ -174,7 +174,7 @@ Status apply_command(const Layout& layout, const OperatorCommand& command, Membe
     }
     if (member->holds(self)) {
         return refused(command.node + " is this primary; hand over first: tanist switchover " +
-                       layout.db + " --to MEMBER");
+                       layout.argument() + " --to MEMBER");
     }
     const Result<Settings> file = read_settings(layout.settings());
     if (member->plain && !command.force && !engine_lives(layout.ship_lock()) && file &&

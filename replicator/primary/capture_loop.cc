@@ -158,7 +158,7 @@ Status CaptureLoop::await_barrier(Nanos patience, const std::function<Status(Nan
         if (boot_now() >= give_up)
             return Error{Errc::busy,
                          "the log does not get what was committed; see: tanist status " +
-                             options_.layout.db};
+                             options_.layout.argument()};
         TANIST_TRY(pause(2ms));
     }
     return ok_status();

@@ -153,20 +153,20 @@ Status Engine::State::open(const SqliteApi& api) {
     // The packer closes descriptors of the files, which would drop the application's locks.
     if (options.host == nullptr && layout.is_group())
         return invalid("the engine of a group cannot run in a thread; start: tanistd --db " +
-                       layout.root());
+                       layout.argument());
     auto made = TANIST_TRY(set_up_primary(layout));
     if (options.host == nullptr && has_voters(layout)) {
         return Error{Errc::refused, layout.db +
                                         " is a member of a group that elects its primary, "
                                         "which takes a tanistd: tanistd --db " +
-                                        layout.db + " --listen ENDPOINT"};
+                                        layout.argument() + " --listen ENDPOINT"};
     }
     if (options.host == nullptr && made.superseded_by.value != 0) {
         return Error{Errc::refused, layout.db + " was superseded by epoch " +
                                         std::to_string(made.superseded_by.value) +
                                         ", and becomes a replica when its tanistd is started: "
                                         "tanistd --db " +
-                                        layout.db + " --listen ENDPOINT"};
+                                        layout.argument() + " --listen ENDPOINT"};
     }
     if (options.host == nullptr) ship_lock = TANIST_TRY(ShipLock::take(layout.ship_lock()));
     identity = TANIST_TRY(load_or_create_identity(layout.identity()));

@@ -149,13 +149,14 @@ Status Verifier::resync(const std::string& endpoint) {
     if (orders_.closed()) return kStopping;
     if (after == PeerState::streaming) return ok_status();
     if (begun && !after) {
-        return Error{Errc::busy, endpoint + " still syncs; see: tanist status " + layout_.db};
+        return Error{Errc::busy,
+                     endpoint + " still syncs; see: tanist status " + layout_.argument()};
     }
     return Error{
         Errc::unreachable,
         endpoint + (begun ? " failed or went away during the sync, or is held; see its status, and "
                             "run this again"
-                          : " does not follow just now; see: tanist status " + layout_.db)};
+                          : " does not follow just now; see: tanist status " + layout_.argument())};
 }
 
 void Verifier::compare_as_usual() {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/os/notes.h"
 #include "replicator/replica/replica.h"
 #include "replicator/replica/replica_archive.h"
@@ -18,7 +19,7 @@ Status set_log_aside(const Layout& layout) {
         aside = layout.damaged_log() + "-" + std::to_string(more);
     TANIST_TRY(rename_path(layout.log(), aside));
     note(NoteLevel::error, "the log is damaged and was set aside; the replica syncs",
-         {{"see", "tanist log verify " + aside}});
+         {{"see", "tanist log verify " + shell_word(aside)}});
     return sync_directory(layout.directory);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/os/file.h"
 #include "replicator/os/this_process/limits.h"
 #include "replicator/sqlite/database_header.h"
@@ -156,7 +157,7 @@ Status SqliteHandle::enter_wal_mode(const Options& options) {
     }
     if (mode.first() != "wal") {
         return invalid(path_ + " is in journal mode '" + mode.first() +
-                       "', not WAL; run: tanist init " + path_);
+                       "', not WAL; run: tanist init " + shell_word(path_));
     }
     // This connection must checkpoint only on request, and read through the same calls as
     // SqliteHandle.

@@ -9,7 +9,7 @@ bool needs_service(const Layout& layout, Role role) {
 }
 
 std::string start_command(const Layout& layout, Role role) {
-    return "tanistd --db " + layout.named() + (role == Role::witness ? " --witness" : "") +
+    return "tanistd --db " + layout.argument() + (role == Role::witness ? " --witness" : "") +
            (needs_service(layout, role) ? " --listen ENDPOINT" : "");
 }
 

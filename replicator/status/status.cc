@@ -280,7 +280,7 @@ std::string no_engine(const Layout& layout, Role role) {
     }
     return "the engine does not run, so nothing is shipped; the next commit through the extension "
            "starts it, and so does `tanistd --engine --db " +
-           layout.named() + "`";
+           layout.argument() + "`";
 }
 
 // Converts an end time on the boot clock to remaining seconds; null if it is over or unset.
@@ -429,7 +429,7 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     if (is_closed && json["lease"].is_null()) json["lease"] = 0.0;
     if (role == Role::fenced && !json.contains("set_back")) {
         add_problem(json, "fenced",
-                    "fenced: every write is refused; `tanist unfence " + layout.named() +
+                    "fenced: every write is refused; `tanist unfence " + layout.argument() +
                         "` restores it, when this node is still the rightful primary");
     }
     add_problem(json, "archive", why_unarchived(control, layout, role));
@@ -548,7 +548,7 @@ Json status_document(const Layout& layout) {
             json, "set_back",
             "fenced: a replica has commits that this primary lacks, as after a restore; to keep "
             "them, run `tanist promote` on that replica; to set them aside: tanist unfence " +
-                layout.db);
+                layout.argument());
     }
     const Result<Control> control = Control::open(layout.control(), false, false);
     if (control) {

@@ -45,3 +45,10 @@ def a_primary_without_an_address_is_replaced_only_after_its_fence(lab):
     set_up(lab), insert(lab.waiting(A, 'applied:1'), 2)
     assert 'the primary lives' in lab.tanist('promote', B, '--yes')['error']
     lab.must('fence', A), lab.must('promote', B, '--yes')
+
+
+@case
+def a_printed_command_quotes_its_path(lab):
+    create(A)
+    assert f"members add '{A}'" in says(lab, 'init', A)
+    assert f"--db '{lab.folder}/{A}'" in says(lab, 'doctor', A)

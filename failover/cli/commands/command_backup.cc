@@ -52,7 +52,7 @@ std::string warning_of(const Layout& layout) {
     const Json status = status_document(node);
     if (const std::string why = why_behind(node, status); !why.empty())
         return "the copy may be old, because this node " + why + "; see: tanist status " +
-               node.named();
+               node.argument();
     if (!node.is_group() && text(status, "role") == "primary") {
         if (std::string why = why_file_is_in_doubt(node); !why.empty()) return why;
     }

@@ -1,5 +1,6 @@
 // The commands that stop something: fence, pause, degrade and hold, and their opposites.
 #include "failover/cli/node_command.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/node_file.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/config/state/hold.h"
@@ -118,7 +119,7 @@ Exit run_hold(const Options& options) {
     const std::string held =
         " stays at record " + std::to_string(number(result, "applied")) +
         "; its log goes on, and applying begins again with: tanist hold --release " +
-        options.target;
+        shell_word(options.target);
     return print_done(result, options.target + (options.release ? " applies its log again" : held),
                       options.json);
 }

@@ -1,4 +1,5 @@
 #include "failover/cli/groups.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/group/ledger.h"
 #include "replicator/group/whole_group.h"
 #include "replicator/members/member_list.h"
@@ -138,7 +139,7 @@ Exit run_init(const Options& options) {
     print_line("  settings   " + layout.settings());
     print_line(std::string("Next: start `tanistd --db REPLICA") +
                (layout.is_group() ? "/" : ".db") + " --listen tcp://127.0.0.1:7401`, then run");
-    print_line("  tanist members add " + options.target + " tcp://127.0.0.1:7401");
+    print_line("  tanist members add " + shell_word(options.target) + " tcp://127.0.0.1:7401");
     return kExitDone;
 }
 

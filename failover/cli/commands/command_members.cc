@@ -1,5 +1,6 @@
 #include "failover/cli/node_command.h"
 #include "failover/cli/which_database.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/members/short_name.h"
 #include "replicator/os/event.h"
@@ -66,7 +67,8 @@ void print_membership(const Options& options, const Json& membership) {
     }
     print_line(table(rows));
     if (members.size() + operators.size() < 2) {
-        print_line("Add a replica: tanist members add " + options.target + " tcp://127.0.0.1:7401");
+        print_line("Add a replica: tanist members add " + shell_word(options.target) +
+                   " tcp://127.0.0.1:7401");
     }
 }
 
@@ -99,7 +101,7 @@ Exit run_members_add(const Options& given) {
         if (options.is_here()) {
             return print_error(
                 invalid("which daemon? give the address that it printed: tanist members add " +
-                        options.target + " ADDRESS"),
+                        shell_word(options.target) + " ADDRESS"),
                 options.json, kExitUsage);
         }
         Result<std::string> only = only_database(Role::primary);

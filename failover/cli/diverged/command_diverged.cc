@@ -5,6 +5,7 @@
 
 #include "failover/cli/diverged/diverged_export.h"
 #include "failover/cli/groups.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/config/state/diverged.h"
 #include "replicator/config/toml_text.h"
@@ -82,13 +83,13 @@ Result<Json> find(const Options& options) {
         return invalid(
             "a group saves whole databases, which SQLite and sqldiff read; see: tanist diverged "
             "list " +
-            options.target);
+            shell_word(options.target));
     std::vector<Json> all = TANIST_TRY(read_diverged(Layout(options.target)));
     for (const Json& facts : all) {
         if (facts["name"] == options.name) return facts;
     }
     return Error{Errc::not_found, "nothing is saved under the name " + options.name +
-                                      "; see: tanist diverged list " + options.target};
+                                      "; see: tanist diverged list " + shell_word(options.target)};
 }
 
 // A tail loses its `facts` first, so that a crash leaves none that looks complete.

@@ -191,7 +191,7 @@ Finding judge_plain_writer(const Program& program, const Layout& layout, const R
     }
     finding.level = FindingLevel::fail;
     finding.sentence += "; nothing replicates its commits";
-    finding.remedy = "tanistd --db " + layout.named();
+    finding.remedy = "tanistd --db " + layout.argument();
     return finding;
 }
 

@@ -155,8 +155,9 @@ Result<StatusText> ask_member(const Layout& layout, const Member& member) {
 
 void find_alarm(const Layout& layout, const std::string& alarm, Findings& findings) {
     if (alarm.empty()) return;
-    findings.fails("security", alarm,
-                   "see docs/security.md, then: tanist keys show --clear-alarm " + layout.named());
+    findings.fails(
+        "security", alarm,
+        "see docs/security.md, then: tanist keys show --clear-alarm " + layout.argument());
 }
 
 // "": the running engine was not refused.
@@ -174,7 +175,7 @@ void find_replicas(const Layout& layout, const Json& status, Findings& findings)
         findings.warns(
             "replicas", "there is none: nothing is replicated",
             "tanistd --db replica.db --listen tcp://127.0.0.1:7401, then: tanist members add " +
-                layout.named() + " tcp://127.0.0.1:7401");
+                layout.argument() + " tcp://127.0.0.1:7401");
     }
     for (const Member& replica : replicas) {
         const std::string& endpoint = replica.endpoint;
@@ -187,7 +188,7 @@ void find_replicas(const Layout& layout, const Json& status, Findings& findings)
         } else {
             findings.fails(
                 "replicas", answer.error().message,
-                "start it, or: tanist members remove " + layout.named() + " " + endpoint);
+                "start it, or: tanist members remove " + layout.argument() + " " + endpoint);
         }
     }
 }
@@ -238,7 +239,7 @@ void find_replication(const Layout& layout, Findings& findings) {
         findings.push_back(
             {"replication", absent ? FindingLevel::warn : FindingLevel::fail,
              absent ? "not set up" : node.error().message,
-             absent ? "for a new cluster: tanist init " + layout.named() : "restore the file"});
+             absent ? "for a new cluster: tanist init " + layout.argument() : "restore the file"});
         return;
     }
     if (const std::string copy = describe_copy(layout, *node); !copy.empty()) {
@@ -249,7 +250,8 @@ void find_replication(const Layout& layout, Findings& findings) {
     const Json status = status_document(layout);
     find_alarm(layout, text(status, "alarm"), findings);
     if (const std::string question = text(status, "question"); !question.empty()) {
-        findings.warns("diverged", question, "for the commands: tanist status " + layout.named());
+        findings.warns("diverged", question,
+                       "for the commands: tanist status " + layout.argument());
     }
     find_engine(layout, status, node->role, findings);
     find_failover(status, findings);

@@ -1,6 +1,7 @@
 #include <cstdlib>
 
 #include "failover/cli/doctor/findings.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/node_file.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/sqlite/database_header.h"
@@ -43,7 +44,7 @@ void find_journal_mode(const std::string& db, const std::string& mode, Findings&
     } else {
         findings.fails("journal mode",
                        "is " + mode + "; only a database in WAL mode can be replicated",
-                       "tanist init " + db);
+                       "tanist init " + shell_word(db));
     }
 }
 
@@ -77,7 +78,7 @@ void find_mark(const Layout& layout, Findings& findings) {
                    (node ? ""
                          : "to follow its primary again: " + start_command(layout, Role::replica) +
                                "; for a new cluster: ") +
-                       "tanist init " + layout.named());
+                       "tanist init " + layout.argument());
 }
 
 }  // namespace

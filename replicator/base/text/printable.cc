@@ -1,6 +1,9 @@
 #include "replicator/base/text/printable.h"
 
 #include <algorithm>
+#include <cctype>
+
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstdio>
@@ -38,6 +41,17 @@ std::string printable(const std::string& text) {
         }
     }
     return shown;
+}
+
+std::string shell_word(const std::string& word) {
+    const auto plain = [](unsigned char c) {
+        return std::isalnum(c) != 0 ||
+               std::string_view("/._:-+,@%=").find(static_cast<char>(c)) != std::string_view::npos;
+    };
+    if (std::all_of(word.begin(), word.end(), plain)) return word;
+    std::string quoted = "'";
+    for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
+    return quoted + "'";
 }
 
 }  // namespace tanist

@@ -9,5 +9,7 @@ namespace tanist {
 
 // Escapes control characters as \u001b. Newlines stay.
 std::string printable(const std::string& text);
+// Quotes `word` if a shell would not take it as it is.
+std::string shell_word(const std::string& word);
 
 }  // namespace tanist

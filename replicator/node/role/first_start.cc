@@ -25,7 +25,7 @@ Result<NodeFile> follow_with_restored(const Layout& layout) {
     NodeFile node = TANIST_TRY(set_up_replica(layout, true));
     note(NoteLevel::info, "a restored database waits for its primary",
          {{"otherwise", "to begin a new cluster, stop this, remove " + layout.directory +
-                            " and run: tanist init " + layout.named()}});
+                            " and run: tanist init " + layout.argument()}});
     return node;
 }
 
@@ -49,7 +49,7 @@ Result<NodeFile> fill_empty_machine(const Layout& layout, const NodeFile& node,
             return refused(
                 layout.db +
                 " is left from a replica; remove it for a restore, or go on from it: tanist init " +
-                layout.named());
+                layout.argument());
         }
         TANIST_TRY(restore_missing(layout, settings, RestoreFor::primary, [&](const auto& copy) {
             return layout.is_group() ? extract_restored(linked_sqlite(), copy, layout)

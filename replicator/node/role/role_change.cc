@@ -202,7 +202,7 @@ Status RoleChange::unfence(const std::string& who, bool force) {
         return refused(member.endpoint +
                        " does not answer, and may be the primary by now; start it, or if no "
                        "member was promoted: tanist unfence --force " +
-                       site_.layout.named());
+                       site_.layout.argument());
     }
     TANIST_TRY(
         audit(site_.layout, {who, "unfence", site_.layout.db, force ? "begun, forced" : "begun"}));
