@@ -313,7 +313,7 @@ Result<Json> status_of(const Options& options) {
     }
     const Layout layout(options.target);
     const Result<NodeFile> node = read_set_up_node(layout);
-    if (!node && node.error().code == Errc::not_found && !path_exists(layout.db))
+    if (!node && node.error().code == Errc::not_found && !path_exists(layout.named()))
         return Error{Errc::not_found, layout.named() + " does not exist"};
     if (!node) return node.error();
     Json status = status_document(layout);
