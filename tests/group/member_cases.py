@@ -8,7 +8,7 @@ from groups import *
 OWN = '/.group-tanist/'
 
 
-def keyed_cluster(lab, nodes='abc', *options, **settings):
+def use_invitations(lab):
     ports = {}
     for node in 'abcdw':  # each has an address of its own, so no outgoing connection takes its port
         with socket.create_server((f'127.0.0.{ord(node)}', 0)) as probe:
@@ -18,7 +18,10 @@ def keyed_cluster(lab, nodes='abc', *options, **settings):
         address = next(filter(None, (re.search(r'tanist://\S+invite=[\w-]+', line) for line in lab.nodes[node].stdout)))
         lab.must('members', 'add', primary, address[0], '--name', node, *role_of(node), *options)
     lab.endpoint, lab.add = ports.get, add
-    create('a/x.db'), lab.cluster(nodes, '--curve', 'true', *options, **settings)
+
+
+def keyed_cluster(lab, nodes='abc', *options, **settings):
+    use_invitations(lab), create('a/x.db'), lab.cluster(nodes, '--curve', 'true', *options, **settings)
 
 
 def key(lab, node):

@@ -1,17 +1,15 @@
 """The primary has no address, as in docs/tasks/make-a-replica.md. Then its replica is promoted."""
-import re
 import shlex
 
 from groups import *
+from member_cases import use_invitations
 
 A, B = 'a/my x.db', 'b/my x.db'
 
 
 def set_up(lab, *options):
     """Returns the primary's engine."""
-    create(A, 1), lab.must('init', A), os.mkdir('b'), lab.serve('b', '--db', B, *options)
-    invitations = filter(None, (re.search(r'tanist://\S+invite=[\w-]+', line) for line in lab.nodes['b'].stdout))
-    lab.must('members', 'add', A, next(invitations)[0] if options else lab.endpoint('b'), '--name', 'b')
+    create(A, 1), lab.must('init', A), os.mkdir('b'), lab.serve('b', '--db', B, *options), lab.add(A, 'b')
     engine = lab.spawn([lab.build + '/tanistd', '--db', A], 'a.log')
     shows(B, 1)
     return engine
@@ -37,7 +35,7 @@ def a_former_primary_without_an_address_rejoins_by_its_status(lab):
 
 @case
 def a_former_primary_with_a_key_and_no_address_rejoins_by_its_status(lab):
-    rejoins_by_its_status(lab, '--curve', 'true')
+    use_invitations(lab), rejoins_by_its_status(lab, '--curve', 'true')
 
 
 @case
