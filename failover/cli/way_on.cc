@@ -193,8 +193,9 @@ Json way_to_rejoin(const Layout& layout, const MemberList& list, const Asked& se
 Json way_to_get_address(const MemberList& list, const Asked& self, const std::string& listens,
                         const Asked& other) {
     const Result<Member> own = find_member(list.nodes, self.name);
-    if (!other.said.open || listens.empty() || !own || !own->endpoint.empty()) return {};
-    const std::string name = shell_word(self.name), address = shell_word(listens);
+    if (!other.said.open || !own || !own->endpoint.empty()) return {};
+    const std::string name = shell_word(self.name);
+    const std::string address = listens.empty() ? "ADDRESS" : shell_word(listens);
     return way(other.name + " is the primary, and has no address of this node", other,
                own->plain ? "members add" : "members move",
                own->plain ? " " + address + " --name " + name : " " + name + " " + address);
