@@ -213,11 +213,17 @@ void warn_if_shut_out(Json& way, const std::vector<PolledStatus>& answers) {
 
 // A voter may hear a primary that this node cannot reach. No promotion is safe or possible then.
 Json way_to_unreached_primary(const std::vector<Asked>& answering) {
+    // An elected primary sends heartbeats also without a lease.
+    const bool heartbeats_count = std::ranges::none_of(answering, [](const Asked& node) {
+        return node.said.votes || node.said.role == "primary";
+    });
     for (const Asked& voter : answering) {
         const auto holds = [&](const Asked& node) { return node.said.key == voter.said.holder; };
-        if (voter.said.promise_seconds <= 0 || voter.said.holder.empty() ||
-            std::ranges::any_of(answering, holds))
-            continue;
+        const bool follows_absent = voter.said.promise_seconds > 0 && !voter.said.holder.empty() &&
+                                    std::ranges::none_of(answering, holds);
+        const bool hears_manual =
+            heartbeats_count && voter.said.heard_open && !voter.said.sessions.empty();
+        if (!follows_absent && !hears_manual) continue;
         return way(voter.name +
                        " still hears a primary that this node cannot reach; if that lasts, repair "
                        "the network or stop that primary",

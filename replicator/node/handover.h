@@ -81,6 +81,7 @@ class Handover {
     PromotionPlan plan_promotion();
     Epoch ask_members(PromotionPlan& plan);
     void look_for_renewals(PromotionPlan& plan);
+    void look_for_heartbeats(PromotionPlan& plan);
     Status audit_begun(const PendingCommand& begun, const std::string& how) const;
     bool is_being_elected_again(Nanos within) const;
     Status check_successor(PendingCommand& begun, const Member& target);

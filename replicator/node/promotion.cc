@@ -27,6 +27,7 @@ struct PromotionPlan {
 namespace {
 
 constexpr Nanos kElectionSlack = 3s;
+constexpr Nanos kHeartbeatPoll = 50ms;
 
 constexpr const char* kMayNotLead =
     "this node's key may not lead its cluster, so nobody would follow it; on the primary: tanist "
@@ -233,15 +234,29 @@ void Handover::look_for_renewals(PromotionPlan& plan) {
     }
 }
 
+// A primary without an address cannot be asked, and no vote of it is missed. An early heartbeat may
+// have been on its way since before a fence or a kill.
+void Handover::look_for_heartbeats(PromotionPlan& plan) {
+    const Instant counts_from = boot_now() + limits::kHeartbeatEvery;
+    for (;; pause_for(kHeartbeatPoll)) {
+        const Instant asked = boot_now();
+        auto answers = poll_status(site_.layout, site_.settings, plan.answering, kPollPatience);
+        read_status(status_json(site_.layout), Epoch{}, answers.emplace_back());
+        std::erase_if(answers, [](const PolledStatus& said) { return !said.heard_open; });
+        if (answers.empty()) return;
+        if (*std::ranges::min(answers, {}, &PolledStatus::heard_open).heard_open <=
+            asked - counts_from)
+            break;
+    }
+    plan.unsafe.insert(plan.unsafe.begin(),
+                       "the primary lives and takes writes; fence it there first (tanist fence)");
+}
+
 PromotionPlan Handover::plan_promotion() {
     PromotionPlan plan;
     const FailoverHost* host = elections_.host();
-    // A primary without an address cannot be asked, and no vote of it is missed.
-    if (role_.replica() && is_primary_outside(elections_.list(), elections_.self()) &&
-        role_.replica()->hears_open_primary())
-        plan.unsafe.push_back(
-            "the primary lives and takes writes; fence it there first (tanist fence)");
     const Epoch highest = ask_members(plan);
+    if (is_primary_outside(elections_.list(), elections_.self())) look_for_heartbeats(plan);
     if (elections_.list().version == 0) {
         plan.unsafe.push_back(
             "this node does not know the other members, so one of them may be a primary");

@@ -119,6 +119,31 @@ std::vector<std::string> unreached_endpoints(const std::vector<PolledStatus>& an
     return endpoints;
 }
 
+std::optional<Nanos> read_heard_open(const Json& json) {
+    const std::chrono::duration<double> age(real(json, "primary_open_seconds_ago").value_or(-1));
+    if (age < 0s || age >= limits::kHeartbeatIdleEvery + limits::kHeartbeatEvery) return {};
+    return std::chrono::duration_cast<Nanos>(age);
+}
+
+void read_failover(const Json& failover, PolledStatus& into) {
+    into.elected = Epoch(number(failover, "epoch"));
+    into.holder = text(at(failover, "holder"), "key");
+    into.leads = text(failover, "role") == "primary";
+    into.open = into.open && text(failover, "gate") == "open";
+    into.data_needed = number(failover, "data_needed");
+    into.suspect = flag(failover, "suspect");
+    if (const auto at = parse_position(text(failover, "watermark"))) into.watermark = *at;
+    std::string config = text(failover, "config");
+    std::ranges::replace(config, '.', ':');
+    if (const auto id = parse_position(config)) into.voters = {id->epoch, id->lsn.value};
+    into.promise_seconds = real(failover, "promise_seconds").value_or(0);
+    into.leaderless = flag(failover, "leaderless");
+    into.lost_hard_state = flag(failover, "lost_ballot");
+    const double seconds = real(failover, "withholds_seconds").value_or(0);
+    if (seconds > 0 && seconds < kWithholdsSecondsMax)
+        into.withholds = Nanos(static_cast<int64_t>(seconds * 1e9));
+}
+
 }  // namespace
 
 void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
@@ -156,6 +181,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.apply_stalled_seconds = real(json, "apply_stalled_seconds").value_or(0);
     into.differs = text(at(json, "problems"), "differs");
     into.engine_problem = text(at(json, "problems"), "engine");
+    into.heard_open = read_heard_open(json);
     into.unready = text(json, "unready");
     into.database = text(json, "database");
     const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
@@ -173,23 +199,7 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
         static_cast<uint8_t>(number(into.role == "replica" ? json : rule, "needed_by_connections"));
     const Json& failover = at(json, "failover");
     into.votes = failover.is_object();
-    if (!into.votes) return;
-    into.elected = Epoch(number(failover, "epoch"));
-    into.holder = text(at(failover, "holder"), "key");
-    into.leads = text(failover, "role") == "primary";
-    into.open = into.open && text(failover, "gate") == "open";
-    into.data_needed = number(failover, "data_needed");
-    into.suspect = flag(failover, "suspect");
-    if (const auto at = parse_position(text(failover, "watermark"))) into.watermark = *at;
-    std::string config = text(failover, "config");
-    std::ranges::replace(config, '.', ':');
-    if (const auto id = parse_position(config)) into.voters = {id->epoch, id->lsn.value};
-    into.promise_seconds = real(failover, "promise_seconds").value_or(0);
-    into.leaderless = flag(failover, "leaderless");
-    into.lost_hard_state = flag(failover, "lost_ballot");
-    const double seconds = real(failover, "withholds_seconds").value_or(0);
-    if (seconds > 0 && seconds < kWithholdsSecondsMax)
-        into.withholds = Nanos(static_cast<int64_t>(seconds * 1e9));
+    if (into.votes) read_failover(failover, into);
 }
 
 std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& settings,

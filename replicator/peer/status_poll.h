@@ -33,6 +33,9 @@ struct PolledStatus {
     bool open = false;                 // it takes writes
     Lsn primary_end;                   // as a replica last heard it
     Position primary_synced;
+    // The age of a replica's last heartbeat, if an open primary sent it and the next is not
+    // overdue.
+    std::optional<Nanos> heard_open;
     std::string database;
     std::vector<std::string> sessions;  // names of the members with which it exchanges records
     std::string primary_key;            // hex, by its member list

@@ -208,7 +208,7 @@ Result<std::unique_ptr<Log>> Replica::finish() {
         return Error{Errc::refused, shared.layout.db +
                                         " is held, so it lacks commits that its log has; first: "
                                         "tanist hold --release " +
-                                        shared.layout.argument()};
+                                        shared.layout.db};
     }
     if (!shared.log_is_open.load() || !state_->apply.has_database()) {
         return Error{Errc::refused, shared.layout.db + " is empty: there is nothing to promote"};
@@ -261,17 +261,6 @@ failover::LogState Replica::log_state() const {
 bool Replica::hides_records() const {
     const failover::LogState log = log_state();
     return log.whole && log.applied < log.end.position.lsn && !state_->shared.may_show_all.load();
-}
-
-bool Replica::hears_open_primary() const {
-    // An earlier heartbeat may have been on its way since before a fence or a kill.
-    const Instant counts_from = boot_now() + limits::kHeartbeatEvery;
-    for (;; pause_for(10ms)) {
-        const Instant heard = state_->shared.heard_open_at.load();
-        if (heard >= counts_from) return true;
-        if (boot_now() > heard + limits::kHeartbeatIdleEvery + limits::kHeartbeatEvery)
-            return false;
-    }
 }
 
 bool Replica::had_all() const { return state_->shared.had_all.load(); }

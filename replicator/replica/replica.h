@@ -52,8 +52,6 @@ class Replica {
     // At some time since the start, the log durably had everything that the primary's log had.
     // Records that it may have lacked before are no longer missing. Any thread.
     bool had_all() const;
-    // True if a primary that is not fenced still sends heartbeats. Waits for one, up to 1.5 s.
-    bool hears_open_primary() const;
     bool lost_sync() const;  // a sync of the log failed; it must be opened again; any thread
     void stop();             // applies what is logged, acknowledges, ends the session
 

@@ -351,7 +351,7 @@ void ReplicaLoop::act(receiver_action::PrimaryHeard& action) {
     shared_.control->primary_lsn.store(action.end.lsn.value, std::memory_order_relaxed);
     shared_.control->primary_heard_ns.store(boot_now().ns, std::memory_order_relaxed);
     shared_.control->needed_at_primary.store(action.needed, std::memory_order_relaxed);
-    shared_.heard_open_at.store(action.is_open ? boot_now() : Instant());
+    shared_.control->heard_open_ns.store(action.is_open ? boot_now().ns : 0);
     told_lag_ = action.lag;
     history_.note(action.end.lsn, action.log_bytes, boot_now());
 }

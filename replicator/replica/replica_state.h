@@ -77,7 +77,6 @@ struct ReplicaShared {
     std::atomic<bool> log_is_open{false};  // for threads outside the replica
     std::atomic<bool> whole{false};    // net writes: the database can be brought to the log's end
     std::atomic<bool> had_all{false};  // net writes: see Replica::had_all
-    std::atomic<Instant> heard_open_at{};       // net writes; zero: the last heartbeat was not open
     std::atomic<uint64_t> durable_lsn{0};       // store writes; of the log
     std::atomic<uint64_t> sync_durable_lsn{0};  // store writes; of the sync's log
     std::atomic<uint64_t> committed_lsn{0};     // net writes

@@ -433,6 +433,8 @@ struct ControlBlock {
     ControlPrimaryFile primary_file;
     // Manual failover: in this epoch, the stop of the running daemon does not hand over. 0: none.
     std::atomic<uint64_t> paused_in;
+    // Replica, boot clock: its last heartbeat, if that said that the primary is open. Otherwise 0.
+    std::atomic<int64_t> heard_open_ns;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

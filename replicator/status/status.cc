@@ -236,6 +236,7 @@ void add_replica(Json& json, const Control& control, uint64_t applied, Instant n
     const bool late = held || delay_ns != 0;
     json["primary_end"] = control->primary_lsn.load();
     json["primary_heard_seconds_ago"] = seconds_ago(control->primary_heard_ns.load(), now);
+    json["primary_open_seconds_ago"] = seconds_ago(control->heard_open_ns.load(), now);
     const ReplicaCondition condition = control->replica_condition.load();
     // Without its primary a replica cannot know what it lacks.
     const bool known = live && (condition.link == ReplicaCondition::Link::connected ||

@@ -4,7 +4,7 @@ import shlex
 from groups import *
 from member_cases import use_invitations
 
-A, B = 'a/my x.db', 'b/my x.db'
+A, B, C = (node + '/my x.db' for node in 'abc')
 
 
 def set_up(lab, *options):
@@ -51,3 +51,15 @@ def a_printed_command_quotes_its_path(lab):
     create(A)
     assert f"members add '{A}'" in says(lab, 'init', A)
     assert f"--db '{lab.folder}/{A}'" in says(lab, 'doctor', A)
+
+
+def add_third(lab):
+    os.mkdir('c'), lab.serve('c', '--db', C), lab.add(A, 'c'), shows(C, 1)
+
+
+@case
+def a_replica_is_not_promoted_while_another_hears_the_primary(lab):
+    set_up(lab), add_third(lab), lab.stop('c')
+    lab.endpoint = lambda node: 'ipc://' + lab.folder + '/elsewhere'
+    lab.serve('c', '--db', C), lab.must('members', 'move', C, 'c', lab.endpoint('c'))
+    assert 'the primary lives' in lab.tanist('promote', C, '--yes')['error']
