@@ -35,7 +35,7 @@ Status expand_member_name(const Options& options, std::string& name);
 
 // posix_engine.cc
 
-// Starts `tanistd --engine --db DB` and returns when it has detached itself.
+// Starts `tanistd --engine --db DB` and waits a moment for it to take its lock.
 Status start_engine(const std::string& db);
 
 // `self`: as in Call::open(). unreachable: no answer in time.

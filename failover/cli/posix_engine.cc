@@ -7,11 +7,16 @@
 
 #include "failover/cli/node_command.h"
 #include "replicator/config/commit_settings.h"
+#include "replicator/os/event.h"
 #include "replicator/os/file.h"
+#include "replicator/os/layout.h"
 #include "replicator/os/owner.h"
+#include "replicator/shm/control_block.h"
 
 namespace tanist {
 namespace {
+
+constexpr Nanos kLocksWithin = 2s;
 
 // tanistd beside this program, else from PATH.
 std::string daemon_path() {
@@ -36,8 +41,12 @@ Status start_engine(const std::string& db) {
     }
     int state = 0;
     TEMP_FAILURE_RETRY(::waitpid(child, &state, 0));
-    if (WIFEXITED(state) && WEXITSTATUS(state) == 0) return ok_status();
-    return Error{Errc::unreachable, daemon + " did not start; see " + db + "-tanist/engine.log"};
+    if (!WIFEXITED(state) || WEXITSTATUS(state) != 0)
+        return Error{Errc::unreachable,
+                     daemon + " did not start; see " + db + "-tanist/engine.log"};
+    const Instant give_up = boot_now() + kLocksWithin;
+    while (!engine_lives(Layout(db).ship_lock()) && boot_now() < give_up) pause_for(1ms);
+    return ok_status();
 }
 
 }  // namespace tanist

@@ -203,48 +203,59 @@ constexpr Nanos kListSpreadsWithin = 3s;
 constexpr Nanos kListPoll = 50ms;
 
 // Returns one who has yet to obey `list`: the engine, or a member that streams. "": nobody.
+// `all`: a member without a session counts, too.
 std::string who_lacks(const MemberList& list, const std::vector<Member>& members,
-                      const Layout& layout, const Control& control) {
+                      const Layout& layout, const Control& control, bool all) {
     std::vector<Member> streaming;
     for (const Member& member : members) {
         const std::optional<PeerReport> report = control.peer_at(member.endpoint);
         if (!report) return "the daemon";
-        if (report->state == PeerState::streaming) streaming.push_back(member);
+        if (all || report->state == PeerState::streaming) streaming.push_back(member);
     }
     if (control->peers.load() != members.size()) return "the daemon";
     for (const PolledStatus& said : poll_status(layout, Settings{}, streaming, kPollPatience)) {
-        if (said.reached && said.list < std::pair(list.epoch, list.version)) return said.endpoint;
+        if (said.reached ? said.list < std::pair(list.epoch, list.version) : all)
+            return said.endpoint;
     }
     return "";
 }
 
 // A failover undoes a change that only the primary's file has.
-std::string await_list(const Layout& layout, const Control& control) {
+// Until a member hears of a removal, it would follow the removed node.
+std::string await_list(const Layout& layout, const Control& control, bool removes,
+                       const std::function<void()>& start_engine) {
     const Result<MemberList> list = read_member_list(layout);
     Result<std::vector<Member>> members = read_other_members(layout);
     if (!list || !members) return "";
     std::erase_if(*members, [](const Member& member) { return member.witness; });
+    const bool must_tell = removes && !members->empty();
+    // A node with an address has a service, which somebody may have stopped on purpose.
+    if (must_tell && start_engine && !engine_lives(layout.ship_lock()) && !read_own_address(layout))
+        start_engine();
     const Instant give_up = boot_now() + kListSpreadsWithin;
     for (; engine_lives(layout.ship_lock()); pause_for(kListPoll)) {
-        const std::string late = who_lacks(*list, *members, layout, control);
+        const std::string late = who_lacks(*list, *members, layout, control, must_tell);
         if (late.empty() || boot_now() >= give_up) return late;
     }
-    return "";
+    return must_tell ? members->front().endpoint : "";
 }
 
 }  // namespace
 
-Result<std::string> change_membership(const Layout& layout, const OperatorCommand& command) {
+Result<std::string> change_membership(const Layout& layout, const OperatorCommand& command,
+                                      const std::function<void()>& start_engine) {
     if (command.kind == OperatorCommand::Kind::members_list) return std::string();
     const Status changed = change_as_primary(layout, command);
     audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
     TANIST_TRY(changed);
-    const Result<Control> control = Control::open(layout.control(), false, false);
+    const Result<NodeFile> node = read_node_file(layout.node());
+    const bool has_run = node && !node->boot.empty();  // perhaps in an earlier boot
+    const Result<Control> control = Control::open(layout.control(), has_run, false);
     if (!control) return std::string();
     // The removed member may have been the only replica with the records up to safe_lsn.
     const bool removes = command.kind == OperatorCommand::Kind::members_remove;
     if (removes) (*control)->safe_lsn = 0;
-    std::string late = await_list(layout, *control);
+    std::string late = await_list(layout, *control, removes, start_engine);
     if (!check_is_primary(layout)) {
         return Error{
             Errc::unknown_outcome,

@@ -63,3 +63,21 @@ def a_replica_is_not_promoted_while_another_hears_the_primary(lab):
     lab.endpoint = lambda node: 'ipc://' + lab.folder + '/elsewhere'
     lab.serve('c', '--db', C), lab.must('members', 'move', C, 'c', lab.endpoint('c'))
     assert 'the primary lives' in lab.tanist('promote', C, '--yes')['error']
+
+
+def end(engine):
+    engine.terminate(), engine.wait()
+
+
+@case
+def a_removal_reaches_the_members_of_a_primary_at_rest(lab):
+    engine = set_up(lab)
+    add_third(lab), end(engine)
+    assert 'not_taken_by' not in lab.must('members', 'remove', A, 'c')
+    assert 'c' not in [member['name'] for member in lab.must('status', B)['members']]
+
+
+@case
+def a_removal_names_the_member_that_has_not_heard_of_it(lab):
+    set_up(lab), add_third(lab), lab.stop('b')
+    assert lab.must('members', 'remove', A, 'c')['not_taken_by'] == lab.endpoint('b')

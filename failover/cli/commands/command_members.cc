@@ -23,7 +23,11 @@ Result<Json> carry_out(Options options, Kind kind) {
     const Layout layout(options.target);
     options.kind = kind;
     options.who = local_user();
-    const std::string late = TANIST_TRY(change_membership(layout, options));
+    const auto start = [&] {
+        if (const Status started = start_engine(layout.db); !started)
+            note(NoteLevel::warning, started.error().message);
+    };
+    const std::string late = TANIST_TRY(change_membership(layout, options, start));
     Json membership = TANIST_TRY(membership_json(layout));
     if (!late.empty()) membership["not_taken_by"] = late;
     return membership;
