@@ -81,3 +81,16 @@ def a_removal_reaches_the_members_of_a_primary_at_rest(lab):
 def a_removal_names_the_member_that_has_not_heard_of_it(lab):
     set_up(lab), add_third(lab), lab.stop('b')
     assert lab.must('members', 'remove', A, 'c')['not_taken_by'] == lab.endpoint('b')
+
+
+@case
+def a_fence_that_starts_the_engine_waits_for_the_replica(lab):
+    end(set_up(lab)), run(A, 'INSERT INTO ballast VALUES(randomblob(9999999)); INSERT INTO t VALUES(2)')
+    lab.must('fence', A), lab.must('promote', B, '--yes')
+    assert values(B) == [1, 2]
+
+
+@case
+def a_fence_says_that_no_replica_streams(lab):
+    end(set_up(lab)), lab.stop('b'), run(A, 'INSERT INTO t VALUES(2)')
+    assert 'may lack earlier commits' in says(lab, 'fence', A)

@@ -22,6 +22,9 @@ constexpr const char* kFenceIsUnwritten =
     "a fence could not be written, and stops only writes through the extension; run `tanist fence` "
     "again, or `tanist unfence`";
 
+constexpr const char* kByDaemon = "tanistd";
+
+constexpr Nanos kConnectPatience = 2s;
 constexpr Nanos kRoleChangePatience = 10s;
 constexpr Nanos kOpeningPatience = 5s;
 constexpr Nanos kCapturePatience = 500ms;
@@ -47,6 +50,23 @@ Status check_database_is_there(const Site& site) {
                  layout.db +
                      " is missing or empty, and its copies would become empty, too; restore it, or "
                      "let a replica take over, or to begin anew let the application make it"};
+}
+
+// Waits until a replica streams, if this node has any. The engine may have started just now.
+Status await_session(const Site& site) {
+    std::vector<Member> replicas = TANIST_TRY(read_other_members(site.layout));
+    std::erase_if(replicas, [](const Member& member) { return member.witness; });
+    for (const Instant began = boot_now(); !replicas.empty(); pause_for(10ms)) {
+        PeerState best = PeerState::none;
+        for (const Member& member : replicas)
+            best =
+                std::max(best, site.control.peer_at(member.endpoint).value_or(PeerReport{}).state);
+        if (best == PeerState::streaming) break;
+        if (boot_now() - began >=
+            (best == PeerState::syncing ? kRoleChangePatience : kConnectPatience))
+            return Error{Errc::unreachable, "none of them streams"};
+    }
+    return ok_status();
 }
 
 }  // namespace
@@ -158,8 +178,9 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     if (!done.already) role_.run_hook(HookEvent::fence, "", "operator", 0);
     if (!role_.engine() || mark_pending_) return done;
     await_capture();
-    if (const Status shipped = role_.engine()->await_replicas(kRoleChangePatience); !shipped)
-        done.unpacked = shipped.error().message;
+    Status shipped = who == kByDaemon ? ok_status() : await_session(site_);
+    if (shipped) shipped = role_.engine()->await_replicas(kRoleChangePatience);
+    if (!shipped) done.unpacked = shipped.error().message;
     return done;
 }
 
@@ -234,7 +255,7 @@ void RoleChange::supersede(const Superseded& news) {
     if (news.behind && role_.engine() && news.epoch == next.epoch && !next.behind) {
         note(NoteLevel::error, kPrimaryIsBehind, {{"replica", news.by}});
         next.behind = true;
-        if (fence("tanistd")) next.role = Role::fenced;
+        if (fence(kByDaemon)) next.role = Role::fenced;
         // After a failure the engine reports the replica again.
         if (next.role == Role::fenced) static_cast<void>(role_.write(next));
     }
