@@ -119,6 +119,12 @@ void MemberListSender::end_rotation(const NodeKey& key) {
 }
 
 uint64_t MemberListSender::kept_by_all(const std::vector<Member>& members) const {
+    // A former primary without an address hears of no new key. It must still reach the members, or
+    // it would never learn of its successor.
+    for (const Member& node : peer_auth_.list().nodes) {
+        const bool is_other = !is_operator(node.rights) && !node.holds(peer_auth_.identity().key());
+        if (is_other && !node.plain && node.endpoint.empty()) return 0;
+    }
     uint64_t version = peer_auth_.list().version;
     for (const Member& member : members) {
         if (member.plain) continue;
