@@ -68,13 +68,6 @@ bool engine_has_compared(DatabaseFile& file) {
     return true;
 }
 
-// A node with an address normally has a service. If none runs here, it may run at that address.
-bool may_be_copy(const DatabaseFile& file) {
-    if (!has_no_engine(file)) return false;
-    const ActingAsOwner owner(file.layout.db);
-    return read_own_address(file.layout).has_value();
-}
-
 // The engine asks whether another node was promoted, and whether this node is a copy. A commit that
 // waits for no replica must not depend on an engine, so this wait is short and never fails.
 void let_engine_ask_members(DatabaseFile& file) {
@@ -94,8 +87,9 @@ void let_engine_ask_members(DatabaseFile& file) {
 
 int StartChecks::await(DatabaseFile& file) {
     if (!file.control) return SQLITE_OK;
+    // The role may be one that an engine left long ago.
     const bool is_first = std::exchange(is_first_, false);
-    if (shown_role(file) != Role::unknown && !(is_first && may_be_copy(file))) return SQLITE_OK;
+    if (shown_role(file) != Role::unknown && !(is_first && has_no_engine(file))) return SQLITE_OK;
     if (!engine_has_compared(file)) return SQLITE_BUSY;
     if (file.role_allows_write() && !std::exchange(has_let_ask_, true))
         let_engine_ask_members(file);

@@ -1,5 +1,6 @@
 """The primary has no address, as in docs/tasks/make-a-replica.md. Then its replica is promoted."""
 import shlex
+import unittest.mock
 
 from groups import *
 from member_cases import use_invitations
@@ -94,3 +95,14 @@ def a_fence_that_starts_the_engine_waits_for_the_replica(lab):
 def a_fence_says_that_no_replica_streams(lab):
     end(set_up(lab)), lab.stop('b'), run(A, 'INSERT INTO t VALUES(2)')
     assert 'may lack earlier commits' in says(lab, 'fence', A)
+
+
+def first_write_is_refused(lab, **environment):
+    with unittest.mock.patch.dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd', LD_PRELOAD=lab.build + '/tanist.so', **environment):
+        return 'readonly' in subprocess.run(['sqlite3', A, 'INSERT INTO t VALUES(2)'], capture_output=True, text=True).stderr
+
+
+@case
+def a_primary_that_was_replaced_at_rest_takes_no_write(lab):
+    end(set_up(lab)), lab.must('promote', B, '--yes')
+    assert first_write_is_refused(lab)
