@@ -29,6 +29,8 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kMarkPatience = std::chrono::seconds(10);
+constexpr const char* kNoVoters =
+    R"({"problem":"failover is not automatic with an engine in a thread; run a tanistd service"})";
 
 struct Hosted {
     std::unique_ptr<Engine> engine;
@@ -105,10 +107,15 @@ Status start(const SqliteApi& api, const std::string& path) {
     settings.listen.clear();             // an application never listens
     limit_heap_growth(kHeapGrowthBytesMax);
     SignalsBlocked quiet;
+    const bool wants_voters = settings.failover.automatic;
     auto engine = TANIST_TRY(Engine::start(api, {.db_path = path,
                                                  .settings = std::move(settings),
                                                  .stands_in = true,
                                                  .leave_when_idle = true}));
+    if (Result<Control> control = Control::open(layout.control(), false, false))
+        control->set_failover(wants_voters ? kNoVoters : "");
+    // A short program may end before the thread below has tried.
+    if (engine->superseded()) static_cast<void>(mark_read_only(api, path, Nanos(0)));
     auto item = std::make_unique<Hosted>();
     item->engine = std::move(engine);
     Hosted* mine = item.get();

@@ -279,6 +279,11 @@ std::string no_engine(const Layout& layout, Role role) {
                (role == Role::replica ? "replica" : "voter") + "; start `" +
                start_command(layout, role) + "`";
     }
+    if (role == Role::fenced) {
+        return "this node is fenced, and no engine runs; to follow a new primary, start `" +
+               start_command(layout, Role::replica) + "`, or if there is none: tanist unfence " +
+               layout.argument();
+    }
     return "the engine does not run, so nothing is shipped; the next commit through the extension "
            "starts it, and so does `tanistd --engine --db " +
            layout.argument() + "`";
