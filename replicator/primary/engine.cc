@@ -206,6 +206,7 @@ Status Engine::State::open(const SqliteApi& api) {
     if (!options.database_is_at_log_end && !layout.is_group()) {
         TANIST_TRY(unless_following(check_file_fits_wal(layout, *log, control->primary_file)));
         TANIST_TRY(unless_following(refuse_removed_wal(api, layout, *log, *control)));
+        TANIST_TRY(forget_misfit(layout));
     }
     begin_acks();
     return ok_status();

@@ -85,3 +85,10 @@ def a_replica_knows_the_pages_of_a_sync_after_a_power_cut(lab):
     set_up_machines(lab), shutil.copy(B, 'backup'), lab.stop('a'), run(A, 'INSERT INTO ballast VALUES(7)'), start(lab, 'a'), become_equal('a', 'b')
     lab.program(A, "PRAGMA tanist_ack='applied:1'; INSERT INTO t VALUES(2)"), eventually(lambda: os.path.getsize(B + '-wal') == 0)
     lab.cut_power('b'), shutil.copy('backup', B), start(lab, 'b'), become_equal('a', 'b')
+
+
+@case
+def a_refused_backup_stays_refused_after_a_reader_has_joined_it_with_the_wal(lab):
+    crash_after(lab, TWO_WALS), shutil.copy('backup', A), lab.refusal('--db', A), run(A, 'SELECT * FROM t')
+    assert 'was written after' in lab.refusal('--db', A)
+    shutil.copy('backup', A), os.remove(A + '-tanist/misfit'), start(lab, 'a'), shows(B, 1)

@@ -25,5 +25,7 @@ Result<std::set<Pgno>> find_other_pages(LogReader& log, Lsn last,
 // be read, there is no error. Opens no connection, and other programs may use the database
 // meanwhile.
 Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryFile& seen);
+// Until this call, a refused file stays refused if a program writes it.
+Status forget_misfit(const Layout& layout);
 
 }  // namespace tanist

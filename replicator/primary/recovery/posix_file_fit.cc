@@ -69,6 +69,24 @@ Result<bool> lacks_logged_page(const std::string& db, Log& log) {
            TANIST_TRY(wal.stat()).inode == inode_at(db + "-wal");
 }
 
+// The last close of any program joins file and WAL, and removes the proof. So the refused file is
+// noted by inode and time. Moving the WAL away changes neither.
+Bytes encode_misfit(const FileStat& file) {
+    Bytes bytes;
+    ByteWriter(bytes).fields(file.inode, file.modified_ns);
+    return bytes;
+}
+
+Status refuse_joined_file(const Layout& layout, const FileStat& file) {
+    const Bytes noted = TANIST_TRY(read_if_there(layout.misfit(), 4096));
+    if (ByteReader(noted).u64() != file.inode || noted == encode_misfit(file)) return ok_status();
+    return corrupt(
+        layout.db +
+        " was written after it did not fit its -wal, so it may be damaged; let a replica take "
+        "over, or if you moved the -wal away first or restored again, remove " +
+        layout.misfit());
+}
+
 }  // namespace
 
 Result<std::set<Pgno>> find_other_pages(LogReader& log, Lsn last,
@@ -101,15 +119,23 @@ Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryF
     const Result<FileStat> file = stat_path(layout.db);
     if (!file || (file->inode == seen.inode && file->modified_ns == seen.modified_ns))
         return ok_status();
+    TANIST_TRY(refuse_joined_file(layout, *file));
     // An engine has seen the restore, so the next one sets the WAL aside.
     const Result<Bytes> noted = read_if_there(layout.changed(), 4096);
     if (noted && std::ranges::any_of(*noted, std::identity())) return ok_status();
     if (const Result<bool> lacks = lacks_logged_page(layout.db, log); !lacks || !*lacks)
         return ok_status();
+    static_cast<void>(replace_file(layout.misfit(), encode_misfit(*file)));
     static_cast<void>(File::open(layout.changed(), File::Mode::create));
     return corrupt(layout.db +
                    " does not fit its -wal, because it lacks earlier commits; if you restored it, "
                    "end its programs and move that -wal away, otherwise let a replica take over");
+}
+
+Status forget_misfit(const Layout& layout) {
+    if (!path_exists(layout.misfit())) return ok_status();
+    TANIST_TRY(remove_path(layout.misfit()));
+    return sync_directory(layout.directory);
 }
 
 }  // namespace tanist
