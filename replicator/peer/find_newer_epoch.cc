@@ -40,6 +40,8 @@ Result<std::optional<Superseded>> find_newer_epoch(const Layout& layout, const S
             continue;
         }
         if (furthest != nullptr && answer.log_end.epoch >= self.epoch) {
+            // During a rotation a member answers under one of its two keys.
+            if (answer.key == to_string(members[i].old_key)) members[i].key = members[i].old_key;
             if (answer.log_end > furthest->end) furthest->member = members[i];
             furthest->end = std::max(furthest->end, answer.log_end);
             const Position synced = std::min(answer.log_end, answer.primary_synced);

@@ -54,8 +54,8 @@ def a_printed_command_quotes_its_path(lab):
     assert f"--db '{lab.folder}/{A}'" in says(lab, 'doctor', A)
 
 
-def add_third(lab):
-    os.mkdir('c'), lab.serve('c', '--db', C), lab.add(A, 'c'), shows(C, 1)
+def add_third(lab, *options):
+    os.mkdir('c'), lab.serve('c', '--db', C, *options), lab.add(A, 'c'), shows(C, 1)
 
 
 @case
@@ -113,3 +113,10 @@ def a_short_program_with_an_engine_in_a_thread_completes_the_fence(lab):
     end(set_up(lab)), lab.must('promote', B, '--yes')
     assert first_write_is_refused(lab, TANIST_SHIP='thread') and 'tanist unfence' in lab.tanist('status', A)['problem']
     assert subprocess.run(['sqlite3', A, 'INSERT INTO t VALUES(3)'], capture_output=True).returncode != 0
+
+
+@case
+def doctor_reaches_a_replica_in_the_middle_of_its_rotation(lab):
+    use_invitations(lab), set_up(lab, '--curve', 'true'), add_third(lab, '--curve', 'true'), lab.stop('c'), lab.must('keys', 'rotate', B)
+    eventually(lambda: lab.must('status', B)['key'] not in str(lab.must('status', A)['members']))
+    assert lab.endpoint('b') + ' answers' in says(lab, 'doctor', A)

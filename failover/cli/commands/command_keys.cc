@@ -4,6 +4,7 @@
 #include "replicator/config/state/audit.h"
 #include "replicator/members/node_address.h"
 #include "replicator/members/setup.h"
+#include "replicator/os/notes.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {
@@ -134,6 +135,13 @@ Result<std::string> rotate(const Layout& layout) {
             (void)remove_path(layout.next_identity());
             return std::move(begun).error();
         }
+    }
+    for (const Member& member : list->nodes) {
+        if (!member.endpoint.empty() || is_operator(member.rights) || member.holds(list->author))
+            continue;
+        note(NoteLevel::warning, "the rotation waits for " + member.name +
+                                     ", which has no address; give it one with `tanist members "
+                                     "move`, or switch it off and remove it");
     }
     return "new key " + to_string(fresh.key()) +
            " is announced under the old one; it is used when the members know it";

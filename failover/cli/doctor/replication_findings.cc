@@ -150,7 +150,10 @@ Result<StatusText> ask_member(const Layout& layout, const Member& member) {
     const NodeAddress address{member.server_key(), member.endpoint, {}};
     if (member.plain) return ask_status(address, nullptr, kReplicaPatience);
     const Result<Identity> self = Identity::load(layout.identity());
-    return self ? ask_status(address, &*self, kReplicaPatience) : self.error();
+    if (!self) return self.error();
+    Result<StatusText> answer = ask_status(address, &*self, kReplicaPatience);
+    if (answer || member.old_key.is_zero()) return answer;
+    return ask_status({member.old_key, member.endpoint, {}}, &*self, kReplicaPatience);
 }
 
 void find_alarm(const Layout& layout, const std::string& alarm, Findings& findings) {
