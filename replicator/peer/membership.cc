@@ -229,15 +229,16 @@ std::string await_list(const Layout& layout, const Control& control, bool remove
     if (!list || !members) return "";
     std::erase_if(*members, [](const Member& member) { return member.witness; });
     const bool must_tell = removes && !members->empty();
-    // A node with an address has a service, which somebody may have stopped on purpose.
-    if (must_tell && start_engine && !engine_lives(layout.ship_lock()) && !read_own_address(layout))
+    // An application's engine leaves by itself. A service was stopped on purpose.
+    if (must_tell && start_engine && control->rule_follows_files.load() &&
+        !engine_lives(layout.ship_lock()))
         start_engine();
     const Instant give_up = boot_now() + kListSpreadsWithin;
     for (; engine_lives(layout.ship_lock()); pause_for(kListPoll)) {
         const std::string late = who_lacks(*list, *members, layout, control, must_tell);
         if (late.empty() || boot_now() >= give_up) return late;
     }
-    return must_tell ? members->front().endpoint : "";
+    return must_tell ? "the daemon" : "";
 }
 
 }  // namespace
@@ -248,12 +249,10 @@ Result<std::string> change_membership(const Layout& layout, const OperatorComman
     const Status changed = change_as_primary(layout, command);
     audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
     TANIST_TRY(changed);
-    const Result<NodeFile> node = read_node_file(layout.node());
-    const bool has_run = node && !node->boot.empty();  // perhaps in an earlier boot
-    const Result<Control> control = Control::open(layout.control(), has_run, false);
-    if (!control) return std::string();
-    // The removed member may have been the only replica with the records up to safe_lsn.
     const bool removes = command.kind == OperatorCommand::Kind::members_remove;
+    const Result<Control> control = Control::open(layout.control(), false, false);
+    if (!control) return std::string(removes && path_exists(layout.log()) ? "the daemon" : "");
+    // The removed member may have been the only replica with the records up to safe_lsn.
     if (removes) (*control)->safe_lsn = 0;
     std::string late = await_list(layout, *control, removes, start_engine);
     if (!check_is_primary(layout)) {

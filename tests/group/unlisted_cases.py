@@ -73,7 +73,8 @@ def end(engine):
 @case
 def a_removal_reaches_the_members_of_a_primary_at_rest(lab):
     engine = set_up(lab)
-    add_third(lab), end(engine)
+    add_third(lab), end(engine), open(A + '-tanist/tanist.toml', 'a').write('engine_idle_exit = "1s"'), lab.must('verify', A)
+    eventually(lambda: not lab.must('status', A)['engine']['alive'])
     assert 'not_taken_by' not in lab.must('members', 'remove', A, 'c')
     assert 'c' not in [member['name'] for member in lab.must('status', B)['members']]
 
@@ -120,3 +121,10 @@ def doctor_reaches_a_replica_in_the_middle_of_its_rotation(lab):
     use_invitations(lab), set_up(lab, '--curve', 'true'), add_third(lab, '--curve', 'true'), lab.stop('c'), lab.must('keys', 'rotate', B)
     eventually(lambda: lab.must('status', B)['key'] not in str(lab.must('status', A)['members']))
     assert lab.endpoint('b') + ' answers' in says(lab, 'doctor', A)
+
+
+@case
+def a_removal_starts_no_service_that_was_stopped(lab):
+    engine = set_up(lab)
+    add_third(lab), end(engine)
+    assert lab.must('members', 'remove', A, 'c')['not_taken_by'] and not lab.must('status', A)['engine']['alive']

@@ -50,7 +50,11 @@ Exit run(Options options, Kind kind, const char* done) {
     if (!membership) return membership.error();
     if (const std::string late = text(*membership, "not_taken_by"); !late.empty())
         note(NoteLevel::warning, late + " has not taken this change yet; a failover may undo it");
-    return print_done(*membership, target_of(options) + done, options.json);
+    const char* rest = kind != Kind::members_remove
+                           ? ""
+                           : "\n  A removed node is not told, and could be promoted. Stop its "
+                             "daemon and its programs.";
+    return print_done(*membership, target_of(options) + done + rest, options.json);
 }
 
 void print_membership(const Options& options, const Json& membership) {
