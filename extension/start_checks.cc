@@ -23,8 +23,13 @@ Role shown_role(const DatabaseFile& file) {
     return static_cast<Role>(file.control->role.load(std::memory_order_acquire));
 }
 
+EngineState shown_state(const DatabaseFile& file) {
+    return static_cast<EngineState>(file.control->engine_state.load());
+}
+
 bool has_no_engine(const DatabaseFile& file) {
-    return file.control->engine_state.load() == static_cast<uint32_t>(EngineState::none);
+    return shown_state(file) != EngineState::draining &&
+           engine_sign(*file.control) == EngineSign::gone;
 }
 
 // An engine that does not start leaves its verdict only in the node file.
@@ -87,9 +92,15 @@ void let_engine_ask_members(DatabaseFile& file) {
 
 int StartChecks::await(DatabaseFile& file) {
     if (!file.control) return SQLITE_OK;
-    // The role may be one that an engine left long ago.
     const bool is_first = std::exchange(is_first_, false);
-    if (shown_role(file) != Role::unknown && !(is_first && has_no_engine(file))) return SQLITE_OK;
+    if (shown_role(file) != Role::unknown) {
+        if (!has_no_engine(file)) {
+            if (shown_state(file) == EngineState::running) has_let_ask_ = false;
+            return SQLITE_OK;
+        }
+        // Another node may lead by now. But a mere restart must not delay an open connection.
+        if (!is_first && (has_let_ask_ || file.elects || file.engine_answers())) return SQLITE_OK;
+    }
     if (!engine_has_compared(file)) return SQLITE_BUSY;
     if (file.role_allows_write() && !std::exchange(has_let_ask_, true))
         let_engine_ask_members(file);

@@ -1,4 +1,4 @@
-// Holds a connection's first write back while a starting engine checks whether this node may write.
+// Holds a connection's write back while a starting engine checks whether this node may write.
 // The engine compares the database with its log, and asks the members about this node.
 #pragma once
 
@@ -15,7 +15,7 @@ class StartChecks {
 
   private:
     bool is_first_ = true;
-    bool has_let_ask_ = false;
+    bool has_let_ask_ = false;  // since this connection last saw an engine run
 };
 
 }  // namespace tanist

@@ -99,17 +99,9 @@ bool Engine::State::has_log_failed() const {
            options.furthest.end <= last_logged(control);
 }
 
-// Checks whether this node was superseded while it was away. The check must precede writes and the
-// epoch of a new boot, whose number may be the new primary's. A superseded engine only fences the
-// node and leaves. A host has done this check already.
+// A superseded node begins no epoch for a new boot, because that number may be its successor's.
 Status Engine::State::enter(const SqliteApi& api) {
-    if (options.host == nullptr && !node.boot.empty()) {
-        auto news = TANIST_TRY(find_newer_epoch(layout, options.settings, node, &options.furthest));
-        if (news) {
-            fence(*news);
-            return ok_status();
-        }
-    }
+    if (superseded.load()) return ok_status();
     const Lsn kept = log->end().position.lsn;
     const bool log_failed = has_log_failed();
     // A power cut loses unsynced records. Those that are not taken back are judged in the replica's
@@ -176,6 +168,11 @@ Status Engine::State::open(const SqliteApi& api) {
     if (options.host == nullptr)
         TANIST_TRY(refuse_second_instance(layout, options.settings, identity, control));
     node = std::move(made);
+    // Writers go on as soon as an engine shows itself. A host has asked the members already.
+    if (options.host == nullptr && !node.boot.empty()) {
+        auto news = TANIST_TRY(find_newer_epoch(layout, options.settings, node, &options.furthest));
+        if (news) fence(*news);
+    }
     control->wal_inode.store(0);
     life.post(control->engine_life);
     control->engine_state.store(static_cast<uint32_t>(EngineState::starting));

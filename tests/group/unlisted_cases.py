@@ -128,3 +128,13 @@ def a_removal_starts_no_service_that_was_stopped(lab):
     engine = set_up(lab)
     add_third(lab), end(engine)
     assert lab.must('members', 'remove', A, 'c')['not_taken_by'] and not lab.must('status', A)['engine']['alive']
+
+
+@case
+def an_open_connection_asks_again_when_its_engine_is_long_gone(lab):
+    engine = set_up(lab)
+    insert(db := lab.waiting(A, 'async'), 2), shows(B, 1, 2), engine.kill(), lab.must('promote', B, '--yes')
+    eventually(lambda: lab.must('status', A)['engine']['last_seen_seconds'] > 6)
+    with unittest.mock.patch.dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd'), contextlib.suppress(sqlite3.OperationalError):
+        insert(db, 3)
+    assert values(A) == [1, 2]
