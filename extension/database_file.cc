@@ -371,6 +371,9 @@ void DatabaseFile::wait_for_engine_to_watch() {
     while (control->at_rest.load(std::memory_order_seq_cst) != 0 && engine_answers()) {
         const Nanos left = give_up - boot_now();
         if (left.count() <= 0) return;
+        // A start that has failed leaves a fresh beat.
+        if (engine_sign(*control) != EngineSign::at_work && !engine_lives(layout.ship_lock()))
+            return;
         control.wake_engine(true);
         futex_wait(&control->at_rest, 1, std::min(left, kWakeAgain));
     }
