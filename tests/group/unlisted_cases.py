@@ -138,3 +138,17 @@ def an_open_connection_asks_again_when_its_engine_is_long_gone(lab):
     with unittest.mock.patch.dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd'), contextlib.suppress(sqlite3.OperationalError):
         insert(db, 3)
     assert values(A) == [1, 2]
+
+
+@case
+def doctor_fails_at_rest_only_after_an_unshipped_write(lab):
+    end(set_up(lab))
+    assert 'lack' not in says(lab, 'doctor', A)
+    eventually(lambda: (run(A, 'INSERT INTO t VALUES(2)'), 'may lack commits' in says(lab, 'doctor', A))[1])
+
+
+@case
+def doctor_names_the_replica_that_a_resting_primary_has_left_behind(lab):
+    engine = set_up(lab)
+    lab.stop('b'), run(A, 'INSERT INTO t VALUES(2)'), end(engine), lab.serve('b', '--db', B)
+    assert 'b.sock lacks the commits' in says(lab, 'doctor', A)

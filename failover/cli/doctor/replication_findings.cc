@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "failover/cli/doctor/findings.h"
+#include "failover/cli/groups.h"
 #include "failover/cli/node_command.h"
 #include "failover/cli/output.h"
 #include "replicator/archive/plan.h"
@@ -10,6 +11,7 @@
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
+#include "replicator/peer/status_poll.h"
 #include "replicator/status/advice.h"
 #include "replicator/status/status.h"
 
@@ -17,6 +19,39 @@ namespace tanist {
 namespace {
 
 constexpr auto kReplicaPatience = 1s;
+constexpr Nanos kFileClockLag = 20ms;
+
+// The last change in the log of a primary whose engine does not run. Nothing ships it, so every
+// copy must have it already. Zero: an engine runs, or the log has none.
+struct LastChange {
+    Position position;
+    int64_t time_ns = 0;
+};
+
+std::string engine_command(const Layout& layout) {
+    return "start its service, or: tanistd --engine --db " + layout.argument();
+}
+
+void find_unlogged(const Layout& layout, const LastChange& last, Findings& findings) {
+    if (layout.is_group()) {
+        if (const Status packed = refuse_stale_pack(layout); !packed)
+            findings.fails("engine", packed.error().message, engine_command(layout));
+        return;
+    }
+    const auto written_ns = [](const std::string& path) {
+        const Result<FileStat> file = stat_path(path);
+        return file && file->bytes > 0 ? std::min(file->modified_ns, file->changed_ns) : 0;
+    };
+    const int64_t stopped_ns = written_ns(layout.clean_stop());
+    const int64_t logged_ns = std::max(last.time_ns, stopped_ns);
+    const bool has_frames = written_ns(layout.db + "-wal") > logged_ns;
+    if (logged_ns == 0 || (!has_frames && written_ns(layout.db) <= logged_ns)) return;
+    // Without a clean stop, a mere checkpoint writes the file, too.
+    const bool is_sure = has_frames || stopped_ns + kFileClockLag.count() >= last.time_ns;
+    findings.push_back({"engine", is_sure ? FindingLevel::fail : FindingLevel::warn,
+                        "the database was written after its log, so its copies may lack commits",
+                        engine_command(layout)});
+}
 
 void find_engine(const Layout& layout, const Json& status, Role role, Findings& findings) {
     const char* check = role == Role::replica ? "daemon" : "engine";
@@ -94,11 +129,16 @@ Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, 
 }
 
 // Asks the archive itself, so it needs no engine. This user may lack the daemon's credentials.
-void find_restore(const Layout& layout, GroupId group, Findings& findings) {
+void find_restore(const Layout& layout, GroupId group, const LastChange& last, Findings& findings) {
     const Result<Settings> settings = read_settings_with_rule(layout);
     if (!settings || !settings->archive.location) return;
     const Result<RestorePlan> plan = plan_latest(layout, *settings, group);
     const std::string archive = to_string(settings->archive.location_for(layout.db));
+    if (plan && plan->target < last.position) {
+        return findings.fails("restore",
+                              archive + " lacks the commits after " + to_string(plan->target),
+                              engine_command(layout));
+    }
     if (plan) {
         return findings.passes("restore", archive + " leads to " + to_string(plan->target) + ", " +
                                               to_string(plan->time));
@@ -106,7 +146,9 @@ void find_restore(const Layout& layout, GroupId group, Findings& findings) {
     findings.push_back(
         {"restore", plan.error().code == Errc::invalid ? FindingLevel::warn : FindingLevel::fail,
          plan.error().message,
-         "a running engine makes a base; see: tanist restore --list '" + archive + "'"});
+         "a running engine makes a base, unless it ends with a short program; see: tanist restore "
+         "--list '" +
+             archive + "'"});
 }
 
 void find_archive(const Json& archive, Findings& findings) {
@@ -172,7 +214,8 @@ std::string why_refused_by(const Json& status, const std::string& endpoint) {
     return "";
 }
 
-void find_replicas(const Layout& layout, const Json& status, Findings& findings) {
+void find_replicas(const Layout& layout, const Json& status, const LastChange& last,
+                   Findings& findings) {
     const std::vector<Member> replicas = replicas_of(layout, status, findings);
     if (replicas.empty()) {
         findings.warns(
@@ -183,9 +226,15 @@ void find_replicas(const Layout& layout, const Json& status, Findings& findings)
     for (const Member& replica : replicas) {
         const std::string& endpoint = replica.endpoint;
         Result<StatusText> answer = ask_member(layout, replica);
+        PolledStatus said;
+        if (answer) read_status(answer->json, Epoch{}, said);
         if (const std::string why = why_refused_by(status, endpoint); answer && !why.empty()) {
             findings.fails("replicas", endpoint + " refuses this primary: " + why,
                            "see the status there, and docs/errors.md");
+        } else if (said.role == "replica" && said.log_end < last.position) {
+            findings.fails("replicas",
+                           endpoint + " lacks the commits after " + to_string(said.log_end),
+                           engine_command(layout));
         } else if (answer) {
             findings.passes("replicas", endpoint + " answers");
         } else {
@@ -196,10 +245,16 @@ void find_replicas(const Layout& layout, const Json& status, Findings& findings)
     }
 }
 
-void find_log(const Layout& layout, const Json& status, Findings& findings) {
+void find_log(const Layout& layout, const Json& status, LastChange& last, Findings& findings) {
     if (!path_exists(layout.log())) return findings.passes("log", "not begun yet");
     auto cipher = log_cipher_of(layout.log());
-    Result<LogWalk> walk = cipher ? walk_log(layout.log(), *cipher, true, {}) : cipher.error();
+    LastChange before;
+    const auto visit = [&](const std::string&, uint64_t, const RecordHeader& record) {
+        if (record.kind == RecordKind::abort) last.position = before.position;
+        if (record.kind == RecordKind::commit || record.kind == RecordKind::gap)
+            before = std::exchange(last, {record.position(), record.commit_time_ns});
+    };
+    Result<LogWalk> walk = cipher ? walk_log(layout.log(), *cipher, true, visit) : cipher.error();
     if (!cipher || (!walk && walk.error().code == Errc::refused))
         return findings.fails("log", walk.error().message, "keep the log: no damage was found");
     if (!walk && text(status, "role") == "replica") {
@@ -258,13 +313,17 @@ void find_replication(const Layout& layout, Findings& findings) {
     }
     find_engine(layout, status, node->role, findings);
     find_failover(status, findings);
+    LastChange last;
+    find_log(layout, status, last, findings);
+    const bool runs = flag(at(status, "engine"), "alive") || engine_lives(layout.ship_lock());
+    if (runs) last = {};
     if (node->role == Role::primary) {
-        find_replicas(layout, status, findings);
+        if (!runs && path_exists(layout.log())) find_unlogged(layout, last, findings);
+        find_replicas(layout, status, last, findings);
         find_archive(at(status, "archive"), findings);
-        find_restore(layout, node->group, findings);
+        find_restore(layout, node->group, last, findings);
     }
     find_authority(layout, status, node->group, findings);
-    find_log(layout, status, findings);
     find_other_problems(at(status, "problems"), findings);
 }
 
