@@ -436,11 +436,15 @@ void DatabaseFile::has_closed() {
 }
 
 // The control block names the file that the engine finds at the path. The file system is asked only
-// if that inode differs.
+// if that inode differs, or if no engine keeps it up to date.
 bool DatabaseFile::is_replaced(sqlite3_file* real) const {
     if (id.inode == 0) return false;
     const uint64_t found = control ? control->database_inode.load() : kNoDatabase;
-    if (found == 0 || found == id.inode) return false;
+    if (found == 0 || found == id.inode) {
+        if (found != 0 && engine_sign(*control) != EngineSign::gone) return false;
+        // After a chroot or a change of its user, a process finds none of the files.
+        if (inode_at(layout.control()) == kNoInode) return false;
+    }
     int moved = 0;
     const int rc = real->pMethods->xFileControl(real, SQLITE_FCNTL_HAS_MOVED, &moved);
     return rc == SQLITE_OK && moved != 0;
