@@ -201,7 +201,7 @@ Json way_to_get_address(const MemberList& list, const Asked& self, const std::st
                own->plain ? " " + address + " --name " + name : " " + name + " " + address);
 }
 
-// The others tell a removed member nothing, so they look dead to it.
+// If a member has missed its removal, the others look dead to it.
 void warn_if_shut_out(Json& way, const std::vector<PolledStatus>& answers) {
     const auto silent = std::ranges::find_if(
         answers, [](const PolledStatus& answer) { return answer.runs && !answer.reached; });
@@ -322,7 +322,8 @@ Json way_of_replica(const Layout& layout, const Json& status, const MemberList& 
 }  // namespace
 
 Json find_way_on(const Layout& layout, const Json& status) {
-    if (!flag(at(status, "engine"), "answers")) return {};  // see `problem`
+    if (!flag(at(status, "engine"), "answers") || at(status, "problems").contains("removed"))
+        return {};  // see `problem`
     const Result<Identity> identity = Identity::load(layout.identity());
     const Result<MemberList> keys = read_member_list(layout);
     if (!identity || !keys) return {};

@@ -45,6 +45,7 @@ std::string why_no_primary(const Json& status) {
 std::string why_no_replica(const Json& status, std::optional<double> lag_most) {
     if (text(status, "role") != "replica") return "this node is " + text(status, "role");
     if (at(at(status, "engine"), "answers") != true) return "its daemon does not answer";
+    if (at(status, "problems").contains("removed")) return "it was removed from its cluster";
     const std::optional<double> heard = real(status, "primary_heard_seconds_ago");
     const bool hears = text(status, "link") == "connected" && heard && *heard <= kHeardLately;
     if (!hears && text(status, "link") != "at_rest") return "it does not hear its primary";

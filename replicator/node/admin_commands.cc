@@ -18,9 +18,9 @@ std::string name_of(const MemberList& list, const NodeKey& key) {
 }
 
 Json membership_after(const Layout& layout, const OperatorCommand& command) {
-    const Result<std::string> late = change_membership(layout, command);
-    Result<Json> membership = late ? membership_json(layout) : late.error();
-    if (membership && !late->empty()) (*membership)["not_taken_by"] = *late;
+    const Result<Json> lacking = change_membership(layout, command);
+    Result<Json> membership = lacking ? membership_json(layout) : lacking;
+    if (membership) membership->update(*lacking);
     Json json = membership ? success() : failure(membership.error());
     if (membership) json.update(*membership);
     return json;

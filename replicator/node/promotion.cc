@@ -4,6 +4,7 @@
 // the history, or if too few answer. The plan only informs the operator: the votes make the change
 // safe.
 #include "failover/core/values/epoch_parts.h"
+#include "replicator/members/removal.h"
 #include "replicator/node/handover.h"
 #include "replicator/os/random.h"
 #include "replicator/status/differences.h"
@@ -261,6 +262,8 @@ PromotionPlan Handover::plan_promotion() {
         plan.unsafe.push_back(
             "this node does not know the other members, so one of them may be a primary");
     }
+    if (std::string why = why_removed(site_.layout); !why.empty())
+        plan.unsafe.insert(plan.unsafe.begin() + plan.behind, std::move(why));
     const std::string differs =
         role_.replica() ? why_node_differs(site_.layout, Role::replica) : "";
     if (!differs.empty()) plan.unsafe.push_back(differs);

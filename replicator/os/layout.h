@@ -7,6 +7,7 @@
 //   identity      this node's Ed25519 seed, 0600            members/identity.h
 //   node          role, cluster and group ids, epoch; text  config/node_file.h
 //   members       nodes, keys, rights, voters; text         members/member_list.h
+//   removal       a member list without this node           members/removal.h
 //   identity.next a new identity being announced, 0600      node/, `tanist keys rotate`
 //   log.key       key of the log's encryption at rest, 0600 members/log_key.h
 //   invitation    digest of the open invitation             members/invitation.h
@@ -91,6 +92,7 @@ struct Layout {
     std::string identity() const { return directory + "/identity"; }
     std::string node() const { return directory + "/node"; }
     std::string members() const { return directory + "/members"; }
+    std::string removal() const { return directory + "/removal"; }
     std::string next_identity() const { return directory + "/identity.next"; }
     std::string log_key() const { return directory + "/log.key"; }
     std::string invitation() const { return directory + "/invitation"; }

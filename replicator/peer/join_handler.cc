@@ -3,6 +3,7 @@
 #include "replicator/config/host_name.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
+#include "replicator/members/removal.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
 #include "replicator/os/notes.h"
@@ -42,9 +43,11 @@ bool JoinHandler::takes(const Incoming& incoming, const Envelope& envelope, cons
                         const Followed& followed) {
     const auto* asked = std::get_if<Join>(&body);
     const auto* offered = std::get_if<MembersList>(&body);
+    const auto* removal = std::get_if<Removal>(&body);
     if (asked != nullptr) join(incoming, envelope, *asked, followed);
     if (offered != nullptr) take_list(incoming, envelope, *offered, followed);
-    return asked != nullptr || offered != nullptr;
+    if (removal != nullptr) take_removal(incoming, envelope, *removal, followed);
+    return asked != nullptr || offered != nullptr || removal != nullptr;
 }
 
 void JoinHandler::join(const Incoming& incoming, const Envelope& envelope, const Join& join,
@@ -176,6 +179,12 @@ void JoinHandler::take_list(const Incoming& incoming, const Envelope& envelope,
     if (why.empty() && (*list != held || !path_exists(peer_auth_.layout().members()))) {
         if (Status taken = store(*list, followed); !taken) why = taken.error().message;
     }
+    // A session ends a removal even with an earlier list, as that of a restored primary.
+    const bool streams = envelope.session != 0 && followed.session == envelope.session;
+    if (why.empty() && streams && list->node_of(peer_auth_.identity().key()) != nullptr) {
+        if (Status gone = remove_path(peer_auth_.layout().removal()); !gone)
+            why = gone.error().message;
+    }
     // Versions of different epochs cannot be compared.
     send_message(peer_auth_.link(), incoming.from, envelope.session, Epoch{},
                  MembersHave{list && list->epoch == held.epoch ? held.version : 0});
@@ -186,6 +195,33 @@ void JoinHandler::take_list(const Incoming& incoming, const Envelope& envelope,
     announced_ = {};
     if (list && envelope.offset != kKeepOldKey) kept_by_all_ = list->signature;
     announce();
+}
+
+void JoinHandler::take_removal(const Incoming& incoming, const Envelope& envelope,
+                               const Removal& removal, const Followed& followed) {
+    if (const Status stored = store_removal(incoming.caller, removal, followed); !stored)
+        return peer_auth_.refuse(incoming.from, envelope, RefuseCode::not_allowed,
+                                 stored.error().message);
+    note(NoteLevel::warning, why_removed(peer_auth_.layout()));
+    send_message(peer_auth_.link(), incoming.from, envelope.session, Epoch{}, MembersHave{});
+}
+
+// The node's own list stays, so that its primary can add it again.
+Status JoinHandler::store_removal(const Caller& from, const Removal& removal,
+                                  const Followed& followed) {
+    peer_auth_.reload();
+    const MemberList list = TANIST_TRY(decode_member_list(removal.list));
+    const MemberList& held = peer_auth_.list();
+    if (list.node_of(peer_auth_.identity().key()) != nullptr)
+        return refused("the member list still names this node");
+    if (list.cluster != held.cluster || held.is_later_than(list) ||
+        held.node_of(list.signer) == nullptr)
+        return refused("the member list is old, or not from a member of this node's cluster");
+    const std::string why =
+        peer_auth_.keyed() && list != held ? why_refused(from, list, followed) : "";
+    if (!why.empty()) return refused(why);
+    if (!removals_.allows(boot_now())) return refused("too many removals have arrived");
+    return replace_file(peer_auth_.layout().removal(), removal.list);
 }
 
 int64_t JoinHandler::invitation_time_ns() const {

@@ -42,6 +42,9 @@ class JoinHandler {
     std::string why_refused(const Caller& from, const MemberList& offered,
                             const Followed& followed) const;
     Status store(MemberList offered, const Followed& followed);
+    void take_removal(const Incoming& incoming, const Envelope& envelope, const Removal& removal,
+                      const Followed& followed);
+    Status store_removal(const Caller& from, const Removal& removal, const Followed& followed);
     void announce();
     int64_t invitation_time_ns() const;
 
@@ -50,6 +53,7 @@ class JoinHandler {
     Instant invites_until_{INT64_MAX};  // a step back of the wall clock must not prolong it
     RateLimit guesses_{12s, 5};         // joins with a wrong secret or another error
     RateLimit late_{12s, 5};            // joins with the right secret that were refused
+    RateLimit removals_{1s, 5};         // each costs syncs
     LinkId primary_ = 0;                // sender of the last member list, and its session
     uint64_t session_ = 0;
     NodeKey announced_;

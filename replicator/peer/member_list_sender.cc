@@ -38,6 +38,9 @@ void MemberListSender::say_list(const MemberLink& member) {
 void MemberListSender::send_list(const MemberLink& member) {
     const uint64_t version = peer_auth_.list().version;
     if (member.link == 0 || version == 0) return;
+    // The link of a removed member stays for a moment. A list without it would take its rights.
+    if (std::ranges::count(peer_auth_.list().nodes, member.endpoint, &Member::endpoint) == 0)
+        return;
     Sent& sent = sent_[member.link];
     const Member* node = peer_auth_.list().node_of(member.server);
     const bool keeps_old_key = node != nullptr && !node->old_key.is_zero() && !all_keep_list();

@@ -241,20 +241,38 @@ std::string await_list(const Layout& layout, const Control& control, bool remove
     return must_tell ? "the daemon" : "";
 }
 
+// Without this, the node would take its primary for lost, and could be promoted beside it.
+Status tell_of_removal(const Layout& layout, const Member& removed) {
+    if (removed.endpoint.empty()) return Error{Errc::unreachable, "it has no address"};
+    const PolledStatus said = poll_status(layout, Settings{}, {removed}, kPollPatience)[0];
+    if (!said.reached) return Error{Errc::unreachable, "it does not answer"};
+    const MemberList list = TANIST_TRY(read_member_list(layout));
+    if (said.list.second == 0) return ok_status();  // it knows no cluster
+    const Identity self = TANIST_TRY(Identity::load(layout.identity()));
+    const NodeKey key = said.key == to_string(removed.old_key) ? removed.old_key : removed.key;
+    Call call = TANIST_TRY(Call::open(removed.endpoint, removed.plain ? nullptr : &self, key));
+    call.ask(Removal{encode_member_list(list)});
+    TANIST_TRY(call.answer<MembersHave>(
+        kListSpreadsWithin, "it runs and does not confirm; its version may be too old"));
+    return ok_status();
+}
+
 }  // namespace
 
-Result<std::string> change_membership(const Layout& layout, const OperatorCommand& command,
-                                      const std::function<void()>& start_engine) {
-    if (command.kind == OperatorCommand::Kind::members_list) return std::string();
+Result<Json> change_membership(const Layout& layout, const OperatorCommand& command,
+                               const std::function<void()>& start_engine) {
+    if (command.kind == OperatorCommand::Kind::members_list) return Json::object();
+    Result<MemberList> before = read_member_list(layout);
     const Status changed = change_as_primary(layout, command);
     audit_outcome(layout, to_string(command.kind), target_of(command), changed, command.who);
     TANIST_TRY(changed);
     const bool removes = command.kind == OperatorCommand::Kind::members_remove;
     const Result<Control> control = Control::open(layout.control(), false, false);
-    if (!control) return std::string(removes && path_exists(layout.log()) ? "the daemon" : "");
     // The removed member may have been the only replica with the records up to safe_lsn.
-    if (removes) (*control)->safe_lsn = 0;
-    std::string late = await_list(layout, *control, removes, start_engine);
+    if (removes && control) (*control)->safe_lsn = 0;
+    const std::string late = control ? await_list(layout, *control, removes, start_engine)
+                             : removes && path_exists(layout.log()) ? "the daemon"
+                                                                    : "";
     if (!check_is_primary(layout)) {
         return Error{
             Errc::unknown_outcome,
@@ -265,7 +283,14 @@ Result<std::string> change_membership(const Layout& layout, const OperatorComman
     Result<MemberList> list = read_member_list(layout);
     const Member* again = removes && list ? list->named(command.node) : nullptr;
     if (again != nullptr && again->of_settings) return comes_back(again->endpoint);
-    return late;
+    Json lacking = Json::object();
+    if (!late.empty()) lacking["not_taken_by"] = late;
+    const Member* removed = removes && before ? before->named(command.node) : nullptr;
+    if (removed != nullptr && !is_operator(removed->rights)) {
+        if (const Status told = tell_of_removal(layout, *removed); !told)
+            lacking["not_told"] = told.error().message;
+    }
+    return lacking;
 }
 
 // The list changes first. After a crash the remaining files keep the node from voting.

@@ -4,17 +4,20 @@
 
 #include <functional>
 
+#include "replicator/base/text/json_text.h"
 #include "replicator/members/member_list.h"
 #include "replicator/members/operator_command.h"
 
 namespace tanist {
 
 // Carries out and audits a command about members. Then waits some seconds for the engine and the
-// streaming replicas, and returns one that still lacks the change; "": none. refused: also if this
-// node is not the primary. After an error the command can be repeated. A removal waits for all
-// replicas, and calls `start_engine` if only the application would start one.
-Result<std::string> change_membership(const Layout& layout, const OperatorCommand& command,
-                                      const std::function<void()>& start_engine = {});
+// streaming replicas. A removal waits for all replicas, and calls `start_engine` if only the
+// application would start one. The result may have two fields:
+//   not_taken_by  the engine or a replica that still lacks the change
+//   not_told      why the removed node may not know of its removal
+// refused: also if this node is not the primary. After an error the command can be repeated.
+Result<Json> change_membership(const Layout& layout, const OperatorCommand& command,
+                               const std::function<void()>& start_engine = {});
 // Makes failover manual on this node. refused: its daemon runs.
 Status forget_voters(const Layout& layout);
 

@@ -13,6 +13,7 @@
 #include "replicator/config/state/moves.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/members/member_list.h"
+#include "replicator/members/removal.h"
 #include "replicator/members/setup.h"
 #include "replicator/shm/bypass.h"
 #include "replicator/shm/control_block.h"
@@ -547,6 +548,7 @@ Json status_document(const Layout& layout) {
     }
     add_problem(json, "directory", node ? describe_copy(layout, *node) : node.error().message);
     if (json["problem"] != "") return json;
+    add_problem(json, "removed", why_removed(layout));
     if (node->superseded_by.value != 0) json["superseded_by"] = node->superseded_by.value;
     if (node->behind) {
         json["set_back"] = true;

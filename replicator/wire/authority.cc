@@ -23,6 +23,7 @@ Subject subject_of(MessageType type) {
         case MessageType::voters:
         case MessageType::records_ask:
         case MessageType::verdict:
+        case MessageType::removal:
             return Subject::stream;
         case MessageType::vote:
             return Subject::vote;

@@ -157,6 +157,7 @@ void transfer(auto& io, Is<Roster> auto& m) {
 void transfer(auto&, Is<StatusAsk> auto&) {}
 void transfer(auto& io, Is<NeedSync> auto& m) { io.text(m.reason, kTextBytesMax); }
 void transfer(auto& io, Is<MembersList> auto& m) { transfer_rest(io, m.list); }
+void transfer(auto& io, Is<Removal> auto& m) { transfer_rest(io, m.list); }
 void transfer(auto& io, Is<MembersHave> auto& m) { io.fields(m.version); }
 void transfer(auto& io, Is<NewKey> auto& m) { io.fields(m.key, m.by_old, m.by_new); }
 void transfer(auto& io, Is<HistoryAsk> auto& m) { io.fields(m.lsn); }
@@ -427,7 +428,7 @@ const char* to_string(MessageType type) {
         "status_ask", "status",    "join",           "joined",      "members",    "members_have",
         "new_key",    "command",   "command_result", "history_ask", "history",    "roster",
         "vote",       "voters",    "voters_have",    "records_ask", "records",    "diverged_have",
-        "verdict"};
+        "verdict",    "removal"};
     return name_in(kNames, type);
 }
 

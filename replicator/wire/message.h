@@ -61,8 +61,9 @@ enum class MessageType : uint16_t {
     records = 28,         // replica -> primary
     diverged_have = 29,   // replica -> primary: how many sets of diverged commits it keeps
     verdict = 30,         // primary -> replica: the result of a comparison
+    removal = 31,         // primary -> former member: a member list without it
 };
-constexpr MessageType kMessageTypeLast = MessageType::verdict;
+constexpr MessageType kMessageTypeLast = MessageType::removal;
 
 enum class RefuseCode : uint16_t {
     version = 1,  // no common protocol version
@@ -332,11 +333,16 @@ struct Verdict {
     uint64_t differing_pages = 0;
 };
 
+// Answered by members_have. Earlier versions ignore it.
+struct Removal {
+    Bytes list;
+};
+
 using Body =
     std::variant<Hello, Welcome, Refuse, Data, Heartbeat, Ack, NeedSync, SyncBegin, SyncAsk,
                  SyncPages, SyncEnd, StatusAsk, StatusText, Join, Joined, MembersList, MembersHave,
                  NewKey, Command, CommandResult, HistoryAsk, History, Roster, Vote, Voters,
-                 VotersHave, RecordsAsk, Records, DivergedHave, Verdict>;
+                 VotersHave, RecordsAsk, Records, DivergedHave, Verdict, Removal>;
 
 struct Message {
     Envelope envelope;  // encode() fills type, flags, body_bytes and body_hash

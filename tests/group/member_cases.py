@@ -117,7 +117,8 @@ def a_voter_that_lacks_the_key_of_its_primary_says_how_to_get_it(lab):
 
 @case
 def a_removed_member_is_warned_before_a_forced_promotion(lab):
-    keyed_cluster(lab), lab.must('members', 'remove', 'a', 'c'), way_on(lab, 'c', 'whether this node was removed')
+    keyed_cluster(lab), lab.stop('c'), lab.must('members', 'remove', 'a', 'c'), lab.start('c')
+    way_on(lab, 'c', 'whether this node was removed')
 
 
 @case

@@ -33,7 +33,6 @@ inline std::vector<Message> wire_samples() {
     static const Bytes images = counted(3 * 512);
     const Envelope envelope{.session = 0x1122334455667788, .epoch = Epoch(7), .lsn = Lsn(104512)};
     Position end{Epoch(7), Lsn(104512)};
-
     Hello hello{.capabilities = 5,
                 .cluster = filled<ClusterId>(1),
                 .group = filled<GroupId>(33),
@@ -85,7 +84,8 @@ inline std::vector<Message> wire_samples() {
         RecordsAsk{{{Epoch(6), Lsn(104500)}, filled<Chain>(97)}},
         Records{counted(70)},
         DivergedHave{2},
-        Verdict{3}};
+        Verdict{3},
+        Removal{counted(80)}};
     std::vector<Message> messages;
     for (Body& body : bodies) {
         Message message{envelope, std::move(body)};

@@ -27,9 +27,9 @@ Result<Json> carry_out(Options options, Kind kind) {
         if (const Status started = start_engine(layout.db); !started)
             note(NoteLevel::warning, started.error().message);
     };
-    const std::string late = TANIST_TRY(change_membership(layout, options, start));
+    const Json lacking = TANIST_TRY(change_membership(layout, options, start));
     Json membership = TANIST_TRY(membership_json(layout));
-    if (!late.empty()) membership["not_taken_by"] = late;
+    membership.update(lacking);
     return membership;
 }
 
@@ -50,11 +50,13 @@ Exit run(Options options, Kind kind, const char* done) {
     if (!membership) return membership.error();
     if (const std::string late = text(*membership, "not_taken_by"); !late.empty())
         note(NoteLevel::warning, late + " has not taken this change yet; a failover may undo it");
-    const char* rest = kind != Kind::members_remove
-                           ? ""
-                           : "\n  A removed node is not told, and could be promoted. Stop its "
-                             "daemon and its programs.";
-    return print_done(*membership, target_of(options) + done + rest, options.json);
+    if (const std::string why = text(*membership, "not_told"); !why.empty()) {
+        note(NoteLevel::warning,
+             "the removed node may not know of its removal, and could take writes; keep its daemon "
+             "and its programs stopped",
+             {{"reason", why}});
+    }
+    return print_done(*membership, target_of(options) + done, options.json);
 }
 
 void print_membership(const Options& options, const Json& membership) {
@@ -149,7 +151,9 @@ Exit run_members_allow_lead(const Options& options) {
 }
 
 Exit run_members_remove(const Options& options) {
-    return run(options, Kind::members_remove, " is no member any more");
+    return run(options, Kind::members_remove,
+               " is no member any more\n  Stop a removed daemon. A voter can be elected until the "
+               "others have dropped its vote.");
 }
 
 }  // namespace tanist

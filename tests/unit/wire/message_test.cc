@@ -128,7 +128,7 @@ TEST_CASE("message: a body of another length is refused, whatever the hash says"
             MessageType::data,    MessageType::status,  MessageType::join,
             MessageType::members, MessageType::command, MessageType::command_result,
             MessageType::roster,  MessageType::vote,    MessageType::voters,
-            MessageType::records};
+            MessageType::records, MessageType::removal};
         if (kOpenEnded.contains(type)) {
             continue;
         }

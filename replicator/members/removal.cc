@@ -1,0 +1,27 @@
+#include "replicator/members/removal.h"
+
+#include "replicator/os/file.h"
+
+namespace tanist {
+
+std::string why_removed(const Layout& layout) {
+    const Result<Bytes> bytes = read_file(layout.removal(), kMemberListBytesMax);
+    if (!bytes && bytes.error().code == Errc::not_found) return "";
+    const Result<MemberList> removal = bytes ? decode_member_list(*bytes) : bytes.error();
+    if (!removal) {
+        return layout.removal() +
+               " cannot be read, so this node may be removed; if the primary lists it, delete "
+               "that file";
+    }
+    const Result<MemberList> held = read_member_list(layout);
+    if (held && held->version != 0 &&
+        (held->cluster != removal->cluster || held->is_later_than(*removal)))
+        return "";
+    // With keys, the node admits only the primary and the key that it knew.
+    return "this node was removed, and its cluster goes on without it; " +
+           (removal->has_keys() ? "stop it, and to use it again move " + layout.directory +
+                                      " away and add it as a new node"
+                                : "stop it, or run `tanist members add` on the primary");
+}
+
+}  // namespace tanist

@@ -1,0 +1,70 @@
+"""A member is removed while it runs."""
+import shutil
+
+from groups import *
+from member_cases import use_invitations
+from unlisted_cases import A, B, end, set_up
+
+
+def is_removed(lab, target):
+    return 'removed' in lab.must('status', target)['problems']
+
+
+def is_not_promoted(lab, *options):
+    assert 'not_told' not in lab.must('members', 'remove', A, 'b')
+    lab.kill('b'), lab.serve('b', '--db', B, *options)
+    assert 'was removed' in lab.tanist('promote', B, '--yes')['error'] and not lab.must('status', B).get('way_on')
+
+
+@case
+def a_removed_replica_is_not_promoted_beside_its_primary(lab):
+    set_up(lab), is_not_promoted(lab)
+
+
+@case
+def a_replica_with_a_key_hears_of_its_removal_while_no_engine_runs(lab):
+    use_invitations(lab), end(set_up(lab, '--curve', 'true')), is_not_promoted(lab, '--curve', 'true')
+
+
+@case
+def a_removed_replica_that_is_added_again_can_be_promoted(lab):
+    set_up(lab), lab.must('members', 'remove', A, 'b'), lab.add(A, 'b'), eventually(lambda: not is_removed(lab, B))
+    lab.must('fence', A), lab.must('promote', B, '--yes')
+
+
+@case
+def a_forced_promotion_ends_a_removal(lab):
+    end(set_up(lab)), lab.must('members', 'remove', A, 'b')
+    lab.must('promote', B, '--force', '--accept-loss', '--assert-fenced', 'a', '--yes'), eventually(lambda: not is_removed(lab, B))
+
+
+@case
+def a_removal_says_that_a_stopped_node_was_not_told(lab):
+    set_up(lab), lab.stop('b')
+    assert lab.must('members', 'remove', A, 'b')['not_told']
+
+
+@case
+def removed_voters_know_it_until_they_are_added_again(lab):
+    create('a/x.db'), lab.cluster('abcw', *AUTOMATIC)
+    eventually(lambda: len((lab.must('status', 'w')['failover'] or {}).get('voters', [])) == 4)
+    for node in 'cw':
+        lab.must('members', 'remove', lab.leader(), node)
+        assert is_removed(lab, node)
+        lab.add(lab.leader(), node), eventually(lambda: not is_removed(lab, node))
+
+
+@case
+def a_replica_of_a_busy_primary_hears_of_each_removal(lab):
+    set_up(lab), beside(write_until_refused, lambda: stock(A))
+    for _ in range(8):
+        assert 'not_told' not in lab.must('members', 'remove', A, 'b') and is_removed(lab, B)
+        lab.add(A, 'b'), eventually(lambda: not is_removed(lab, B))
+    lab.must('fence', A)
+
+
+@case
+def a_primary_with_a_restored_member_list_ends_a_removal(lab):
+    end(set_up(lab)), shutil.copy(A + '-tanist/members', 'members'), lab.must('members', 'remove', A, 'b')
+    shutil.copy('members', A + '-tanist/members'), lab.spawn([lab.build + '/tanistd', '--db', A], 'a.log')
+    eventually(lambda: not is_removed(lab, B))
