@@ -250,3 +250,15 @@ def a_voter_that_lost_commits_follows_the_next_primary(lab):
     set_up_voters(lab), lose_twenty_to_a_reader_after_a_boot(lab)
     eventually(lambda: any(lab.must('status', node + '/x.db')['failover']['gate'] == 'open' for node in 'bc'))
     start(lab, 'a'), shows(DB, *range(20)), become_equal('b', 'a')
+
+
+@case
+def an_export_has_the_commits_that_only_the_log_of_a_former_primary_kept(lab):
+    set_up(lab, 'bc'), lab.program(DB, "PRAGMA tanist_ack='applied:2';" + OTHER_TABLE), lab.kill('b')
+    lose_twenty_to_a_reader_after_a_boot(lab), lab.kill('c'), start(lab, 'b')
+    lab.must('promote', 'b/x.db', '--force', '--accept-loss', '--assert-fenced', 'a', '--yes'), start(lab, 'a')
+    saved, = eventually(lambda: lab.must('diverged', 'list', DB)['diverged'])
+    eventually(lambda: 'out' in lab.tanist('diverged', 'export', DB, saved['name'], 'out'))
+    with stock('out') as db:
+        assert db.execute("SELECT count(*) FROM tanist_earlier_row WHERE tbl = 't'").fetchone() == (20,)
+    assert glob.glob('out*') == ['out']

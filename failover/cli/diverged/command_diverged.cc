@@ -189,7 +189,10 @@ Exit run_diverged_export(const Options& options) {
             "page; in_rows = 0: only there). tanist_schema has the definitions that differ.\n"
             "Check each row before you apply it: the primary may have changed it since, or given "
             "its rowid to another row." +
-            say_doubts(facts),
+            say_doubts(facts) +
+            (facts["database"] == "not needed" ? ""
+                                               : "\nThose changes may have undone earlier commits; "
+                                                 "see tanist_earlier_row and tanist_earlier_page."),
         options.json);
 }
 

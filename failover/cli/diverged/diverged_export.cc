@@ -24,7 +24,15 @@ constexpr const char* kSchema =
     " now BLOB);"
     "CREATE TABLE tanist_row(tbl TEXT, key INTEGER, kind TEXT, col TEXT, here, now,"
     " doubted INTEGER);"
+    "CREATE TABLE tanist_earlier_row(tbl TEXT, key INTEGER, kind TEXT, col TEXT, here, now,"
+    " lsn INTEGER);"
+    "CREATE TABLE tanist_earlier_page AS SELECT * FROM tanist_page;"
     "CREATE TABLE tanist_schema(name TEXT PRIMARY KEY, here TEXT, now TEXT)";
+constexpr const char* kDropRepeated =
+    "DELETE FROM tanist_earlier_row WHERE (tbl, key, kind, col, quote(here)) IN"
+    " (SELECT tbl, key, kind, col, quote(here) FROM tanist_row);"
+    "DELETE FROM tanist_earlier_page AS earlier"
+    " WHERE here = (SELECT here FROM tanist_page WHERE pgno = earlier.pgno)";
 constexpr size_t kEncodingAt = 56;  // offset in page 1
 constexpr uint32_t kUtf8 = 1;
 
@@ -41,11 +49,18 @@ Status record_pages(LogReader& log, const RecordHeader& record, LastImages& last
     return ok_status();
 }
 
-Status write_commits(SqliteHandle& out, Log& tail, LastImages& last) {
+// Calls `at_gap` for each GAP that follows a commit, with the pages that have changed since the
+// last call, and that commit's LSN.
+Status write_commits(SqliteHandle& out, Log& tail, LastImages& last,
+                     const std::function<Status(const LastImages&, Lsn)>& at_gap) {
+    LastImages changed;
+    Lsn committed;
     const std::unique_ptr<LogReader> log = tail.reader();
     for (Lsn lsn = tail.base().position.lsn.next(); lsn <= tail.end().position.lsn;
          lsn = lsn.next()) {
         const RecordHeader record = TANIST_TRY(log->header_of(lsn));
+        if (record.kind == RecordKind::gap && !changed.empty())
+            TANIST_TRY(at_gap(std::exchange(changed, {}), committed));
         if (record.kind != RecordKind::commit) continue;
         if (TANIST_TRY(log->is_aborted(record))) continue;
         TANIST_TRY(log->check_payload(record));
@@ -54,6 +69,8 @@ Status write_commits(SqliteHandle& out, Log& tail, LastImages& last) {
             std::to_string(lsn.value) + "," + std::to_string(record.commit_time_ns) + "," +
             std::to_string(record.page_count) + "," + std::to_string(record.db_pages) + ")"));
         TANIST_TRY(record_pages(*log, record, last));
+        TANIST_TRY(record_pages(*log, record, changed));
+        committed = lsn;
     }
     return ok_status();
 }
@@ -254,6 +271,25 @@ Status write_pages(SqliteHandle& out, const TwoHistories& pages, const LastImage
     return ok_status();
 }
 
+// A GAP may have undone the commits up to `lsn`, as a restore or a lost WAL does. The last state
+// then hides them. The context is from after the GAP, so the present trees may fit better.
+Status write_earlier(SqliteHandle& out, const TwoHistories& with_context,
+                     const TwoHistories& without, const LastImages& changed, Lsn lsn) {
+    std::set<uint32_t> understood, more;
+    TANIST_TRY(write_rows(out, with_context, changed, understood));
+    TANIST_TRY(out.run("DELETE FROM tanist_schema"));
+    LastImages rest = changed;
+    std::erase_if(rest, [&](const auto& page) { return understood.contains(page.first); });
+    TANIST_TRY(write_rows(out, without, rest, more));
+    understood.merge(more);
+    TANIST_TRY(write_pages(out, without, changed, understood));
+    return out.run(
+        "INSERT INTO tanist_earlier_row SELECT DISTINCT tbl, key, kind, col, here, now, " +
+        std::to_string(lsn.value) +
+        " FROM tanist_row; INSERT INTO tanist_earlier_page SELECT * FROM tanist_page;"
+        "DELETE FROM tanist_row; DELETE FROM tanist_page; DELETE FROM tanist_schema");
+}
+
 // Until a sync has replaced them, the database has the commits itself, and no row would differ.
 Status refuse_before_sync(const Layout& layout, Log& tail) {
     const NodeFile node = TANIST_TRY(read_node_file(layout.node()));
@@ -285,14 +321,19 @@ Status export_diverged(const Layout& layout, const std::string& directory,
     std::unique_ptr<SqliteHandle> out = TANIST_TRY(
         SqliteHandle::open(linked_sqlite(), file->file().path(),
                            {.create = true, .switch_to_wal = true, .busy_timeout_ms = 0}));
+    out->leave_no_wal();
     TANIST_TRY(out->run("PRAGMA journal_mode=OFF"));
     TANIST_TRY(out->run(kSchema));
     TANIST_TRY(out->run("BEGIN"));
-    TANIST_TRY(write_commits(*out, *tail.log, tail.last));
     const TwoHistories pages(tail, read_context(directory + "/context", key_file), present);
+    const auto at_gap = [&](const LastImages& changed, Lsn lsn) {
+        return write_earlier(*out, pages, {tail, {}, present}, changed, lsn);
+    };
+    TANIST_TRY(write_commits(*out, *tail.log, tail.last, at_gap));
     std::set<uint32_t> understood;
     TANIST_TRY(write_rows(*out, pages, tail.last, understood));
     TANIST_TRY(write_pages(*out, pages, tail.last, understood));
+    TANIST_TRY(out->run(kDropRepeated));
     TANIST_TRY(out->run("COMMIT"));
     out.reset();
     return file->finish();
