@@ -27,24 +27,6 @@ constexpr int kSurveysOfOverlap = 2;
 
 UtcTime utc_now() { return utc_time_of(unix_now_ns()); }
 
-// "": no ancestor of `own` has grown after its child was restored.
-std::string describe_missed(const std::vector<HistorySpan>& spans, const HistorySpan& own) {
-    const HistorySpan* child = &own;
-    for (size_t step = 0; step < spans.size(); ++step) {
-        const auto parent = std::ranges::find(spans, child->origin.parent,
-                                              [](auto& one) { return one.history.group(); });
-        if (parent == spans.end()) break;
-        if (parent->outgrew(*child)) {
-            return "this database lacks the records after " + to_string(child->origin.parent_end) +
-                   ", which were archived after its restore; restore what you need from this "
-                   "folder, then move it and all older ones away: " +
-                   parent->history.where();
-        }
-        child = &*parent;
-    }
-    return "";
-}
-
 }  // namespace
 
 void Archiver::run_bases() {
@@ -241,8 +223,7 @@ Status Archiver::maintain_histories(const Survey& found, bool expires) {
         now - (*chosen)->origin.began > kSurveysOfOverlap * survey_interval(options_.settings)) {
         options_.primary->append_record();
     }
-    const std::string conflict = chosen ? describe_missed(spans, *own)
-                                        : "a restore cannot choose: " + chosen.error().message;
+    const std::string conflict = describe_conflict(spans, *own);
     // A predecessor archives its last commits when it is stopped.
     const bool is_settled =
         now - own->origin.began > kSurveysOfOverlap * survey_interval(options_.settings);

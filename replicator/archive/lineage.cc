@@ -143,6 +143,25 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
     return last;
 }
 
+std::string describe_conflict(const std::vector<HistorySpan>& spans, const HistorySpan& own) {
+    if (const auto chosen = choose_history(spans, Latest{}); !chosen)
+        return "a restore cannot choose: " + chosen.error().message;
+    const HistorySpan* child = &own;
+    for (size_t step = 0; step < spans.size(); ++step) {
+        const auto parent = std::ranges::find(spans, child->origin.parent,
+                                              [](auto& one) { return one.history.group(); });
+        if (parent == spans.end()) break;
+        if (parent->outgrew(*child)) {
+            return "this database lacks the records after " + to_string(child->origin.parent_end) +
+                   ", which were archived after its restore; restore what you need from this "
+                   "folder, then move it and all older ones away: " +
+                   parent->history.where();
+        }
+        child = &*parent;
+    }
+    return "";
+}
+
 // A history stays as long as it is the only link between two others.
 std::vector<const HistorySpan*> expired_histories(const std::vector<HistorySpan>& spans,
                                                   const HistorySpan& own, UtcTime horizon) {

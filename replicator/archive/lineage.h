@@ -40,6 +40,9 @@ std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,
 // has a base. refused: the choice is ambiguous. Requires: `spans` is not empty. Pure.
 Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
                                           const RestoreTarget& target);
+// "": a restore can choose among `spans`, and no ancestor of `own` has grown after its child was
+// restored. Pure.
+std::string describe_conflict(const std::vector<HistorySpan>& spans, const HistorySpan& own);
 
 // The histories of the same path that ended before `own` began, and that no restore to a moment
 // after `horizon` would choose. The oldest comes first. Requires: restores connect all of `spans`.

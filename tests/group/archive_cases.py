@@ -88,3 +88,23 @@ def archive_is_not_taken_over_by_an_idle_clone(lab):
 def an_edit_of_the_archive_setting_outlasts_a_promotion(lab):
     create('a/x.db'), lab.cluster(), lab.set('b', archive=lab.folder + '/new'), lab.fail_over()
     eventually(lambda: 'restart' in lab.must('status', 'b')['problems'].get('archive', ''))
+
+
+def doctor_at_rest(lab):
+    lab.stop('a')
+    return subprocess.run([lab.build + '/tanist', 'doctor', 'a/x.db'], capture_output=True, text=True).stdout
+
+
+@case
+def doctor_finds_a_second_cluster_in_the_archive_while_no_engine_runs(lab):
+    set_up(lab), os.mkdir('c'), lab.must('restore', 'archive', 'c/x.db'), lab.must('init', 'c/x.db'), start(lab, 'c')
+    commit(lab, 'c', 1), commit(lab, 'a', 2), commit(lab, 'c', 3)
+    assert 'a restore cannot choose' in doctor_at_rest(lab)
+
+
+@case
+def doctor_finds_an_overdue_base_while_no_engine_runs(lab):
+    set_up(lab), commit(lab, 'a', 1), (began := time.time())
+    eventually(lambda: commit(lab, 'a', 1) and time.time() - began > 3)
+    open('a/x.db-tanist/tanist.toml', 'a').write('base_every = "1s"\n')
+    assert 'finish no base' in doctor_at_rest(lab)

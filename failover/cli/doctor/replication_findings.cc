@@ -4,6 +4,7 @@
 #include "failover/cli/groups.h"
 #include "failover/cli/node_command.h"
 #include "failover/cli/output.h"
+#include "replicator/archive/lineage.h"
 #include "replicator/archive/plan.h"
 #include "replicator/authority/self_test.h"
 #include "replicator/config/commit_settings.h"
@@ -113,7 +114,42 @@ void find_authority(const Layout& layout, const Json& status, GroupId group, Fin
                                      say_seconds(std::chrono::duration<double>(*took).count()));
 }
 
-Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, GroupId group) {
+constexpr int kBasesMissed = 2;
+
+Status find_conflict(const Layout& layout, const HistoryFolder& history, Findings& findings) {
+    const std::vector<HistoryFolder> histories = TANIST_TRY(history.siblings());
+    const std::vector<HistorySpan> all = TANIST_TRY(read_spans(histories));
+    const std::vector<HistorySpan> spans = lineage_of(all, layout.db);
+    for (const HistorySpan& span : spans) {
+        if (span.history.group() != history.group()) continue;
+        if (const std::string conflict = describe_conflict(spans, span); !conflict.empty())
+            findings.fails("archive", conflict, "");
+    }
+    return ok_status();
+}
+
+// A running engine reports a conflict itself, and makes a base that is due.
+void find_at_rest(const Layout& layout, const Settings& settings, const HistoryFolder& history,
+                  const RestorePlan& plan, Findings& findings) {
+    if (const Status read = find_conflict(layout, history, findings); !read)
+        findings.warns("archive", "the other histories were not checked: " + read.error().message,
+                       "");
+    // No base is due before the first commit after the last one.
+    const auto next = std::ranges::find_if(plan.logs, [&](const ArchivedFile& file) {
+        return file.last.lsn() > plan.base.last.lsn();
+    });
+    if (next != plan.logs.end() &&
+        (plan.time - next->time) / kBasesMissed > settings.archive.base_every) {
+        findings.warns(
+            "archive",
+            "the last base is of " + to_string(plan.base.time) +
+                ", so no later file expires; engines that end with short jobs finish no base",
+            engine_command(layout));
+    }
+}
+
+Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, GroupId group,
+                                Findings& findings) {
     const Location location = settings.archive.location_for(layout.db);
     const auto key = TANIST_TRY(find_log_cipher(layout, settings));
     const std::unique_ptr<Store> store = open_store(location, -1);
@@ -121,6 +157,7 @@ Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, 
     const Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
     RestorePlan plan = TANIST_TRY(catalog ? plan_restore(history, catalog->complete(), Latest{})
                                           : catalog.error());
+    if (!engine_lives(layout.ship_lock())) find_at_rest(layout, settings, history, plan, findings);
     const auto opens = [&](const ArchivedFile& file) {
         return file.key == 0 || file.key == history.key();
     };
@@ -132,7 +169,7 @@ Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, 
 void find_restore(const Layout& layout, GroupId group, const LastChange& last, Findings& findings) {
     const Result<Settings> settings = read_settings_with_rule(layout);
     if (!settings || !settings->archive.location) return;
-    const Result<RestorePlan> plan = plan_latest(layout, *settings, group);
+    const Result<RestorePlan> plan = plan_latest(layout, *settings, group, findings);
     const std::string archive = to_string(settings->archive.location_for(layout.db));
     if (plan && plan->target < last.position) {
         return findings.fails("restore",
