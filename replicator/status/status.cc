@@ -131,12 +131,8 @@ Json archive_json(const Control& control) {
     return json;
 }
 
-// "" if archiving works, or is not wanted.
-std::string why_unarchived(const Control& control, const Layout& layout, Role role) {
-    const Json archive = archive_json(control);
-    if (archive.is_object() && archive["failing"] != "") {
-        return "archiving fails: " + archive["failing"].get<std::string>();
-    }
+// "" unless an open primary archives by other settings than the newest.
+std::string why_archive_rule_is_old(const Control& control, const Layout& layout, Role role) {
     const bool runs = control->engine_state.load() == static_cast<uint32_t>(EngineState::running);
     if (role != Role::primary || !runs || lease_gate(*control, boot_now()) != LeaseGate::open)
         return "";
@@ -149,6 +145,14 @@ std::string why_unarchived(const Control& control, const Layout& layout, Role ro
                store ? "the engine archives with other settings than the newest"
                      : "nothing is archived, because the engine began before `archive` was set") +
            "; " + restart_advice(control, layout);
+}
+
+// "" if archiving works, or is not wanted. Newer settings may be the remedy of a failure.
+std::string why_unarchived(const Control& control, const Layout& layout, Role role) {
+    const std::string failing = text(archive_json(control), "failing");
+    const std::string old = why_archive_rule_is_old(control, layout, role);
+    if (failing.empty()) return old;
+    return "archiving fails: " + failing + (old.empty() ? "" : "; also, " + old);
 }
 
 // "" unless tanist.toml is invalid, or has other commit settings than at the start of the service.

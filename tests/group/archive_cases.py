@@ -108,3 +108,11 @@ def doctor_finds_an_overdue_base_while_no_engine_runs(lab):
     eventually(lambda: commit(lab, 'a', 1) and time.time() - began > 3)
     open('a/x.db-tanist/tanist.toml', 'a').write('base_every = "1s"\n')
     assert 'finish no base' in doctor_at_rest(lab)
+
+
+@case
+def a_failing_archive_names_the_correction_that_is_not_in_force(lab):
+    create('a/x.db'), lab.must('init', 'a/x.db')
+    (settings := pathlib.Path('a/x.db-tanist/tanist.toml')).write_text(f'archive = "{lab.folder}/no/archive"\n')
+    lab.serve('a', '--db', 'a/x.db'), has_problem(lab, 'a', 'archiving fails')
+    settings.write_text(f'archive = "{lab.folder}/archive"\n'), has_problem(lab, 'a', 'restart process')
