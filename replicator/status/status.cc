@@ -567,7 +567,8 @@ Json status_document(const Layout& layout) {
         add_live(json, *control, layout, node->role);
     } else {
         const bool absent = control.error().code == Errc::not_found;
-        add_problem(json, "stopped", absent ? "no engine has run yet" : control.error().message);
+        add_problem(json, "stopped",
+                    absent ? no_engine(layout, node->role) : control.error().message);
     }
     const bool leads = node->role == Role::primary || node->role == Role::fenced;
     if (leads && !layout.is_group() && is_missing_or_empty(layout.db)) {
