@@ -133,6 +133,7 @@ Result<FileStat> stat_if_there(const std::string& path);  // an absent file has 
 std::string birth_of(const std::string& path);
 // The clock of file timestamps; it advances with the kernel's tick.
 int64_t file_clock_ns();
+constexpr int64_t kFileClockLagNs = 20'000'000;  // behind the wall clock, at most
 // True also if stat() fails. If "true" lets the caller drop or overwrite data, use is_there().
 bool path_exists(const std::string& path);
 Result<bool> is_there(const std::string& path);

@@ -20,7 +20,6 @@ namespace tanist {
 namespace {
 
 constexpr auto kReplicaPatience = 1s;
-constexpr Nanos kFileClockLag = 20ms;
 
 // The last change in the log of a primary whose engine does not run. Nothing ships it, so every
 // copy must have it already. Zero: an engine runs, or the log has none.
@@ -48,7 +47,7 @@ void find_unlogged(const Layout& layout, const LastChange& last, Findings& findi
     const bool has_frames = written_ns(layout.db + "-wal") > logged_ns;
     if (logged_ns == 0 || (!has_frames && written_ns(layout.db) <= logged_ns)) return;
     // Without a clean stop, a mere checkpoint writes the file, too.
-    const bool is_sure = has_frames || stopped_ns + kFileClockLag.count() >= last.time_ns;
+    const bool is_sure = has_frames || stopped_ns + kFileClockLagNs >= last.time_ns;
     findings.push_back({"engine", is_sure ? FindingLevel::fail : FindingLevel::warn,
                         "the database was written after its log, so its copies may lack commits",
                         engine_command(layout)});

@@ -319,7 +319,6 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
 // before the last checkpoint, so the time of the commit is a second test.
 Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log,
                           const ControlBlock& control) {
-    constexpr Nanos kFileClockLag = 20ms;
     if (!path_exists(layout.waited()) || !is_missing_or_empty(layout.db + "-wal"))
         return ok_status();
     if (const Result<bool> clean = was_left_at_log_end(layout, log); !clean || *clean)
@@ -333,7 +332,7 @@ Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log,
     const bool is_unchanged =
         (file->modified_ns == control.file_modified_ns.load() &&
          file->inode == control.database_inode.load() && !path_exists(layout.changed())) ||
-        Nanos(last->commit_time_ns - file->changed_ns) >= kFileClockLag;
+        last->commit_time_ns - file->changed_ns >= kFileClockLagNs;
     if (!is_unchanged) return ok_status();
     const auto handle = SqliteHandle::open(api, layout.db, {});
     const Result<bool> shown = handle ? shows_commit(**handle, *reader, *last) : handle.error();
