@@ -22,8 +22,6 @@ constexpr const char* kFenceIsUnwritten =
     "a fence could not be written, and stops only writes through the extension; run `tanist fence` "
     "again, or `tanist unfence`";
 
-constexpr const char* kByDaemon = "tanistd";
-
 constexpr Nanos kConnectPatience = 2s;
 constexpr Nanos kRoleChangePatience = 10s;
 constexpr Nanos kOpeningPatience = 5s;
@@ -155,7 +153,7 @@ RoleChange::Fenced RoleChange::mark_fenced(Nanos patience) {
     return {};
 }
 
-Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
+Result<RoleChange::Fenced> RoleChange::fence(const std::string& who, bool awaits_session) {
     if (role_.file().role == Role::replica) return replica_has_no_fence(site_.layout);
     const bool already = role_.file().role == Role::fenced;
     if (!already) {
@@ -178,7 +176,7 @@ Result<RoleChange::Fenced> RoleChange::fence(const std::string& who) {
     if (!done.already) role_.run_hook(HookEvent::fence, "", "operator", 0);
     if (!role_.engine() || mark_pending_) return done;
     await_capture();
-    Status shipped = who == kByDaemon ? ok_status() : await_session(site_);
+    Status shipped = awaits_session ? await_session(site_) : ok_status();
     if (shipped) shipped = role_.engine()->await_replicas(kRoleChangePatience);
     if (!shipped) done.unpacked = shipped.error().message;
     return done;
@@ -255,7 +253,7 @@ void RoleChange::supersede(const Superseded& news) {
     if (news.behind && role_.engine() && news.epoch == next.epoch && !next.behind) {
         note(NoteLevel::error, kPrimaryIsBehind, {{"replica", news.by}});
         next.behind = true;
-        if (fence(kByDaemon)) next.role = Role::fenced;
+        if (fence("tanistd", false)) next.role = Role::fenced;
         // After a failure the engine reports the replica again.
         if (next.role == Role::fenced) static_cast<void>(role_.write(next));
     }

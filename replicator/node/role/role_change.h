@@ -27,8 +27,9 @@ class RoleChange {
         std::string still_write = {};  // why stock processes can still write; "": they cannot
         std::string unpacked = {};     // why a group's log lacks earlier commits; "": it has all
     };
-    // `who`: the operator who orders it, for the audit log.
-    Result<Fenced> fence(const std::string& who);
+    // `who`: the operator who orders it, for the audit log. `awaits_session`: some replica must
+    // stream, so that it gets the last commits.
+    Result<Fenced> fence(const std::string& who, bool awaits_session = true);
     // `force`: also if a silent member may have been promoted.
     Status unfence(const std::string& who, bool force);
     bool is_fenced() const;  // false: unfence() has nothing to do
