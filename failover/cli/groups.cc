@@ -111,16 +111,20 @@ std::vector<std::string> select_saved(const Options& options) {
     return paths;
 }
 
-std::string say_none_saved(const Layout& layout, const std::string& sentence) {
+Exit print_saved(const Options& options, const Json& list, const std::string& shown) {
+    const Layout layout(options.target);
     const Json status = status_document(layout);
     const Epoch last = parse_position(text(status, "position")).value_or(Position()).epoch;
     const Result<Epoch> led = read_led(layout);
     const bool ends_in_own_epoch =
         text(status, "role") == "replica" && led && *led == last && last != Epoch(0);
-    if (!ends_in_own_epoch && !status.contains("superseded_by")) return sentence;
-    return "Not known yet: this former primary has not compared its commits with the new one; see: "
-           "tanist status " +
-           layout.argument();
+    const bool complete = !ends_in_own_epoch && !status.contains("superseded_by");
+    const std::string doubt =
+        "Not known yet: this former primary has not compared its commits with the new one; see: "
+        "tanist status " +
+        layout.argument();
+    return print_done({{"database", layout.named()}, {"diverged", list}, {"complete", complete}},
+                      complete || !list.empty() ? shown : doubt, options.json);
 }
 
 Exit list_saved_databases(const Options& options) {
@@ -150,8 +154,7 @@ Exit list_saved_databases(const Options& options) {
     }
     const std::string none = options.only.empty() ? "No database of this node was saved."
                                                   : options.only + " was not saved on this node.";
-    return print_done({{"database", layout.named()}, {"diverged", list}},
-                      !list.empty() ? table(rows) : say_none_saved(layout, none), options.json);
+    return print_saved(options, list, list.empty() ? none : table(rows));
 }
 
 Status refuse_stale_pack(const Layout& layout) {

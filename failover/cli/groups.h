@@ -15,9 +15,9 @@ void print_patterns(const Layout& layout);
 Result<Json> verify_files(const Layout& layout, const Options& options);
 // The paths of what this node has saved; with `only`, of that database.
 std::vector<std::string> select_saved(const Options& options);
-// `sentence`, unless this former primary has yet to compare its commits with those of its
-// successor.
-std::string say_none_saved(const Layout& layout, const std::string& sentence);
+// Prints the result of `diverged list`. The list is not complete while this former primary has yet
+// to compare its commits with those of its successor.
+Exit print_saved(const Options& options, const Json& list, const std::string& shown);
 Exit list_saved_databases(const Options& options);
 // As await_packer(). refused: the pack lacks commits of the databases that the message names.
 Status refuse_stale_pack(const Layout& layout);

@@ -23,7 +23,7 @@ def says(lab, *words):
 def rejoins_by_its_status(lab, *options):
     engine = set_up(lab, *options)
     engine.kill(), engine.wait(), run(A, 'INSERT INTO t VALUES(2)'), lab.must('promote', B, '--yes'), lab.serve('a', '--db', A, *options)
-    assert 'Not known yet' in says(lab, 'diverged', 'list', A)
+    assert 'Not known yet' in says(lab, 'diverged', 'list', A) and not lab.must('diverged', 'list', A)['complete']
     eventually(lambda: lab.must('status', A)['endpoint'])
     lab.must(*shlex.split(lab.must('status', A)['way_on']['command'])[1:])
     run(B, 'INSERT INTO t VALUES(3)'), shows(A, 1, 3)

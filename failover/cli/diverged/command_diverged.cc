@@ -120,12 +120,9 @@ Exit run_diverged_list(const Options& options) {
         rows.push_back({facts["name"], facts["commits"].dump(), say_bytes(facts["bytes"]),
                         facts["common"], say_age(facts["saved_unix_ns"]), facts["primary"]});
     }
-    return print_done({{"database", Layout(options.target).db}, {"diverged", all}},
-                      all.empty()
-                          ? say_none_saved(Layout(options.target),
-                                           "No commits of this node were discarded by a failover.")
-                          : table(rows) + doubts,
-                      options.json);
+    return print_saved(options, all,
+                       all.empty() ? "No commits of this node were discarded by a failover."
+                                   : table(rows) + doubts);
 }
 
 Exit run_diverged_show(const Options& options) {
