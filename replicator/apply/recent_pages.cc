@@ -6,6 +6,7 @@
 #include "replicator/apply/wal_writer.h"
 #include "replicator/base/hash.h"
 #include "replicator/os/file.h"
+#include "replicator/os/notes.h"
 
 namespace tanist {
 namespace {
@@ -133,7 +134,11 @@ void RecentPages::save(const LogPoint& at) const {
 
 void RecentPages::save_durably(const LogPoint& at) const {
     save(at);
-    if (!path_.empty()) static_cast<void>(sync_file_and_name(path_));
+    if (const Status synced = path_.empty() ? ok_status() : sync_file_and_name(path_); !synced) {
+        note(NoteLevel::warning,
+             "the page hashes of a sync are not durable; after a power cut, run: tanist verify",
+             {{"reason", synced.error().message}});
+    }
 }
 
 void RecentPages::add_oldest(const PageHash& page) {

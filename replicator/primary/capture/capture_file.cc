@@ -18,6 +18,12 @@ namespace {
 constexpr const char* kFileChanged = "another program has written the database file past SQLite";
 constexpr uint64_t kRecalledRecords = 16;
 
+void report_unrecorded(const Status& kept) {
+    if (kept) return;
+    note(NoteLevel::error, "a change of the database file is not recorded; run: tanist verify",
+         {{"reason", kept.error().message}});
+}
+
 }  // namespace
 
 // Nothing: a writer is changing the wal-index.
@@ -161,10 +167,7 @@ void Capturer::State::record_change(FileChange change, const WalExtent& at) {
     for (const uint32_t word : {at.salt.salt1, at.salt.salt2, at.frames, at.backfilled})
         out.u32(word);
     Result<File> file = File::open(Layout(handle.path()).changed(), File::Mode::create);
-    if (Status kept = file ? file->write_at(0, bytes) : file.error(); !kept) {
-        note(NoteLevel::error, "a change of the database file is not recorded; run: tanist verify",
-             {{"reason", kept.error().message}});
-    }
+    report_unrecorded(file ? file->write_at(0, bytes) : file.error());
 }
 
 // An unreadable note matches no WAL, so it causes a gap.
@@ -211,8 +214,9 @@ FileChange Capturer::State::check_file(bool in_use) {
     }
     see_file();
     if (found != FileChange::none) publish_file();
-    if (in_use && found != FileChange::restored && !std::exchange(change_is_synced, true))
-        static_cast<void>(sync_file_and_name(Layout(handle.path()).changed()));
+    if (in_use && found != FileChange::restored && file_change != FileChange::none &&
+        !std::exchange(change_is_synced, true))
+        report_unrecorded(sync_file_and_name(Layout(handle.path()).changed()));
     file_checked_at = end;
     file_checked_ns = checked_ns;
     if (file_change != FileChange::restored) return file_change;

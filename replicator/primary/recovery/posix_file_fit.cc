@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "replicator/apply/wal_writer.h"
+#include "replicator/os/notes.h"
 #include "replicator/sqlite/shared_lock.h"
 #include "replicator/sqlite/wal_format.h"
 
@@ -125,8 +126,12 @@ Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryF
     if (noted && std::ranges::any_of(*noted, std::identity())) return ok_status();
     if (const Result<bool> lacks = lacks_logged_page(layout.db, log); !lacks || !*lacks)
         return ok_status();
-    static_cast<void>(replace_file(layout.misfit(), encode_misfit(*file)));
-    static_cast<void>(File::open(layout.changed(), File::Mode::create));
+    const Status kept = replace_file(layout.misfit(), encode_misfit(*file));
+    const Result<File> changed = File::open(layout.changed(), File::Mode::create);
+    if (!kept || !changed) {
+        note(NoteLevel::error, "this refusal is not recorded; let no program open the database",
+             {{"reason", (kept ? changed.error() : kept.error()).message}});
+    }
     return corrupt(layout.db +
                    " does not fit its -wal, because it lacks earlier commits; if you restored it, "
                    "end its programs and move that -wal away, otherwise let a replica take over");
