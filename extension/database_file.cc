@@ -82,6 +82,11 @@ bool start_daemon_at_open(DatabaseFile& file) {
     return file.daemon_of_open.start(file.layout, file.own_archive).ok();
 }
 
+bool has_running_engine(const Control& control) {
+    return control->engine_state.load() == static_cast<uint32_t>(EngineState::running) &&
+           engine_sign(*control) != EngineSign::gone;
+}
+
 bool has_fresh_beat(const Control& control) {
     if (!control) return false;
     const int64_t beat_ns = control->engine_beat_ns.load(std::memory_order_acquire);
@@ -318,6 +323,8 @@ Status DatabaseFile::check_rule(const AckRule& rule) {
     return ok_status();
 }
 
+bool DatabaseFile::engine_runs() const { return control && has_running_engine(control); }
+
 bool DatabaseFile::engine_answers() const { return has_fresh_beat(control); }
 
 bool DatabaseFile::ensure_engine() {
@@ -390,10 +397,7 @@ void DatabaseFile::wait_for_file_check(bool is_in_wal_mode) {
     Control& shared = *opened;
     const bool is_due =
         shared.came_first() || shared->last_closes.load() != shared->last_closes_done.load();
-    const bool is_running =
-        shared->engine_state.load() == static_cast<uint32_t>(EngineState::running) &&
-        engine_sign(*shared) != EngineSign::gone && has_fresh_beat(shared);
-    if (is_due && is_running)
+    if (is_due && has_running_engine(shared) && has_fresh_beat(shared))
         await_last_close(layout, shared, shared->last_closes.fetch_add(1) + 1, kAttachPatience);
 }
 
@@ -433,37 +437,6 @@ void DatabaseFile::has_closed() {
     if (!left || left->bytes == 0 || (needs_service && run_last_close(layout, kDiskPatience)))
         return;
     remove_wal(*this);
-}
-
-// The control block names the file that the engine finds at the path. The file system is asked only
-// if that inode differs, or if no engine keeps it up to date.
-bool DatabaseFile::is_replaced(sqlite3_file* real) const {
-    if (id.inode == 0) return false;
-    const uint64_t found = control ? control->database_inode.load() : kNoDatabase;
-    if (found == 0 || found == id.inode) {
-        if (found != 0 && engine_sign(*control) != EngineSign::gone) return false;
-        // After a chroot or a change of its user, a process finds none of the files.
-        if (inode_at(layout.control()) == kNoInode) return false;
-    }
-    int moved = 0;
-    const int rc = real->pMethods->xFileControl(real, SQLITE_FCNTL_HAS_MOVED, &moved);
-    return rc == SQLITE_OK && moved != 0;
-}
-
-// The answer is cached, because a stat() would cost a small commit 7 %.
-bool DatabaseFile::has_lost_name() {
-    std::optional<uint32_t> changes;
-    if (!in_group()) {
-        changes = control ? control->file_changes.load() : 0;
-        if (changes == 0u) return false;
-    } else if (control && role() == Role::primary && engine_sign(*control) == EngineSign::at_work) {
-        changes = control->group.name_changes.load();
-    }
-    if (changes && changes == in_place_at) return false;
-    const Result<FileStat> found = stat_path(opened_as);
-    const bool has_left = !found || found->id() != id;
-    in_place_at = has_left ? std::nullopt : changes;
-    return has_left;
 }
 
 std::string DatabaseFile::why_replaced() const {

@@ -29,6 +29,9 @@ struct sqlite3_file;
 
 namespace tanist {
 
+// The directory `/`, which a chroot changes.
+FileId root_of_process();
+
 struct DatabaseFile {
     explicit DatabaseFile(const std::string& path) : layout(path), opened_as(path) {}
     ~DatabaseFile();
@@ -119,6 +122,8 @@ struct DatabaseFile {
     // Wakes the engine's ship thread, which captures a waiting commit itself. Pipelined commits
     // call it once per batch, so that they are captured together. Requires: control.
     void call_engine();
+    // False also while an engine starts or ends. The control block may then be out of date.
+    bool engine_runs() const;
     // True while the engine's heartbeat is fresh. A stopped process lives but does not answer.
     bool engine_answers() const;
     // Waits for at most 2 s until the engine watches the database that this connection has open.
@@ -141,7 +146,8 @@ struct DatabaseFile {
     // none.
     bool application_waits() const;
 
-    FileId id;  // of the open file
+    FileId id;                        // of the open file
+    FileId root = root_of_process();  // at the open
     int opened_by = own_process();
     int64_t control_checked_ns = 0;  // coarse clock
     int64_t engine_checked_ns = 0;   // last check of the engine, coarse clock

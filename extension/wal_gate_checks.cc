@@ -1,4 +1,6 @@
-// The half of WalGate that checks whether a connection still has the database's schema and WAL.
+// The gate's checks whether a connection still has the database's file, schema and WAL.
+#include <cerrno>
+
 #include "extension/database_file.h"
 #include "extension/wal_gate.h"
 #include "replicator/os/file.h"
@@ -21,7 +23,47 @@ bool has_lost(DatabaseFile& file, const char* suffix, uint64_t inode) {
     return true;
 }
 
+// After a chroot or a change of its user, a process cannot find its file. That proves nothing.
+bool has_left_path(const DatabaseFile& file) {
+    const Result<FileStat> found = stat_path(file.opened_as);
+    const bool is_other = found ? found->id() != file.id : found.error().os_code != EACCES;
+    return is_other && root_of_process() == file.root;
+}
+
 }  // namespace
+
+FileId root_of_process() {
+    const Result<FileStat> found = stat_path("/");
+    return found ? found->id() : FileId();
+}
+
+// The control block names the file that the engine finds at the path. The file system is asked only
+// if that inode differs, or if no engine keeps it up to date.
+bool DatabaseFile::is_replaced(sqlite3_file* real) const {
+    if (id.inode == 0) return false;
+    const uint64_t found = control ? control->database_inode.load() : kNoDatabase;
+    if (found == 0 || found == id.inode) return !engine_runs() && has_left_path(*this);
+    int moved = 0;
+    const int rc = real->pMethods->xFileControl(real, SQLITE_FCNTL_HAS_MOVED, &moved);
+    return rc == SQLITE_OK && moved != 0;
+}
+
+// The answer is cached, because a stat() would cost a small commit 7 %.
+bool DatabaseFile::has_lost_name() {
+    std::optional<uint32_t> changes;
+    if (!in_group()) {
+        changes = control ? control->file_changes.load() : 0;
+        if (changes == 0u) return false;
+    } else if (role() == Role::primary && engine_runs() &&
+               engine_sign(*control) == EngineSign::at_work) {
+        changes = control->group.name_changes.load();
+    }
+    if (changes && changes == in_place_at) return false;
+    // Only the count of a single database is about this very file.
+    const bool has_left = in_group() ? has_left_path(*this) : inode_at(opened_as) != id.inode;
+    in_place_at = has_left ? std::nullopt : changes;
+    return has_left;
+}
 
 bool WalGate::has_outdated_schema(DatabaseFile& file) {
     if (first_read_.ns == 0) first_read_ = boot_now();

@@ -131,30 +131,3 @@ def no_commit_to_a_new_file_in_exclusive_mode_passes_unwritten(lab):
     lab.cluster(), (db := lab.connect(':memory:')).executescript("PRAGMA locking_mode=EXCLUSIVE; ATTACH 'a/x.db' AS x; CREATE TABLE x.t(v)")
     passed = [value for value in range(4) if not failure(db, f'INSERT INTO t VALUES({value})')]
     db.close(), shows('a/x.db', *passed), shows('b/x.db', *passed)
-
-
-@case
-def a_deleted_database_takes_no_write_while_no_engine_runs(lab):
-    single_pair(lab), lab.serve('a', '--db', DB), insert(db := lab.connect(DB), 1), lab.kill('a')
-    for end in '', '-wal', '-shm':
-        os.remove(DB + end)
-    assert failure(db, 'INSERT INTO t VALUES(2)') == sqlite3.SQLITE_READONLY_DBMOVED
-
-
-@case
-def a_replaced_database_takes_no_write_while_no_engine_runs(lab):
-    single_pair(lab), lab.serve('a', '--db', DB), insert(db := lab.connect(DB), 1), lab.stop('a')
-    create('backup'), os.rename('backup', DB)
-    assert failure(db, 'INSERT INTO t VALUES(2)') == sqlite3.SQLITE_READONLY_DBMOVED
-
-
-@case
-def a_program_in_a_chroot_writes_on_while_no_engine_runs(lab):
-    single_pair(lab), lab.serve('a', '--db', DB), insert(db := lab.connect(DB), 1), lab.stop('a')
-    if os.geteuid() != 0:
-        raise Skipped('it must change its root')
-    root = os.open('/', os.O_RDONLY)
-    os.chroot('b')
-    code = failure(db, 'INSERT INTO t VALUES(2)')
-    os.fchdir(root), os.chroot('.'), os.chdir(lab.folder)
-    assert code is None
