@@ -53,3 +53,12 @@ def a_program_in_a_chroot_writes_on_while_no_engine_runs(lab):
 @case
 def a_program_in_a_chroot_writes_to_a_group_while_no_engine_runs(lab):
     create(DB), lab.cluster(), insert(db := lab.connect(DB), 1), lab.kill('a'), writes_in_a_chroot(lab, db)
+
+
+@case
+def a_last_close_during_the_stop_of_the_engine_leaves_a_complete_file(lab):
+    single_pair(lab), lab.serve('a', '--db', DB), insert(db := lab.connect(DB), 1), shows('b/x.db', 1)
+    lab.must('pause', DB), lab.kill('b'), insert(db, 2), lab.nodes['a'].terminate()
+    eventually(lambda: 'tanist-capture' not in subprocess.getoutput(f'cat /proc/{lab.nodes["a"].pid}/task/*/comm'))
+    insert(db, 3), db.close(), shutil.copy(DB, 'copy')
+    assert values('copy') == [1, 2, 3]
