@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "extension/database_file.h"
+#include "replicator/members/member_list.h"
+#include "replicator/os/owner.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/sqlite/wal_index.h"
 
@@ -23,14 +25,31 @@ std::optional<VisibleWal> visible_wal(const DatabaseFile& file) {
         .engine_answers = file.engine_answers()};
 }
 
+// Only a running engine's count of zero is believed.
+bool has_replicas(const DatabaseFile& file) {
+    if (file.control->peers.load(std::memory_order_relaxed) != 0) return true;
+    if (file.engine_runs()) return false;
+    const ActingAsOwner owner(file.layout.db);
+    const Result<std::vector<Member>> members = read_other_members(file.layout);
+    return !members || !std::ranges::all_of(*members, &Member::witness);
+}
+
 }  // namespace
+
+void record_commit_for_brake(DatabaseFile& file) {
+    Control& control = file.control;
+    if (file.settings.max_lag.unit == LagBound::Unit::none || !control) return;
+    const bool is_captured = file.engine_runs() && control->problem_topic != Topic::capture;
+    if (!is_captured && control->uncaptured_since_ns.load() <= control->caught_up_ns.load())
+        control->uncaptured_since_ns.store(boot_now().ns);
+}
 
 int brake(DatabaseFile& file) {
     const LagBound& bound = file.settings.max_lag;
     if (bound.unit == LagBound::Unit::none || !file.control || file.gate.region() == nullptr) {
         return SQLITE_OK;
     }
-    if (file.control->peers.load(std::memory_order_relaxed) == 0) return SQLITE_OK;
+    if (!has_replicas(file)) return SQLITE_OK;
     const Instant deadline = boot_now() + kPatience;
     bool slowed = false;
     while (true) {

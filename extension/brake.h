@@ -9,5 +9,7 @@ struct DatabaseFile;
 // Beyond the bound it waits up to 100 ms and then gets SQLITE_BUSY, which its own busy timeout may
 // outwait.
 int brake(DatabaseFile& file);
+// Call after a commit. If no engine captures it, nobody else knows its time.
+void record_commit_for_brake(DatabaseFile& file);
 
 }  // namespace tanist

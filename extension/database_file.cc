@@ -131,12 +131,19 @@ void take_rule(DatabaseFile& file, const CommitPolicy& commit, const LagBound& m
 void prefer_rule_of_files(DatabaseFile& file) {
     const uint32_t published = file.control->rules_published.load();
     const uint64_t commit = file.control->commit_policy.load();
-    if (file.elects || commit == 0 || commit == pack(file.settings.commit)) return;
+    const uint64_t lag = file.control->max_lag.load();
+    if (file.elects || commit == 0 ||
+        (commit == pack(file.settings.commit) && lag == pack(file.settings.max_lag)))
+        return;
     if (!file.control->rule_follows_files.load() && engine_lives(file.layout.ship_lock())) return;
     const Result<Settings> files = read_settings_with_rule(file.layout);
-    if (!files || !files->commit.rule.waits() || pack(files->commit) == commit) return;
+    if (!files) return;
+    const bool has_new_rule = files->commit.rule.waits() && pack(files->commit) != commit;
+    const bool has_new_lag =
+        files->max_lag.unit != LagBound::Unit::none && pack(files->max_lag) != lag;
+    if (!has_new_rule && !has_new_lag) return;
     file.outdated_rule = published;
-    take_rule(file, files->commit, files->max_lag);
+    take_rule(file, has_new_rule ? files->commit : unpack_commit_policy(commit), files->max_lag);
 }
 
 // An attached database is activated at its first write. But a reader keeps the WAL, too, so it must

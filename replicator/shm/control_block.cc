@@ -287,6 +287,9 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
         risk.age = std::max(risk.age, ship_stall(now));  // that thread sets unsafe_since_ns
     }
     const ControlGroup& group = block_->group;
+    // Each failed start renews the engine's beat, and a new boot has none.
+    const int64_t written_ns = get(block_->uncaptured_since_ns);
+    const int64_t uncaptured_ns = written_ns > get(block_->caught_up_ns) ? written_ns : 0;
     if (!wal) {
         // A database of a group that the pack lacks counts as one commit.
         if (const int64_t since_ns = get(group.pending_since_ns))
@@ -297,17 +300,18 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
         const WalMoment& end = wal->end;
         const Instant beat{get(group.beat_ns)};
         if (now - beat >= kThreadSilent) {
-            add(end.change, uint64_t{std::max(end.frame, end.change)} * wal->page_bytes, 0);
-            risk.age = std::max(risk.age, now - beat);
+            add(end.change, uint64_t{std::max(end.frame, end.change)} * wal->page_bytes,
+                beat.ns != 0 ? beat.ns : uncaptured_ns);
         }
     } else if (const WalMoment& end = wal->end; end.change != point.change) {
-        // After a recovery the number of commits is unknown.
-        const uint32_t commits = end.change - point.change;
+        // A new wal-index counts from 0, until the engine marks it.
+        constexpr uint32_t kJump = 1u << 30;
+        const uint32_t since = std::min(end.change - point.change, std::max(end.change, 1u));
+        const uint32_t commits = since < kJump ? since : 1;
         const bool same_wal = end.salt1 == point.salt1 && end.salt2 == point.salt2;
         const uint32_t frames = end.frame - (same_wal ? std::min(point.frame, end.frame) : 0);
-        add(commits < 1u << 30 ? commits : 1, uint64_t{frames} * wal->page_bytes, 0);
-        if (risk.age.count() == 0 && !wal->engine_answers)
-            risk.age = std::max(Nanos(0), now - Instant{get(block_->engine_beat_ns)});
+        if (risk.age.count() == 0 && !wal->engine_answers) add(0, 0, get(block_->engine_beat_ns));
+        add(commits, uint64_t{frames} * wal->page_bytes, uncaptured_ns);
     }
     return risk;
 }

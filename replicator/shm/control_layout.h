@@ -435,6 +435,9 @@ struct ControlBlock {
     std::atomic<uint64_t> paused_in;
     // Replica, boot clock: its last heartbeat, if that said that the primary is open. Otherwise 0.
     std::atomic<int64_t> heard_open_ns;
+    // Extension, boot clock: the first commit under max_lag while nothing was captured. It counts
+    // only while it is later than caught_up_ns.
+    std::atomic<int64_t> uncaptured_since_ns;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -62,3 +62,27 @@ def a_last_close_during_the_stop_of_the_engine_leaves_a_complete_file(lab):
     eventually(lambda: 'tanist-capture' not in subprocess.getoutput(f'cat /proc/{lab.nodes["a"].pid}/task/*/comm'))
     insert(db, 3), db.close(), shutil.copy(DB, 'copy')
     assert values('copy') == [1, 2, 3]
+
+
+def is_braked(lab, max_lag, meanwhile=lambda: None):
+    with open(DB + '-tanist/tanist.toml', 'a') as settings:
+        settings.write(f'max_lag = "{max_lag}"\n')
+    (db := lab.connect(DB)).execute('PRAGMA busy_timeout=0')
+    eventually(lambda: (meanwhile(), failure(db, WRITE))[1] == sqlite3.SQLITE_BUSY)
+
+
+@case
+def max_lag_holds_before_any_engine_has_run(lab):
+    single_pair(lab), is_braked(lab, '5 commits')
+    assert len(values(DB)) == 5
+
+
+@case
+def max_lag_of_the_file_overrides_that_of_an_ended_engine(lab):
+    outliving_its_engine(lab).close(), is_braked(lab, '5 commits')
+
+
+@case
+def max_lag_as_a_time_holds_while_each_engine_fails_to_start(lab):
+    outliving_its_engine(lab).close(), os.rename(DB + '-tanist/log', 'log'), pathlib.Path(DB + '-tanist/log').touch()
+    is_braked(lab, '1s', lambda: lab.refusal('--db', DB))
