@@ -1,6 +1,4 @@
 // The gate's checks whether a connection still has the database's file, schema and WAL.
-#include <cerrno>
-
 #include "extension/database_file.h"
 #include "extension/wal_gate.h"
 #include "replicator/os/file.h"
@@ -26,7 +24,7 @@ bool has_lost(DatabaseFile& file, const char* suffix, uint64_t inode) {
 // After a chroot or a change of its user, a process cannot find its file. That proves nothing.
 bool has_left_path(const DatabaseFile& file) {
     const Result<FileStat> found = stat_path(file.opened_as);
-    const bool is_other = found ? found->id() != file.id : found.error().os_code != EACCES;
+    const bool is_other = found ? found->id() != file.id : found.error().code == Errc::not_found;
     return is_other && root_of_process() == file.root;
 }
 
@@ -59,8 +57,8 @@ bool DatabaseFile::has_lost_name() {
         changes = control->group.name_changes.load();
     }
     if (changes && changes == in_place_at) return false;
-    // Only the count of a single database is about this very file.
-    const bool has_left = in_group() ? has_left_path(*this) : inode_at(opened_as) != id.inode;
+    const Result<FileStat> found = stat_path(opened_as);
+    const bool has_left = !found || found->id() != id;
     in_place_at = has_left ? std::nullopt : changes;
     return has_left;
 }

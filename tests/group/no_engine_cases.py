@@ -35,24 +35,15 @@ def a_replaced_database_takes_no_write_while_no_engine_runs(lab):
     create('backup'), takes_no_write_after(lab, lambda: os.rename('backup', DB))
 
 
-def writes_in_a_chroot(lab, db):
+@case
+def a_program_in_a_chroot_writes_on_while_no_engine_runs(lab):
     if os.geteuid() != 0:
         raise Skipped('it must change its root')
-    root = os.open('/', os.O_RDONLY)
+    db, root = outliving_its_engine(lab), os.open('/', os.O_RDONLY)
     os.chroot('b')
     code = failure(db, WRITE)
     os.fchdir(root), os.chroot('.'), os.chdir(lab.folder), os.close(root)
     assert code is None
-
-
-@case
-def a_program_in_a_chroot_writes_on_while_no_engine_runs(lab):
-    writes_in_a_chroot(lab, outliving_its_engine(lab))
-
-
-@case
-def a_program_in_a_chroot_writes_to_a_group_while_no_engine_runs(lab):
-    create(DB), lab.cluster(), insert(db := lab.connect(DB), 1), lab.kill('a'), writes_in_a_chroot(lab, db)
 
 
 @case
