@@ -93,18 +93,21 @@ bool has_fresh_beat(const Control& control) {
     return beat_ns != 0 && boot_now().ns - beat_ns < kBeatFreshNs;
 }
 
-// Time in which the engine waits for its disk does not count, because SQLite would wait, too.
-// Neither does its stop: it captures no more then, and the next engine must answer.
+// The engine waits for its disk, as SQLite would. Or it stops and waits for its replicas: it
+// captures no more then, and the next engine must answer.
+bool is_engine_busy(const Control& control) {
+    if (control->engine_state.load() == static_cast<uint32_t>(EngineState::draining))
+        return boot_now().ns - control->ship_beat_ns.load() < kBeatFreshNs;
+    return control->writes_back.load() != 0 && engine_sign(*control) != EngineSign::gone;
+}
+
+// Time in which the engine is busy does not count.
 // False: the engine has ended without an answer.
 bool await_last_close(const Layout& layout, Control& control, uint32_t mine, Nanos patience) {
     const Instant latest = boot_now() + kDiskPatience;
     for (Instant give_up = boot_now() + patience;;) {
         const uint32_t done = control->last_closes_done.load(std::memory_order_seq_cst);
-        const bool stops =
-            control->engine_state.load() == static_cast<uint32_t>(EngineState::draining);
-        if (stops ||
-            (control->writes_back.load() != 0 && engine_sign(*control) != EngineSign::gone))
-            give_up = std::min(latest, boot_now() + patience);
+        if (is_engine_busy(control)) give_up = std::min(latest, boot_now() + patience);
         const Nanos left = give_up - boot_now();
         if (static_cast<int32_t>(done - mine) >= 0 || left.count() <= 0) return true;
         if (static_cast<Role>(control->role.load()) == Role::replica) return true;

@@ -1,5 +1,6 @@
 """No engine runs, or it only starts or ends. Its words in the control block are out of date."""
 import shutil
+import signal
 
 from groups import *
 from limit_cases import single_pair
@@ -49,8 +50,8 @@ def a_program_in_a_chroot_writes_on_while_no_engine_runs(lab):
 @case
 def a_last_close_during_the_stop_of_the_engine_leaves_a_complete_file(lab):
     single_pair(lab), lab.serve('a', '--db', DB), insert(db := lab.connect(DB), 1), shows('b/x.db', 1)
-    lab.must('pause', DB), lab.kill('b'), insert(db, 2), lab.nodes['a'].terminate()
-    eventually(lambda: 'tanist-capture' not in subprocess.getoutput(f'cat /proc/{lab.nodes["a"].pid}/task/*/comm'))
+    lab.must('pause', DB), lab.nodes['b'].send_signal(signal.SIGSTOP), insert(db, 2), lab.nodes['a'].terminate()
+    eventually(lambda: '-shm' not in open(f'/proc/{lab.nodes["a"].pid}/maps').read())
     insert(db, 3), db.close(), shutil.copy(DB, 'copy')
     assert values('copy') == [1, 2, 3]
 
