@@ -32,7 +32,9 @@ if(TANIST_WERROR)
   add_compile_options(-Werror -UNDEBUG)
 endif()
 if(TANIST_SANITIZE)
-  add_compile_options(-fsanitize=${TANIST_SANITIZE} -fno-omit-frame-pointer)
+  add_compile_options(-fsanitize=${TANIST_SANITIZE} -fno-omit-frame-pointer -O1 -g1)
+  # Instrumented code makes GCC 12 doubt the members of each moved std::variant.
+  add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
   if(TANIST_FUZZ)
     # A finding of the undefined sanitizer ends the run, so that libFuzzer keeps its input.
     add_compile_options(-fno-sanitize-recover=all)
