@@ -104,6 +104,11 @@ can_fail_over() {
     done
     leads a b || leads b a
 }
+make_primary() { # MACHINE OTHER: either may have won the election
+    can_fail_over || return
+    is_primary "$1" || on "$2" tanist switchover $db --to "$1"
+    can_fail_over && is_primary "$1"
+}
 found_cluster() {
     for name in a b w; do boot $name; done
     serve b
@@ -113,7 +118,7 @@ found_cluster() {
     on a tanist members add $db "$(invitation b)" --name b
     on a tanist members add $db "$(invitation w)" --name w --witness
     serve a
-    eventually can_fail_over
+    eventually make_primary a b
 } >/dev/null
 
 # -- The application notes.py, and a client that writes to it all the time.
