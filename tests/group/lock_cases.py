@@ -94,3 +94,15 @@ def a_switchover_avoids_an_idle_replica_whose_write_lock_is_held(lab):
     with lab.write_lock(B):
         assert f'process {lab.processes[-1].pid} keeps' in str(lab.tanist('switchover', A, '--to', 'b', '--dry-run'))
         assert lab.must('switchover', A)['to'] == 'c'
+
+
+@case
+def a_checkpoint_that_waits_without_the_write_lock_gets_its_mark(lab):
+    create(A), set_up(lab), lab.stop('a'), (reader := stock(A).thing).executescript('BEGIN; SELECT * FROM t'), start(lab, 'a')
+    index, write, checkpoint, read_4 = os.open(A + '-shm', os.O_RDWR), 120, 121, 127
+    is_marked = lambda: int.from_bytes(os.pread(index, 4, 8), sys.byteorder) >> 31
+    for byte in checkpoint, write, read_4:  # the last waits until the engine has released its pin
+        fcntl.lockf(index, fcntl.LOCK_EX, 1, byte)
+    assert not is_marked()
+    fcntl.lockf(index, fcntl.LOCK_UN, 1, write), fcntl.lockf(index, fcntl.LOCK_UN, 1, read_4), reader.execute('COMMIT')
+    eventually(is_marked)

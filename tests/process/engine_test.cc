@@ -109,12 +109,8 @@ pid_t fork_into_first_commit(const Cluster& cluster) {
     if (pid == 0) {
         ::close(ends[0]);
         App app(cluster.uri());
-        // This open has made a new wal-index. A checkpoint before its mark may stay busy, which is
-        // a known fault: CHANGELOG.md.
-        const bool restarted = engine_marks(cluster) && eventually([&] {
-                                   return app.ask("PRAGMA wal_checkpoint(RESTART)") == "0";
-                               });
-        const bool told = restarted && say(ends[1]) && hear(ends[1]);
+        const auto restarts = [&] { return app.ask("PRAGMA wal_checkpoint(RESTART)") == "0"; };
+        const bool told = eventually(restarts) && say(ends[1]) && hear(ends[1]);
         const int rc = app.run(
             "PRAGMA cache_size=5; BEGIN;"
             "WITH RECURSIVE n(i) AS (VALUES(1) UNION ALL SELECT i+1 FROM n WHERE i<2000)"

@@ -367,13 +367,18 @@ void Capturer::State::record_wal_file(Instant now) {
     writer_is_idle = std::exchange(change_at_file_poll, known.wal.change) == known.wal.change;
 }
 
+// True: another process holds CHECKPOINT and WRITE.
+bool Capturer::State::poll_blocking_checkpoint() {
+    const int checkpointer = locks.holder(kLockCheckpoint);
+    others_checkpoint = checkpointer != 0;
+    return others_checkpoint && locks.holder(kLockWrite) == checkpointer;
+}
+
 // A RESTART or TRUNCATE checkpoint of another program keeps writers waiting until it has the pin's
 // slot. The pin protects nothing while the log has everything and nobody commits, so it is
 // released. The guard protects later commits, however late this process gets the processor again.
 Status Capturer::State::make_way_for_checkpoint(Instant now) {
-    const int checkpointer = locks.holder(kLockCheckpoint);
-    others_checkpoint = checkpointer != 0;
-    if (!others_checkpoint || locks.holder(kLockWrite) != checkpointer) return ok_status();
+    if (!poll_blocking_checkpoint()) return ok_status();
     TANIST_TRY(capture_once());
     if (!caught_up || prepared) return ok_status();
     // Commits that waited for replicas must be found after a power cut, too.
@@ -396,10 +401,11 @@ bool Capturer::State::guard_wal() {
 }
 
 // Whether the pin stays released: nothing was committed since, and others may still want its slot.
+// A checkpoint without WRITE wants no slot. It may be waiting for the mark, which needs the pin.
 bool Capturer::State::makes_way(Instant now) {
     if (raw_header() != seen) return false;
     if (read_checkpoint_info(index).backfilled != known.wal.frame) return false;
-    if (locks.holder(kLockCheckpoint) != 0) made_way_until = now + kNextWriterPatience;
+    if (poll_blocking_checkpoint()) made_way_until = now + kNextWriterPatience;
     return now < made_way_until;
 }
 

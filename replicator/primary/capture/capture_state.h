@@ -182,6 +182,7 @@ struct Capturer::State {
     Result<bool> may_cut();
     bool log_is_durable();
     void record_wal_file(Instant now);
+    bool poll_blocking_checkpoint();
     Status make_way_for_checkpoint(Instant now);
     bool guard_wal();
     bool makes_way(Instant now);
