@@ -294,6 +294,7 @@ Status CaptureLoop::settle_under_write_lock() {
 // False: an earlier sync still runs and may miss records that are in the log now, or the log fails.
 bool CaptureLoop::begin_sync(bool here) {
     if (!sync_is_over()) return false;
+    if (here && sync_took_ < kQuickSync) return sync_here();
     auto begun = log_.begin_sync(true);
     sync_fails_ = !begun;
     if (!begun) return false;
@@ -304,18 +305,17 @@ bool CaptureLoop::begin_sync(bool here) {
         return true;
     }
     synced_ = boot_now();
-    if (here && sync_took_ < kQuickSync) return sync_here(**begun);
     syncing_ = true;
     syncer_.put(std::move(**begun));
     return true;
 }
 
-bool CaptureLoop::sync_here(LogSync& task) {
-    Status outcome = task.run();
+bool CaptureLoop::sync_here() {
+    synced_ = boot_now();
+    const Result<LogPoint> synced = log_.sync();
     sync_took_ = boot_now() - synced_;
-    auto synced = log_.end_sync(task, outcome);
     sync_fails_ = !synced;
-    if (synced) durable_through(*synced);
+    if (synced) durable_through(synced->position.lsn);
     return synced.ok();
 }
 

@@ -140,7 +140,7 @@ class CaptureLoop {
     void sync_as_asked(bool here = false);
     bool sync_is_over();
     bool begin_sync(bool here = false);
-    bool sync_here(LogSync& task);
+    bool sync_here();
     void durable_through(Lsn lsn);  // any thread
     void report_switch();
     void set_failing();
