@@ -34,16 +34,6 @@ int64_t key_of(int64_t id, uint32_t pgno) { return id << 32 | pgno; }
 // A patch is a list of blocks, each after its offset as a u16.
 constexpr size_t kBlockBytes = 16;
 
-Bytes make_patch(ByteView base, ByteView image) {
-    Bytes patch;
-    for (size_t at = 0; at < image.size(); at += kBlockBytes) {
-        if (std::memcmp(&base[at], &image[at], kBlockBytes) == 0) continue;
-        ByteWriter(patch).u16(static_cast<uint16_t>(at));
-        patch.insert(patch.end(), &image[at], &image[at] + kBlockBytes);
-    }
-    return patch;
-}
-
 bool apply_patch(ByteView patch, MutableBytes image) {
     for (ByteReader in(patch); in.left() > 0;) {
         const size_t at = in.u16();
@@ -60,6 +50,19 @@ size_t patch_bytes_max(int64_t id, size_t page_bytes) {
 }
 
 }  // namespace
+
+Bytes make_patch(const PackedFile& file, ByteView base, ByteView image) {
+    if (base.empty()) return {};
+    const size_t bytes_max = patch_bytes_max(file.id, image.size());
+    Bytes patch;
+    for (size_t at = 0; at < image.size(); at += kBlockBytes) {
+        if (std::memcmp(&base[at], &image[at], kBlockBytes) == 0) continue;
+        ByteWriter(patch).u16(static_cast<uint16_t>(at));
+        ByteWriter(patch).raw(image.subspan(at, kBlockBytes));
+        if (patch.size() > bytes_max) return {};
+    }
+    return patch;
+}
 
 void normalize(PageList& list, uint32_t last) {
     std::erase_if(list, [&](uint32_t pgno) { return pgno == 0 || pgno > last; });
@@ -241,20 +244,24 @@ Result<std::map<int64_t, std::string>> Pack::names_by_identity() {
     return names;
 }
 
-Result<bool> Pack::get(int64_t key, MutableBytes image) {
+Result<bool> Pack::get(int64_t key, MutableBytes image, Bytes* base) {
     bool found = false;
     TANIST_TRY(sql_.run("SELECT image, patch FROM pages LEFT JOIN patches USING(key) WHERE key = ?",
                         {key}, [&](const SqlRow& row) {
-                            if (row.bytes(0).size() != image.size()) return;
-                            std::memcpy(image.data(), row.bytes(0).data(), image.size());
+                            const ByteView stored = row.bytes(0);
+                            if (stored.size() != image.size()) return;
+                            std::ranges::copy(stored, image.begin());
+                            if (base != nullptr) base->assign(stored.begin(), stored.end());
                             found = apply_patch(row.bytes(1), image);
                         }));
     return found;
 }
 
-Status Pack::read(const PackedFile& file, uint32_t pgno, MutableBytes image) {
-    Result<bool> found = file.merging ? get(-key_of(file.id, pgno), image) : false;
-    if (found && !*found) found = get(key_of(file.id, pgno), image);
+// A staged image is about to replace the base, so its page takes no patch.
+Status Pack::read(const PackedFile& file, uint32_t pgno, MutableBytes image, Bytes* base) {
+    if (base != nullptr) base->clear();
+    Result<bool> found = file.merging ? get(-key_of(file.id, pgno), image, nullptr) : false;
+    if (found && !*found) found = get(key_of(file.id, pgno), image, base);
     if (!found) return found.error();
     return *found ? ok_status() : damaged();
 }
@@ -314,20 +321,6 @@ Result<PackedFile> Pack::add(uint32_t page_bytes) {
 Status Pack::put(int64_t key, ByteView image) {
     return sql_.run("INSERT INTO pages VALUES(?1, ?2) ON CONFLICT(key) DO UPDATE SET image = ?2",
                     {key, image});
-}
-
-Result<Bytes> Pack::patch_for(const PackedFile& file, uint32_t pgno, ByteView image) {
-    const int64_t key = key_of(file.id, pgno);
-    Bytes patch;
-    if (pgno > file.pages) return patch;
-    // A staged image is about to replace the patch's base.
-    if (file.merging && TANIST_TRY(integer("SELECT 1 FROM pages WHERE key = ?", {-key})) != 0)
-        return patch;
-    TANIST_TRY(sql_.run("SELECT image FROM pages WHERE key = ?", {key}, [&](const SqlRow& row) {
-        if (row.bytes(0).size() == image.size()) patch = make_patch(row.bytes(0), image);
-    }));
-    if (patch.size() > patch_bytes_max(file.id, image.size())) patch.clear();
-    return patch;
 }
 
 Status Pack::write_patch(const PackedFile& file, uint32_t pgno, ByteView patch) {

@@ -53,6 +53,10 @@ struct PackedFile {
     int64_t wal_end = 0;      // salt-1 << 32 | last frame
 };
 
+// The patch for a page's new image, from the `base` of Pack::read(). It is valid until fold() or a
+// write of that page. Empty: the page must be written whole.
+Bytes make_patch(const PackedFile& file, ByteView base, ByteView image);
+
 class Pack {
   public:
     struct Change {
@@ -81,7 +85,8 @@ class Pack {
     Result<std::vector<std::string>> names_deleted_by(uint64_t transactions);
     Result<std::optional<PackedFile>> find(const std::string& name);
     Result<std::map<int64_t, std::string>> names_by_identity();
-    Status read(const PackedFile& file, uint32_t pgno, MutableBytes image);
+    // `base` gets the image that a patch of this page builds on. Empty: the page takes no patch.
+    Status read(const PackedFile& file, uint32_t pgno, MutableBytes image, Bytes* base = nullptr);
     // The pages in which the file differs from its state `tag`. Nothing: they are not known.
     Result<std::optional<PageList>> changed_since(const PackedFile& file, int64_t tag);
     Result<int64_t> count_changes(const std::string& name);  // of those that are kept
@@ -95,9 +100,6 @@ class Pack {
     // Each write needs publish() in the same transaction.
     Status write(const PackedFile& file, uint32_t pgno, ByteView image);
     Status write_patch(const PackedFile& file, uint32_t pgno, ByteView patch);
-    // The patch for a new image; it is valid until fold() or a write of that page. Empty: the page
-    // must be written whole.
-    Result<Bytes> patch_for(const PackedFile& file, uint32_t pgno, ByteView image);
     // Stores an image for a later publish(). True: the file is then `merging`. Requires: tidy() has
     // nothing left to do, and is not called until then.
     Result<bool> stage(const PackedFile& file, uint32_t pgno, ByteView image);
@@ -122,7 +124,7 @@ class Pack {
     Status check_schema();
     Error damaged() const;
     Result<int64_t> integer(const char* sql, Statements::Values values = {});
-    Result<bool> get(int64_t key, MutableBytes image);
+    Result<bool> get(int64_t key, MutableBytes image, Bytes* base);
     Status put(int64_t key, ByteView image);
     Result<std::vector<std::string>> select_names(const char* sql, uint64_t transactions);
     Result<int64_t> add_change(const Change& change, const PackedFile& before, ByteView pages);

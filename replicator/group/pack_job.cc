@@ -67,34 +67,34 @@ bool PackJob::is_long() const {
 Status PackJob::compare(Pack& pack, FileView& view) {
     Bytes image(file_.page_bytes);
     Bytes packed(file_.page_bytes);
+    Bytes base;
     const size_t end = std::min(suspects_.size(), compared_ + kStepBytes / file_.page_bytes);
     for (; compared_ < end; ++compared_) {
         const uint32_t pgno = suspects_[compared_];
         TANIST_TRY(view.read(pgno, image));
+        base.clear();
         if (pgno <= file_.pages) {
-            TANIST_TRY(pack.read(file_, pgno, packed));
+            TANIST_TRY(pack.read(file_, pgno, packed, &base));
             if (is_unwritten_ ? is_same_page(pgno, image, packed) : image == packed) continue;
             // A restore in place keeps the identity. SQLite only raises this counter.
             is_other_ |= pgno == 1 && load_be32(&image[kChangeCountersAt[0]]) <
                                           load_be32(&packed[kChangeCountersAt[0]]);
             is_other_ |= is_touched_ && !view.was_read_from_wal(pgno);
         }
-        TANIST_TRY(keep(pack, pgno, image));
+        keep(pgno, base, image);
     }
     return view.check();
 }
 
-Status PackJob::keep(Pack& pack, uint32_t pgno, const Bytes& image) {
+void PackJob::keep(uint32_t pgno, ByteView base, const Bytes& image) {
     changed_.push_back(pgno);
-    Bytes patch;
-    if (patch_bytes_ < kStepBytes) patch = TANIST_TRY(pack.patch_for(file_, pgno, image));
+    Bytes patch = patch_bytes_ < kStepBytes ? make_patch(file_, base, image) : Bytes();
     if (patch.empty()) {
         images_.emplace_back(pgno, image);
     } else {
         patch_bytes_ += patch.size() + kPatchCostBytes;
         patches_.emplace_back(pgno, std::move(patch));
     }
-    return ok_status();
 }
 
 // True: this has taken a step, and more may be left.

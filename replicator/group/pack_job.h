@@ -41,7 +41,7 @@ class PackJob {
 
   private:
     Status compare(Pack& pack, FileView& view);
-    Status keep(Pack& pack, uint32_t pgno, const Bytes& image);
+    void keep(uint32_t pgno, ByteView base, const Bytes& image);
     Result<bool> tidy(Pack& pack);
     Status stage(Pack& pack);
     Status publish(Pack& pack, const FileView& view);
