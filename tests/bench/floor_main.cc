@@ -1,15 +1,21 @@
-// What a synchronous commit costs at least on this machine, without SQLite or Tanist:
+// What a synchronous commit costs at least on this machine, without Tanist:
 //
-//   bench_floor DIR --bytes N --commits N [--local-sync] [--zeromq] [--clients N] [--rate N]
+//   bench_floor DIR --bytes N --commits N [--local-sync] [--zeromq] [--clients N] [--batch N]
+//               [--rate N] [--sqlite DB]
 //
 // A writer thread hands N bytes to a sender thread; that sends them over a raw TCP connection on
 // loopback to another process, which writes them into a file of zeros (as a recycled segment is),
 // calls fdatasync and answers; the sender wakes the writer. With --local-sync the sender writes and
 // syncs the same bytes into a file of its own meanwhile. With --zeromq the connection is one of
 // libzmq, DEALER to ROUTER, as on Tanist's wire: that costs the wakes of its own threads, and
-// CURVE. Several writers share each message and sync. Prints "p50_us p99_us", then for one commit
-// the processor time of all threads, that of all but the writers, and their context switches, then
-// the commits a second.
+// CURVE. A batch of commits shares each message and sync; by default it has one of each writer.
+//
+// With --sqlite each writer first inserts a row into DB, as bench_commit does, with stock SQLite.
+// The writers take turns by a mutex, so none sleeps in a busy handler. Nothing is captured, hashed
+// or applied. An add-on for unmodified SQLite has all of this work to do, and more.
+//
+// Prints "p50_us p99_us", then for one commit the processor time of all threads, that of all but
+// the writers, and their context switches, then the commits a second.
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <linux/futex.h>
@@ -29,9 +35,11 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
+#include <deque>
 #include <filesystem>
 #include <fstream>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -39,6 +47,7 @@
 
 #include "tests/bench/measure.h"
 #include "tests/support/process/arguments.h"
+#include "tests/support/process/database.h"
 
 namespace {
 
@@ -241,11 +250,34 @@ class Peer {
     std::unique_ptr<Wire> wire_;
 };
 
-// Hands over and waits, as a commit does. One message has a commit of each writer.
+// One writer's connection. Without a path it does nothing.
+class Inserter {
+  public:
+    explicit Inserter(const std::string& path) {
+        constexpr const char* kInsert = "INSERT INTO t(note) VALUES(printf('%.100c', 'x'))";
+        if (path.empty()) return;
+        if (db_.open(path, {}) != SQLITE_OK || db_.run("PRAGMA synchronous=NORMAL") != SQLITE_OK ||
+            sqlite3_prepare_v2(db_.handle(), kInsert, -1, &insert_, nullptr) != SQLITE_OK)
+            give_up(db_.trouble().c_str());
+    }
+    ~Inserter() { sqlite3_finalize(insert_); }
+    void insert(std::mutex& turn) {
+        if (insert_ == nullptr) return;
+        const std::lock_guard lock(turn);
+        if (sqlite3_step(insert_) != SQLITE_DONE) give_up(sqlite3_errmsg(db_.handle()));
+        sqlite3_reset(insert_);
+    }
+
+  private:
+    tanist::testing::Database db_;
+    sqlite3_stmt* insert_ = nullptr;
+};
+
+// Hands over and waits, as a commit does. One message has `batch` commits.
 class Sender {
   public:
-    Sender(Wire& wire, Journal* local, size_t bytes, int writers)
-        : writers_(writers), thread_([=, this, &wire] { run(wire, local, bytes); }) {}
+    Sender(Wire& wire, Journal* local, size_t bytes, int batch)
+        : batch_(batch), thread_([=, this, &wire] { run(wire, local, bytes); }) {}
     ~Sender() {
         stop_ = true;
         ++wanted_;
@@ -254,7 +286,7 @@ class Sender {
     }
     void commit() {
         const int ticket = ++wanted_;
-        if (ticket % writers_ == 0) futex(wanted_, FUTEX_WAKE, 1);
+        if (ticket % batch_ == 0) futex(wanted_, FUTEX_WAKE, 1);
         for (int seen; (seen = answered_) < ticket;) futex(answered_, FUTEX_WAIT, seen);
     }
 
@@ -263,13 +295,13 @@ class Sender {
         const std::vector<char> message(bytes, 'x');
         std::vector<char> answer(kAnswerBytes);
         while (true) {
-            for (int seen; (seen = wanted_) < answered_ + writers_ && !stop_;)
+            for (int seen; (seen = wanted_) < answered_ + batch_ && !stop_;)
                 futex(wanted_, FUTEX_WAIT, seen);
             if (stop_) return;
             wire.say(message);
             if (local != nullptr) local->append(message);
             wire.hear(answer);
-            answered_ += writers_;
+            answered_ += batch_;
             futex(answered_, FUTEX_WAKE, INT_MAX);
         }
     }
@@ -277,7 +309,7 @@ class Sender {
     static void futex(std::atomic<int>& word, int operation, int value) {
         ::syscall(SYS_futex, &word, operation | FUTEX_PRIVATE_FLAG, value, nullptr, nullptr, 0);
     }
-    const int writers_;
+    const int batch_;
     std::atomic<int> wanted_{0};
     std::atomic<int> answered_{0};
     std::atomic<bool> stop_{false};
@@ -313,29 +345,36 @@ int main(int argc, char** argv) {
     tanist::testing::Arguments arguments(argc, argv);
     const auto bytes = static_cast<size_t>(arguments.number("bytes", 4304));
     const auto clients = static_cast<int>(arguments.number("clients", 1));
-    const int64_t commits = arguments.number("commits", 2000) / clients * clients;
+    const auto batch = static_cast<int>(arguments.number("batch", clients));
+    const int64_t commits = arguments.number("commits", 2000) / batch * batch;
+    const std::string database = arguments.text("sqlite", "");
     const bool local_sync = arguments.has("local-sync");
     const bool zeromq = arguments.has("zeromq");
     const int64_t rate = arguments.number("rate", 0);
     arguments.finish(
         1,
         "bench_floor DIR --bytes N --commits N [--local-sync] [--zeromq] [--clients N] "
-        "[--rate N]");
+        "[--batch N] [--rate N] [--sqlite DB]");
     const std::string directory = arguments.words()[0];
-    Peer peer(zeromq, directory + "/floor-remote", bytes * clients);
+    Peer peer(zeromq, directory + "/floor-remote", bytes * batch);
     Journal journal(directory + "/floor-local");
-    std::vector<char> hello(bytes * clients);  // connects, and lets the peer fill its file
+    std::vector<char> hello(bytes * batch);  // connects, and lets the peer fill its file
     peer.wire().say(hello);
     hello.resize(kAnswerBytes);
     peer.wire().hear(hello);
-    Sender sender(peer.wire(), local_sync ? &journal : nullptr, bytes * clients, clients);
+    Sender sender(peer.wire(), local_sync ? &journal : nullptr, bytes * batch, batch);
     std::vector<double> took_us(commits);
+    std::deque<Inserter> inserters;
+    for (int i = 0; i < clients; ++i) inserters.emplace_back(database);
+    std::mutex turn;
+    std::atomic<int64_t> next{0};
     const Used began = used_with(peer.process());
     const auto start = steady_clock::now();
-    const auto write = [&](int first) {
-        for (int64_t i = first; i < commits; i += clients) {
+    const auto write = [&](int client) {
+        for (int64_t i; (i = next++) < commits;) {
             if (rate != 0) std::this_thread::sleep_until(start + Micros(1'000'000 * i / rate));
             const auto before = steady_clock::now();
+            inserters[client].insert(turn);
             sender.commit();
             took_us[i] = Micros(steady_clock::now() - before).count();
         }
