@@ -444,11 +444,14 @@ void CaptureLoop::sleep_until_woken() {
     const uint32_t wake_word = control_->wake_word.load();
     control_->wake_mode.store(static_cast<uint32_t>(WakeMode::asleep));
     if (!is_pack) watch_.arm(options_.layout.db + "-wal");
-    watch_.arm_for_any_access(options_.layout.db);
+    // A pack's checkpoint writes page by page, and each write would wake two threads.
+    const bool watches = !is_pack || pack_watches_.allows(boot_now());
+    if (watches) watch_.arm_for_any_access(options_.layout.db);
     Nanos longest = kSleepLongest;
     if (poll_again(longest)) {
         quiet_polls_ = 0;
     } else if (!stopping_.load()) {
+        if (!watches) longest = std::min(longest, kWatchPackEvery);
         if (alone_since_.ns != 0) longest = std::min(longest, kPollBeforeRest);
         futex_wait(&control_->wake_word, wake_word, longest);
         if (control_->wake_word.load() != wake_word) alone_since_ = {};

@@ -20,6 +20,7 @@
 #include <string>
 #include <thread>
 
+#include "replicator/base/rate_limit.h"
 #include "replicator/config/settings.h"
 #include "replicator/os/layout.h"
 #include "replicator/peer/local/log_syncer.h"
@@ -197,6 +198,8 @@ class CaptureLoop {
     Lsn reported_doubt_;
     std::atomic<int64_t> notified_ns_{0};  // boot clock; last notification
     uint32_t wake_word_seen_ = 0;          // the wake word before the last look
+    static constexpr Nanos kWatchPackEvery = std::chrono::milliseconds(20);
+    RateLimit pack_watches_{kWatchPackEvery};
     bool commits_are_rare_ = false;
     Nanos poll_interval_{0};
     int quiet_polls_ = 0;
