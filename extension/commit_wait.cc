@@ -287,7 +287,7 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, in
     // After the last frame, SQLite may correct headers without writing their pages again.
     if (!writing_ || ended_) return write_real(real, bytes, offset);
     ended_ = ends;
-    std::ranges::copy(bytes, header_.begin());
+    copy_bytes(bytes, header_.data());
     header_at_ = offset;
     header_held_ = true;
     return SQLITE_OK;
@@ -301,7 +301,7 @@ int CommitWait::write_frame(sqlite3_file* real, ByteView header, ByteView page) 
         return rc == SQLITE_OK ? write_real(real, page, header_at_ + kWalFrameHeaderBytes) : rc;
     }
     uint8_t frame[kWalFrameHeaderBytes + kJoinedPageBytesMax];
-    uint8_t* end = std::ranges::copy(page, std::ranges::copy(header, frame).out).out;
+    uint8_t* end = copy_bytes(page, copy_bytes(header, frame));
     return write_real(real, {frame, end}, header_at_);
 }
 

@@ -81,7 +81,7 @@ Bytes PartBuilder::finish(const std::string& name, const LogCipher* cipher,
         const MutableBytes body = MutableBytes(part_).subspan(kPartHeaderBytes);
         cipher->seal(nonce, 0, bound_bytes(part_, name), body.first(plain_bytes), body);
     }
-    std::ranges::copy(checksum_of(part_, name).bytes, part_.begin() + kPartChecksumAt);
+    copy_bytes(checksum_of(part_, name).bytes, &part_[kPartChecksumAt]);
     offset_ += std::exchange(content_bytes_, 0);
     return std::exchange(part_, Bytes(kPartHeaderBytes));
 }

@@ -10,6 +10,7 @@
 // A field takes as many bytes as its type has. Changing that type changes the format.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <concepts>
@@ -35,6 +36,11 @@ inline ByteView view_of(std::string_view text) {
 
 inline std::string_view as_text(ByteView bytes) {
     return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+// Returns the end of the copy. Requires: `to` has room, and does not point into `from`.
+inline uint8_t* copy_bytes(ByteView from, uint8_t* to) {
+    return std::copy(from.begin(), from.end(), to);
 }
 
 // `Type`, const or not.

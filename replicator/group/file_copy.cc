@@ -67,7 +67,7 @@ bool is_no_database(const Error& error) {
     return error.code == Errc::invalid || error.code == Errc::corrupt;
 }
 
-Status copy_bytes(const File& in, File& out) {
+Status copy_content(const File& in, File& out) {
     Bytes part(kExtractBytes);
     for (uint64_t at = 0;; at += part.size()) {
         const size_t bytes = TANIST_TRY(in.read_at(at, part));
@@ -83,7 +83,7 @@ Status link_or_copy(const std::string& from, const std::string& to) {
     if (!failed) return sync_directory(directory_of(to));
     const Result<File> in = File::open_unchecked(from, File::Mode::write);
     if (!in) return in.error().code == Errc::not_found ? ok_status() : in.error();
-    return write_new_file(to, true, [&](File& out) { return copy_bytes(*in, out); });
+    return write_new_file(to, true, [&](File& out) { return copy_content(*in, out); });
 }
 
 // After a kill at any step, the database has its WAL beside it. The WAL also stays at `from`.

@@ -250,7 +250,7 @@ Result<bool> Pack::get(int64_t key, MutableBytes image, Bytes* base) {
                         {key}, [&](const SqlRow& row) {
                             const ByteView stored = row.bytes(0);
                             if (stored.size() != image.size()) return;
-                            std::ranges::copy(stored, image.begin());
+                            copy_bytes(stored, image.data());
                             if (base != nullptr) base->assign(stored.begin(), stored.end());
                             found = apply_patch(row.bytes(1), image);
                         }));

@@ -13,9 +13,6 @@ constexpr size_t kLengthBytes = 2, kBaseBytes = 4;  // the fields before the con
 
 Error malformed_delta() { return corrupt("the deltas of a record do not make its pages"); }
 
-// GCC 12's std::ranges::copy copies const bytes one by one.
-uint8_t* copy_bytes(ByteView from, uint8_t* to) { return std::copy(from.begin(), from.end(), to); }
-
 // Returns the stored bytes of the page at `index`. Empty: the payload is cut short.
 ByteView entry_of(const StoredHead& head, ByteView stored, uint32_t index) {
     ByteReader in(stored);

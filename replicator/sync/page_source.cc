@@ -43,8 +43,7 @@ Status SyncPageSource::answer(const SyncAsk& ask, const Send& send) {
             if (pgno > reader_.db_pages() || pgno == reader_.lock_page()) continue;
             const ByteView image = images(read_at + i, 1);
             if (done < ask.hashes.size() && hash128(image) == ask.hashes[done]) continue;
-            if (pages_.size() != read_at + i)
-                std::ranges::copy(image, images(pages_.size(), 1).begin());
+            if (pages_.size() != read_at + i) copy_bytes(image, images(pages_.size(), 1).data());
             pages_.push_back(pgno);
         }
         const bool fits_last = done == ask.count && pages_.size() == chunk_pages;
@@ -52,7 +51,7 @@ Status SyncPageSource::answer(const SyncAsk& ask, const Send& send) {
         if (!send(ask.ask, false, std::span(pages_).first(chunk_pages), images(0, chunk_pages)))
             return ok_status();
         pages_.erase(pages_.begin(), pages_.begin() + static_cast<std::ptrdiff_t>(chunk_pages));
-        std::ranges::copy(images(chunk_pages, pages_.size()), images_.begin());
+        copy_bytes(images(chunk_pages, pages_.size()), images_.data());
     }
     send(ask.ask, true, pages_, images(0, pages_.size()));
     return ok_status();

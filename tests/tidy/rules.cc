@@ -194,11 +194,14 @@ void check_name(const SourceFile& file, Breaches& out) {
     }
 }
 
-// clang 14, which builds the fuzz targets, cannot compile the views of libstdc++ 12.
-void check_views(const SourceFile& file, Breaches& out) {
+// The parts of libstdc++ 12 that fail us. clang 14 builds the fuzz targets.
+void check_library(const SourceFile& file, Breaches& out) {
     for (size_t i = 0; is_product(file) && i < file.lines.size(); ++i) {
-        if (file.lines[i].find("std::views::") == std::string::npos) continue;
-        out.push_back({"views", static_cast<int>(i + 1), "clang 14 cannot build std::views"});
+        const int line = static_cast<int>(i + 1);
+        if (file.lines[i].find("std::views::") != std::string::npos)
+            out.push_back({"views", line, "clang 14 cannot build std::views"});
+        if (file.lines[i].find("std::ranges::copy(") != std::string::npos)
+            out.push_back({"copy", line, "it copies const bytes one by one; use copy_bytes()"});
     }
 }
 
@@ -216,9 +219,9 @@ void check_message_search(const SourceFile& file, Breaches& out) {
 }  // namespace
 
 std::vector<std::string> rule_names() {
-    return {"direction",     "main",        "os header",   "zmq header",      "sodium header",
-            "sqlite header", "file length", "columns",     "function length", "file name",
-            "cycle",         "views",       "message text"};
+    return {"direction",     "main",        "os header", "zmq header",      "sodium header",
+            "sqlite header", "file length", "columns",   "function length", "file name",
+            "cycle",         "views",       "copy",      "message text"};
 }
 
 std::vector<Breach> check(const SourceFile& file) {
@@ -229,7 +232,7 @@ std::vector<Breach> check(const SourceFile& file) {
     }
     check_size(file, breaches);
     check_name(file, breaches);
-    check_views(file, breaches);
+    check_library(file, breaches);
     check_message_search(file, breaches);
     return breaches;
 }

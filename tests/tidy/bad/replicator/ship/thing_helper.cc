@@ -9,4 +9,5 @@
 
 // A line that is longer than one hundred columns, which a reader of two files side by side cannot see.
 auto backwards = std::views::reverse;
+auto copied = std::ranges::copy(page, frame);
 bool is_full = error.message.starts_with("no space");
