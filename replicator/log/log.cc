@@ -401,7 +401,10 @@ Result<LogPoint> Log::sync() {
     if (!s.appending) s.write_blocks_ahead();
     TANIST_TRY(s.sync_tail());
     if (head) {
-        TANIST_TRY(sync_directory(s.directory));
+        if (Status named = sync_directory(s.directory); !named) {
+            s.lose_sync(named.error());
+            return named.error();
+        }
         s.head_durable = s.segments.back().first();
     }
     return s.synced_through(s.published);

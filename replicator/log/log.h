@@ -148,7 +148,7 @@ class Log {
     // Makes finished records visible to readers, with one write for many small records. After an
     // error, the next publish() writes them again.
     Status publish();
-    // Syncs everything published (fdatasync) and returns the durable end. If fdatasync fails,
+    // Syncs everything published (fdatasync) and returns the durable end. If a sync fails,
     // nothing can be appended until the log is opened again: the kernel forgets the data that it
     // could not write.
     Result<LogPoint> sync();

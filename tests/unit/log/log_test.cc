@@ -378,6 +378,16 @@ TEST_CASE_FIXTURE(LogFixture, "log: another thread can wait for the disk while a
     CHECK(!(*log->begin_sync(true)).has_value());
 }
 
+TEST_CASE_FIXTURE(LogFixture, "log: no sync counts after one that failed for the directory") {
+    options.sync_later = true;
+    REQUIRE(reopen());
+    append(150);
+    REQUIRE(rename_path(log_dir(), dir.path("away")));
+    CHECK(!log->sync());
+    REQUIRE(rename_path(dir.path("away"), log_dir()));
+    CHECK(!log->sync());
+}
+
 // A power cut may tear every mark that was written since the last sync.
 TEST_CASE_FIXTURE(LogFixture, "log: retention and the close mark the last of many quick syncs") {
     options.mark_every = std::chrono::hours(1);
