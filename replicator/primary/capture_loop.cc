@@ -296,8 +296,7 @@ bool CaptureLoop::begin_sync(bool here) {
     if (!sync_is_over()) return false;
     if (here && sync_took_ < kQuickSync) return sync_here();
     auto begun = log_.begin_sync(true);
-    sync_fails_ = !begun;
-    if (!begun) return false;
+    if (!record_sync(begun ? ok_status() : begun.error())) return false;
     if (!*begun) {
         // All is durable. The capturer may have synced the log itself, as it does before a rest.
         if (control_->durable_lsn.load() >= log_.end().position.lsn.value) return true;
@@ -314,9 +313,15 @@ bool CaptureLoop::sync_here() {
     synced_ = boot_now();
     const Result<LogPoint> synced = log_.sync();
     sync_took_ = boot_now() - synced_;
-    sync_fails_ = !synced;
     if (synced) durable_through(synced->position.lsn);
-    return synced.ok();
+    return record_sync(synced ? ok_status() : synced.error());
+}
+
+// Returns whether the step of a sync has succeeded.
+bool CaptureLoop::record_sync(const Status& outcome) {
+    if (!std::exchange(sync_fails_, !outcome) && !outcome)
+        note(NoteLevel::error, "the log cannot be synced", {{"reason", outcome.error().message}});
+    return outcome.ok();
 }
 
 // If the sync is not over, the syncer wakes this thread at its end.
@@ -328,8 +333,7 @@ bool CaptureLoop::sync_is_over() {
     syncing_ = false;
     sync_took_ = done->took;
     auto synced = log_.end_sync(done->task, done->outcome);
-    sync_fails_ = !synced;
-    if (synced) durable_through(*synced);
+    if (record_sync(synced ? ok_status() : synced.error())) durable_through(*synced);
     return true;
 }
 

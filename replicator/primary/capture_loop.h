@@ -142,6 +142,7 @@ class CaptureLoop {
     bool sync_is_over();
     bool begin_sync(bool here = false);
     bool sync_here();
+    bool record_sync(const Status& outcome);
     void durable_through(Lsn lsn);  // any thread
     void report_switch();
     void set_failing();

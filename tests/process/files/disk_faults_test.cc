@@ -70,6 +70,7 @@ TEST_CASE_FIXTURE(DiskFaults,
     REQUIRE(eventually([&] { return syncs.has_failed(); }));
     CHECK(commit_is_replicated());
     CHECK(eventually([&] { return pair.count_in("engine.log", "starts again") == 1; }));
+    CHECK(pair.count_in("engine.log", "Input/output error") > 0);
     CHECK(commit_is_replicated());
     CHECK(pair.equal());
 }
