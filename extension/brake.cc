@@ -36,12 +36,19 @@ bool has_replicas(const DatabaseFile& file) {
 
 }  // namespace
 
-void record_commit_for_brake(DatabaseFile& file) {
+void record_commit_for_brake(DatabaseFile& file, uint32_t frames) {
     Control& control = file.control;
     if (file.settings.max_lag.unit == LagBound::Unit::none || !control) return;
-    const bool is_captured = file.engine_runs() && control->problem_topic != Topic::capture;
-    if (!is_captured && control->uncaptured_since_ns.load() <= control->caught_up_ns.load())
-        control->uncaptured_since_ns.store(boot_now().ns);
+    if (file.engine_runs() && control->problem_topic != Topic::capture) return;
+    ControlUncaptured& uncaptured = control->uncaptured;
+    if (uncaptured.since_ns.load() <= control->caught_up_ns.load()) {
+        uncaptured.commits.store(0);
+        uncaptured.bytes.store(0);
+        uncaptured.since_ns.store(boot_now().ns);
+    }
+    uncaptured.commits.fetch_add(1);
+    if (const auto wal = visible_wal(file))
+        uncaptured.bytes.fetch_add(uint64_t{frames} * wal->page_bytes);
 }
 
 int brake(DatabaseFile& file) {

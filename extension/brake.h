@@ -1,6 +1,8 @@
 // max_lag: holds writers back while more data than the bound is on no replica. Off by default.
 #pragma once
 
+#include <cstdint>
+
 namespace tanist {
 
 struct DatabaseFile;
@@ -9,7 +11,7 @@ struct DatabaseFile;
 // Beyond the bound it waits up to 100 ms and then gets SQLITE_BUSY, which its own busy timeout may
 // outwait.
 int brake(DatabaseFile& file);
-// Call after a commit. If no engine captures it, nobody else knows its time.
-void record_commit_for_brake(DatabaseFile& file);
+// Call after a commit of `frames` frames. If no engine captures it, nobody else counts it.
+void record_commit_for_brake(DatabaseFile& file, uint32_t frames);
 
 }  // namespace tanist

@@ -295,7 +295,7 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
     }
     if (region0_ != nullptr) file.commits.ending(file, committed);
     const int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
-    if (committed) record_commit_for_brake(file);
+    if (committed) record_commit_for_brake(file, now.frame - (begun ? 0 : at_lock_.frame));
     if (file.in_group()) {
         // The engine learns of the commit from its file watch.
         if (committed && file.control && file.role() == Role::primary &&

@@ -287,32 +287,41 @@ AtRisk Control::at_risk(const std::optional<VisibleWal>& wal, Instant now) const
         risk.age = std::max(risk.age, ship_stall(now));  // that thread sets unsafe_since_ns
     }
     const ControlGroup& group = block_->group;
-    // Each failed start renews the engine's beat, and a new boot has none.
-    const int64_t written_ns = get(block_->uncaptured_since_ns);
-    const int64_t uncaptured_ns = written_ns > get(block_->caught_up_ns) ? written_ns : 0;
     if (!wal) {
         // A database of a group that the pack lacks counts as one commit.
         if (const int64_t since_ns = get(group.pending_since_ns))
             add(get(group.pending), 0, since_ns);
-    } else if (wal->in_group) {
+        return risk;
+    }
+    // The extension and the WAL each know a part of the commits that the log lacks.
+    uint64_t commits = 0, bytes = 0;
+    const ControlUncaptured& counted = block_->uncaptured;
+    if (const int64_t since_ns = get(counted.since_ns); since_ns > get(block_->caught_up_ns)) {
+        commits = get(counted.commits);
+        bytes = get(counted.bytes);
+        add(0, 0, since_ns);
+    }
+    const auto at_least = [&](uint32_t in_wal, uint32_t frames) {
+        commits = std::max<uint64_t>(commits, in_wal);
+        bytes = std::max(bytes, uint64_t{frames} * wal->page_bytes);
+    };
+    if (const WalMoment& end = wal->end; wal->in_group) {
         // A pending database must not delay the writers of the others. But if the packer hangs or
         // is gone, the whole WAL counts.
-        const WalMoment& end = wal->end;
-        const Instant beat{get(group.beat_ns)};
-        if (now - beat >= kThreadSilent) {
-            add(end.change, uint64_t{std::max(end.frame, end.change)} * wal->page_bytes,
-                beat.ns != 0 ? beat.ns : uncaptured_ns);
+        if (const Instant beat{get(group.beat_ns)}; now - beat >= kThreadSilent) {
+            add(0, 0, beat.ns);
+            at_least(end.change, std::max(end.frame, end.change));
         }
-    } else if (const WalMoment& end = wal->end; end.change != point.change) {
+    } else if (end.change != point.change) {
         // A new wal-index counts from 0, until the engine marks it.
         constexpr uint32_t kJump = 1u << 30;
         const uint32_t since = std::min(end.change - point.change, std::max(end.change, 1u));
-        const uint32_t commits = since < kJump ? since : 1;
         const bool same_wal = end.salt1 == point.salt1 && end.salt2 == point.salt2;
-        const uint32_t frames = end.frame - (same_wal ? std::min(point.frame, end.frame) : 0);
         if (risk.age.count() == 0 && !wal->engine_answers) add(0, 0, get(block_->engine_beat_ns));
-        add(commits, uint64_t{frames} * wal->page_bytes, uncaptured_ns);
+        at_least(since < kJump ? since : 1,
+                 end.frame - (same_wal ? std::min(point.frame, end.frame) : 0));
     }
+    add(commits, bytes, 0);
     return risk;
 }
 

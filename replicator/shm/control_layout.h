@@ -142,6 +142,14 @@ struct ControlGather {
 // because each shipment starts the interval anew.
 constexpr Nanos kGatherLongest = std::chrono::milliseconds(2);
 
+// Extension: the commits under max_lag that nothing has captured. The WAL cannot tell, because a
+// last close removes it. They count only while `since_ns` is later than caught_up_ns.
+struct ControlUncaptured {
+    std::atomic<int64_t> since_ns;  // boot clock; of the first one
+    std::atomic<uint64_t> commits;
+    std::atomic<uint64_t> bytes;
+};
+
 constexpr uint64_t kNoDatabase = ~uint64_t{0};
 
 // A lease deadline that has passed. 0 would mean that leases are off.
@@ -435,9 +443,7 @@ struct ControlBlock {
     std::atomic<uint64_t> paused_in;
     // Replica, boot clock: its last heartbeat, if that said that the primary is open. Otherwise 0.
     std::atomic<int64_t> heard_open_ns;
-    // Extension, boot clock: the first commit under max_lag while nothing was captured. It counts
-    // only while it is later than caught_up_ns.
-    std::atomic<int64_t> uncaptured_since_ns;
+    ControlUncaptured uncaptured;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -69,6 +69,47 @@ def max_lag_holds_before_any_engine_has_run(lab):
     assert len(values(DB)) == 5
 
 
+def commits_of_requests(lab, path, max_lag, settings):
+    """A program opens the database for each commit of three pages or more, until it is braked."""
+    with open(settings + '-tanist/tanist.toml', 'a') as file:
+        file.write(f'max_lag = "{max_lag}"\n')
+    def is_refused():
+        with contextlib.closing(lab.connect(path)) as db:
+            db.execute('PRAGMA busy_timeout=0')
+            return failure(db, 'INSERT INTO t VALUES(zeroblob(10000))') == sqlite3.SQLITE_BUSY
+    eventually(is_refused)
+    return len(values(path))
+
+
+@case
+def max_lag_counts_the_commits_of_earlier_connections(lab):
+    single_pair(lab)
+    assert commits_of_requests(lab, DB, '5 commits', DB) == 5
+
+
+@case
+def max_lag_counts_the_bytes_of_earlier_connections(lab):
+    single_pair(lab)
+    assert 5 <= commits_of_requests(lab, DB, '100KiB', DB) <= 9
+
+
+@case
+def max_lag_counts_the_time_since_an_earlier_connection(lab):
+    single_pair(lab), commits_of_requests(lab, DB, '1s', DB)
+
+
+@case
+def max_lag_counts_the_commits_of_earlier_connections_in_a_group(lab):
+    create(DB), lab.must('init', 'a'), lab.start('b'), lab.add('a', 'b')
+    assert commits_of_requests(lab, DB, '5 commits', 'a/.group') == 5
+
+
+@case
+def writers_go_on_when_an_engine_has_shipped_the_commits_of_earlier_connections(lab):
+    single_pair(lab), commits_of_requests(lab, DB, '5 commits', DB), lab.serve('a', '--db', DB)
+    insert(lab.connect(DB), 1), eventually(lambda: len(values('b/x.db') or []) == 6)
+
+
 @case
 def max_lag_of_the_file_overrides_that_of_an_ended_engine(lab):
     outliving_its_engine(lab).close(), is_braked(lab, '5 commits')
