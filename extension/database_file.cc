@@ -94,10 +94,12 @@ bool has_fresh_beat(const Control& control) {
 }
 
 // The engine waits for its disk, as SQLite would. Or it stops and waits for its replicas: it
-// captures no more then, and the next engine must answer.
-bool is_engine_busy(const Control& control) {
-    if (control->engine_state.load() == static_cast<uint32_t>(EngineState::draining))
-        return boot_now().ns - control->ship_beat_ns.load() < kBeatFreshNs;
+// captures no more then, and the next engine must write the WAL back, unless that is empty.
+bool is_engine_busy(const Layout& layout, const Control& control) {
+    if (control->engine_state.load() == static_cast<uint32_t>(EngineState::draining)) {
+        return boot_now().ns - control->ship_beat_ns.load() < kBeatFreshNs &&
+               !is_missing_or_empty(layout.db + "-wal");
+    }
     return control->writes_back.load() != 0 && engine_sign(*control) != EngineSign::gone;
 }
 
@@ -107,7 +109,7 @@ bool await_last_close(const Layout& layout, Control& control, uint32_t mine, Nan
     const Instant latest = boot_now() + kDiskPatience;
     for (Instant give_up = boot_now() + patience;;) {
         const uint32_t done = control->last_closes_done.load(std::memory_order_seq_cst);
-        if (is_engine_busy(control)) give_up = std::min(latest, boot_now() + patience);
+        if (is_engine_busy(layout, control)) give_up = std::min(latest, boot_now() + patience);
         const Nanos left = give_up - boot_now();
         if (static_cast<int32_t>(done - mine) >= 0 || left.count() <= 0) return true;
         if (static_cast<Role>(control->role.load()) == Role::replica) return true;

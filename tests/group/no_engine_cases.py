@@ -56,6 +56,14 @@ def a_last_close_during_the_stop_of_the_engine_leaves_a_complete_file(lab):
     assert values('copy') == [1, 2, 3]
 
 
+@case
+def a_last_close_with_an_empty_wal_does_not_wait_for_the_stop_of_the_engine(lab):
+    single_pair(lab), lab.serve('a', '--db', DB), insert(db := lab.connect(DB), 1), shows('b/x.db', 1), lab.must('pause', DB)
+    with lab.write_lock('b/x.db'):  # the stop waits for this replica
+        insert(db, 2), lab.nodes['a'].terminate(), eventually(lambda: os.path.getsize(DB + '-wal') == 0), db.close()
+        assert 'stopped' not in open('a.log').read()
+
+
 def is_braked(lab, max_lag, meanwhile=lambda: None):
     with open(DB + '-tanist/tanist.toml', 'a') as settings:
         settings.write(f'max_lag = "{max_lag}"\n')
