@@ -12,6 +12,7 @@ struct DatabaseFile;
 // outwait.
 int brake(DatabaseFile& file);
 // Call after a commit of `frames` frames. If no engine captures it, nobody else counts it.
+// Requires: WRITE, so that the last look of an engine that stops comes later.
 void record_commit_for_brake(DatabaseFile& file, uint32_t frames);
 
 }  // namespace tanist

@@ -294,8 +294,10 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
         is_among_writers_ = others_write && file.settings.commit.pipelines();
     }
     if (region0_ != nullptr) file.commits.ending(file, committed);
+    // A recovery changes iChange, too, and may find fewer frames.
+    const uint32_t frames = now.frame - (begun ? 0 : std::min(at_lock_.frame, now.frame));
+    if (committed) record_commit_for_brake(file, frames);
     const int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
-    if (committed) record_commit_for_brake(file, now.frame - (begun ? 0 : at_lock_.frame));
     if (file.in_group()) {
         // The engine learns of the commit from its file watch.
         if (committed && file.control && file.role() == Role::primary &&

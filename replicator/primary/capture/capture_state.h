@@ -75,6 +75,7 @@ struct Capturer::State {
     Status capture_once();             // captures and publishes, adding to `unreported`
     Status capture_until_caught_up();  // until everything in the wal-index is captured
     Status announce();
+    void publish_caught_up(Instant look_began);
     bool nothing_new() const;
     RawHeader raw_header() const;
     Result<CleanStop> describe_stop(const WalPoint& wal);

@@ -337,15 +337,17 @@ bool Capturer::State::nothing_new() const {
            control->prepare.word.load(std::memory_order_acquire) == prepare_seen;
 }
 
+void Capturer::State::publish_caught_up(Instant look_began) {
+    control->index_inode.store(index_inode, std::memory_order_release);
+    control->wal_inode.store(wal_inode, std::memory_order_release);
+    control->caught_up_ns.store(look_began.ns, std::memory_order_release);
+}
+
 Result<CaptureProgress> Capturer::State::poll() {
     const Instant began = boot_now();
     const bool nothing = nothing_new();
     if (!nothing) TANIST_TRY(capture_once());
-    if (caught_up) {
-        control->index_inode.store(index_inode, std::memory_order_release);
-        control->wal_inode.store(wal_inode, std::memory_order_release);
-        control->caught_up_ns.store(began.ns, std::memory_order_release);
-    }
+    if (caught_up) publish_caught_up(began);
     if (nothing && unreported.commits == 0 && !unreported.found_gap) return CaptureProgress{};
     return std::exchange(unreported, {});
 }
@@ -388,7 +390,10 @@ Status Capturer::State::capture_once() {
 
 Status Capturer::State::capture_until_caught_up() {
     for (int polls = 0; polls < kUnsettledPollsMax; ++polls) {
-        if (nothing_new()) return ok_status();
+        if (const Instant began = boot_now(); nothing_new()) {
+            publish_caught_up(began);
+            return ok_status();
+        }
         TANIST_TRY(capture_once());
     }
     return Error{Errc::busy, handle.path() + ": the wal-index does not settle"};

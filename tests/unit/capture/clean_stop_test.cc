@@ -26,6 +26,17 @@ TEST_CASE("capturer: a clean stop lets the WAL be deleted without a rebase") {
     CHECK(p.log_equals_database());
 }
 
+// Otherwise max_lag would go on counting a commit that was made during the stop.
+TEST_CASE("capturer: a clean stop says that it has captured the last commit") {
+    Primary p;
+    p.start();
+    Stock app(p.path);
+    app.run(insert(1));
+    const Instant committed = boot_now();
+    p.stop_cleanly();
+    CHECK(Instant{p.control->caught_up_ns.load()} >= committed);
+}
+
 TEST_CASE("capturer: a program that only reads leaves the note of the clean stop as it is") {
     Primary p;
     p.start();
