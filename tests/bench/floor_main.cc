@@ -12,7 +12,7 @@
 //
 // With --sqlite each writer first inserts a row into DB, as bench_commit does, with stock SQLite.
 // The writers take turns by a mutex, so none sleeps in a busy handler. Nothing is captured, hashed
-// or applied. An add-on for unmodified SQLite has all of this work to do, and more.
+// or applied. The writers wait for their own checkpoints, which an add-on could spare them.
 //
 // Prints "p50_us p99_us", then for one commit the processor time of all threads, that of all but
 // the writers, and their context switches, then the commits a second.
