@@ -66,6 +66,7 @@ auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> s
 
 int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     const GroupSync::Ticket ticket = std::exchange(sync_owed_, 0);
+    const Instant visible_at = unconfirmed_ ? unconfirmed_->visible_at : Instant();
     const auto sync_files = [&] { return sync_wal(file, real); };
     const GroupSync::Sync sync = std::ref(sync_files);  // allocates nothing
     if (ticket != 0) wal_syncs_->help(ticket, sync);    // in parallel with the replicas
@@ -89,6 +90,7 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
         return kCommittedUnconfirmed;
     }
     wal_name_synced_ |= ticket != 0;
+    if (met && visible_at.ns != 0) file.gate.commit_waited(boot_now() - visible_at);
     if (met) return SQLITE_OK;
     const bool timed_out = boot_now() >= deadline_from(began, file.control);
     file.last_error = sentence(policy_, "committed here, not confirmed by the replicas", timed_out);

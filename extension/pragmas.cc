@@ -198,6 +198,7 @@ int run_pragma(DatabaseFile& file, char** words) {
         }
         return say(wait_position(file, value));
     }
+    if (same(name, "wal_checkpoint")) file.gate.checkpoint_is_asked_for();
     if (same(name, "synchronous") && value != nullptr) file.commits.forget_synchronous();
     if (same(name, "tanist_last_commit")) {
         return answer(words, SQLITE_OK, to_string(file.commits.last()));

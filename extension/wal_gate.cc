@@ -54,8 +54,6 @@ constexpr int64_t kLeasePollNs = 1'000'000;
 constexpr int64_t kLogSyncPollNs = 20'000'000;
 constexpr int64_t kRefusalHoldsNs = 5'000'000;
 constexpr int64_t kRefusalHoldsLongestNs = 1'000'000'000;  // if the engine does not answer
-// With fewer frames to write back, a checkpoint without a restart is not worth its two fsyncs.
-constexpr uint32_t kUsefulBackfillFrames = 1000;
 // Without an engine the WAL grows to this many times wal_bytes_max. Then it is reused uncaptured.
 constexpr uint64_t kOverrunFactor = 4;
 
@@ -76,7 +74,7 @@ uint32_t WalGate::word(uint32_t offset) const {
     return std::atomic_ref<uint32_t>(*at).load(std::memory_order_relaxed);
 }
 
-// Requires: WRITE, so that nobody else changes the header. Zeros without a wal-index.
+// Without WRITE, the words may be of different commits. Zeros without a wal-index.
 WalMoment WalGate::moment() const {
     if (region0_ == nullptr) return {};
     return {word(kChangeAt), big_endian(word(kSalt1At)), big_endian(word(kSalt2At)),
@@ -102,14 +100,14 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
         // A replica's daemon deletes and renames files under their readers.
         if (!exclusive && (file.has_lost_name() || has_outdated_schema(file)))
             return SQLITE_READONLY_DBMOVED;
-        if (reads) is_among_writers_ = false;
+        if (!exclusive) drain_.forget_commit();
         if (reads && turn_.take_starving()) wait_for_writer(file, real);
         if (reads) turn_.about_to_read(file.control->turn, file.settings.commit.pipelines());
         if (exclusive && first == kLockWrite) {
             rc = take_write(file, real);
         } else if (exclusive && first == kFirstRestartSlot && count == kRestartSlots) {
             rc = take_restart(file, real);
-        } else if (alone && exclusive && first == kLockCheckpoint && count == 1 &&
+        } else if (exclusive && first == kLockCheckpoint && count == 1 &&
                    (exclusive_ & mask_of(kLockWrite, 1)) == 0) {
             rc = take_checkpoint(file, real);
         } else {
@@ -125,8 +123,10 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
         return unlock_restart(file, real);
     }
     const int given = real_lock(real, first, count, flags);
+    if (first == kLockCheckpoint) drain_.end({real, region0_});
     if (reads) turn_.has_read(file.control->turn);
-    if (alone && !exclusive && std::exchange(has_committed_, false)) let_engine_catch_up(file);
+    if (alone && !exclusive && std::exchange(has_committed_, false))
+        let_engine_catch_up(file, real);
     return given;
 }
 
@@ -149,8 +149,15 @@ void WalGate::wait_for_writer(DatabaseFile& file, sqlite3_file* real) {
 // A slow fsync delays the engine, which writes back and restarts a long WAL. So a fast writer waits
 // a little after each commit, when it holds no lock that the engine needs. It stops doing so after
 // a while, because an engine with a full log never gets to the restart.
-void WalGate::let_engine_catch_up(const DatabaseFile& file) {
+void WalGate::let_engine_catch_up(const DatabaseFile& file, sqlite3_file* real) {
     if (region0_ == nullptr || !file.control || file.role() != Role::primary) return;
+    // The application may never checkpoint, and the engine cannot wait for commits that need it.
+    if (drain_.has_turn() && wal_bytes() > file.settings.wal_bytes_max && exclusive_ == 0 &&
+        file.engine_answers() && drain_.begin({real, region0_})) {
+        file.control.wake_engine(true);
+        CommitDrain::await_write_back({real, region0_});
+        return drain_.end({real, region0_});
+    }
     const uint64_t bound = file.settings.wal_bytes_max + file.settings.wal_bytes_max / 2;
     const auto is_long = [&] { return wal_bytes() > bound; };
     if (!is_long()) wal_is_long_since_ns_ = 0;
@@ -211,6 +218,7 @@ int WalGate::may_keep_write(DatabaseFile& file, bool writer) noexcept try {
 }
 
 int WalGate::take_write(DatabaseFile& file, sqlite3_file* real) {
+    drain_.end({real, region0_});  // a checkpoint or a recovery asks for the lock itself
     const bool writer = (shared_ & kReadSlots) != 0 && (exclusive_ & kCheckpointSlot) == 0;
     if (const int rc = writer ? may_write(file, real) : SQLITE_OK; rc != SQLITE_OK) return rc;
     int rc = real_lock(real, kLockWrite, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
@@ -288,11 +296,7 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
     const bool begun = now.salt1 != at_lock_.salt1 || now.salt2 != at_lock_.salt2;
     if (begun) record_begun(file, now.salt1, now.salt2);
     has_committed_ = committed;
-    if (committed) {
-        const bool others_write = own_change_.value_or(at_lock_.change) != at_lock_.change;
-        own_change_ = now.change;
-        is_among_writers_ = others_write && file.settings.commit.pipelines();
-    }
+    if (committed) drain_.committed(at_lock_, now);
     if (region0_ != nullptr) file.commits.ending(file, committed);
     // A recovery changes iChange, too, and may find fewer frames.
     const uint32_t frames = now.frame - (begun ? 0 : std::min(at_lock_.frame, now.frame));
@@ -326,23 +330,23 @@ bool WalGate::refused_lately() const {
 
 // Until the WAL restarts, every commit beyond the application's auto-checkpoint limit runs a
 // checkpoint that writes back a handful of frames. That leads to no restart while the engine cannot
-// allow one. Nor does it among pipelined writers, because the others commit during its syncs.
-bool WalGate::checkpoint_is_useless(DatabaseFile& file) {
-    const bool is_among_writers = std::exchange(is_among_writers_, false);
-    if (region0_ == nullptr || !file.active || file.role() != Role::primary) return false;
-    const uint32_t behind = word(kMaxFrameAt) - word(kBackfilledAt);
-    if (behind >= kUsefulBackfillFrames) return false;
-    return refused_lately() || (is_among_writers && word(kBackfilledAt) != 0);
-}
-
-// The next writer will ask for a restart. Woken now, the engine can catch up during the checkpoint.
+// allow one. Nor does it among writers that wait, unless they are drained.
 int WalGate::take_checkpoint(DatabaseFile& file, sqlite3_file* real) {
-    if (checkpoint_is_useless(file)) return SQLITE_BUSY;
+    constexpr int kTake = SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE;
+    const bool is_among_writers = drain_.is_among_writers(), has_turn = drain_.has_turn();
+    drain_.forget_commit();
     waits_for_mark_ns_ = 0;
-    const int rc = real_lock(real, kLockCheckpoint, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
-    const bool ours = rc == SQLITE_OK && file.active && file.role() == Role::primary;
-    if (ours && file.control && !wal_is_captured(file)) file.control.wake_engine(true);
-    return rc;
+    if (region0_ == nullptr || !file.active || file.role() != Role::primary)
+        return real_lock(real, kLockCheckpoint, 1, kTake);
+    const uint32_t behind = word(kMaxFrameAt) - word(kBackfilledAt);
+    const bool is_useful = behind >= CommitDrain::kUsefulFrames || (has_turn && behind != 0);
+    if (!is_useful && (refused_lately() || (is_among_writers && word(kBackfilledAt) != 0)))
+        return SQLITE_BUSY;
+    if (const int rc = real_lock(real, kLockCheckpoint, 1, kTake); rc != SQLITE_OK) return rc;
+    if (is_useful && is_among_writers && shared_ == 0) drain_.begin({real, region0_});
+    // The next writer will ask for a restart. The engine can catch up during the checkpoint.
+    if (!file.in_group() && file.control && !wal_is_captured(file)) file.control.wake_engine(true);
+    return SQLITE_OK;
 }
 
 uint64_t WalGate::wal_bytes() const {

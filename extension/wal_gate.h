@@ -19,8 +19,8 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 
+#include "extension/drain/commit_drain.h"
 #include "replicator/shm/control_block.h"
 #include "replicator/shm/writer_turn.h"
 
@@ -38,6 +38,10 @@ class WalGate {
     int may_write(DatabaseFile& file, sqlite3_file* real);
     // Call before the header of a new WAL is written. Requires: WRITE.
     void wal_begins(DatabaseFile& file, const void* header) const;
+    // Call when a visible commit has waited for its replicas.
+    void commit_waited(Nanos duration) { drain_.waited(moment(), duration); }
+    // Call before PRAGMA wal_checkpoint. That checkpoint is neither skipped nor made to drain.
+    void checkpoint_is_asked_for() { drain_.forget_commit(); }
     // Region 0 of the wal-index, or null when it is unmapped.
     void set_region(volatile void* region0) {
         region0_ = static_cast<volatile uint8_t*>(region0);
@@ -74,11 +78,10 @@ class WalGate {
     bool log_is_durable(DatabaseFile& file);
     bool restart_granted(DatabaseFile& file, bool for_checkpoint);
     bool engine_must_mark(DatabaseFile& file);
-    bool checkpoint_is_useless(DatabaseFile& file);
     bool refused_lately() const;
     void remember_refusal(bool engine_answers);
     uint64_t wal_bytes() const;
-    void let_engine_catch_up(const DatabaseFile& file);
+    void let_engine_catch_up(const DatabaseFile& file, sqlite3_file* real);
     int64_t writer_patience_ns(const DatabaseFile& file) const;
     uint32_t word(uint32_t offset) const;
 
@@ -93,8 +96,6 @@ class WalGate {
     WalMoment at_lock_;                // end of the WAL when WRITE was taken
     bool at_lock_is_settled_ = false;  // false: WRITE was taken to recover, at_lock_ says nothing
     bool has_committed_ = false;       // a commit happened, and its read lock is still held
-    std::optional<uint32_t> own_change_;  // iChange after this connection's last commit
-    bool is_among_writers_ = false;    // it has just pipelined a commit, after another connection's
     bool checkpoint_is_ours_ = false;  // CHECKPOINT was taken for a restart and ends with it
     int pin_slot_ = 0;              // READ slot that a restart shares with the engine's pin, or 0
     int64_t refused_ns_ = 0;        // coarse clock; last refusal of a restart
@@ -104,6 +105,7 @@ class WalGate {
     int64_t wal_is_long_since_ns_ = 0;  // boot clock; since when the WAL is too long, or 0
     bool overrun_noted_ = false;
     WriterTurn turn_;
+    CommitDrain drain_;
     Instant first_read_{0};  // SQLite has parsed no schema before
 };
 
