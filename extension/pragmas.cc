@@ -76,6 +76,10 @@ Result<std::string> captured_position(DatabaseFile& file) {
     for (Nanos pause = 100us;; pause = std::min<Nanos>(2 * pause, 50ms)) {
         if (file.role() == Role::replica) return position_text(file);
         const bool is_fresh = has_looked_since(file, asked);
+        // Beside a writer that never pauses, the header is always ahead of the captured point.
+        const bool has_earlier_commits =
+            Instant{file.control->caught_up_ns.load()} > asked &&
+            file.control->index_inode.load() == file.gate.index_inode();
         const uint32_t tick = file.control->captured_tick.load(std::memory_order_seq_cst);
         const CapturedPoint point = file.control.captured();
         // A captured point that covers the header is valid even if the engine has died since.
@@ -85,7 +89,8 @@ Result<std::string> captured_position(DatabaseFile& file) {
         const bool here = file.gate.region() == nullptr
                               ? is_fresh
                               : header.has_value() && covers(point, *header, is_fresh);
-        if (here && point.position.epoch.value != 0) return to_string(point.position);
+        if ((here || has_earlier_commits) && point.position.epoch.value != 0)
+            return to_string(point.position);
         const Nanos left = asked + kPositionPatience - boot_now();
         if (left.count() <= 0) return not_reachable(file);
         file.ensure_engine();
