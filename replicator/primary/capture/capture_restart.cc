@@ -159,10 +159,11 @@ Result<bool> Capturer::State::restart_is_due(Instant now) {
     if (wal_bytes() > options.wal_bytes_max) return true;
     const uint32_t left = max_frame - info.backfilled;
     // A busy writer soon restarts the WAL, which makes the cut cheap. An idle one never does.
-    if (wal_file_is_too_long && (writer_is_idle ? left : max_frame) < kHoldFrames) return true;
+    if (wal_file_is_too_long && (writer_is_idle || max_frame < kHoldFrames)) return true;
     if (!writer_writes_back(now)) return hold_checkpoint(now, info);
     // With many concurrent writers the WAL is never quite written back.
-    if (left <= kFewFrames && max_frame >= kLongFrames) return true;
+    const uint32_t few = handle.path().ends_with(Layout::kPack) ? kFewFramesOfPack : kFewFrames;
+    if (left <= few && max_frame >= kLongFrames) return true;
     if (left != 0) {
         restartable_since = {};
         return false;
