@@ -17,7 +17,7 @@ namespace {
 
 // Without a sync a checkpoint is cheap, and thousands of long WALs are not. Each file adds up to
 // as many again, so that files with the same load do not all checkpoint at once.
-constexpr uint32_t kWriteBackFrames = 16;
+constexpr uint32_t kWriteBackFrames = 8;
 constexpr const char* kUnfinished = "-tanist-new";
 constexpr uint64_t kWalKeptBytesMax = 4u << 20;
 constexpr size_t kExtractBytes = 1u << 20;

@@ -108,9 +108,9 @@ Result<std::unique_ptr<Pack>> Pack::open(const SqliteApi& api, const std::string
     const bool had_wal = path_exists(path + "-wal");
     auto handle = TANIST_TRY(SqliteHandle::open(api, path, {}));
     if (!had_wal) handle->leave_no_wal();
-    // SQLite's own checkpoint runs only if write_back_when_due() does not keep up.
+    // SQLite's own checkpoint runs only if write_back_when_due() does not keep up for seconds.
     TANIST_TRY(handle->run(
-        "PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=6000; PRAGMA busy_timeout=50;"
+        "PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=12000; PRAGMA busy_timeout=50;"
         "PRAGMA cache_size=-16384; PRAGMA temp_store=MEMORY; PRAGMA cell_size_check=ON;"
         "PRAGMA secure_delete=ON"));
     const FileStat file = TANIST_TRY(stat_path(path));
@@ -153,6 +153,7 @@ void Pack::write_back_when_due() {
     if (const Result<FileStat> file = stat_path(handle_->path()); !file || file->id() != id_)
         return;
     write_back_ = run_in_background([&api = api_, path = handle_->path()] {
+        name_thread("tanist-ckpt");
         give_way(kShippingGivesWay);
         // The second pass leaves only a few frames for the restart, which commits wait for.
         const auto own = SqliteHandle::open(api, path, {.busy_timeout_ms = 0});

@@ -16,8 +16,8 @@ namespace {
 constexpr Nanos kIdle = 1s;     // then settle the database
 constexpr Nanos kRetry = 50ms;  // after a failed apply or install
 constexpr Nanos kPollEvery = 1s;
-constexpr Nanos kDiskBusyFor = 60ms;  // after a slow sync of the log
-constexpr Nanos kMaintainWithin = 700ms;
+constexpr Nanos kDiskBusyFor = 150ms;       // after a slow sync of the log
+constexpr Nanos kMaintainWithin = 3s;       // Linux writes thousands of files back within this time
 constexpr Nanos kTimeIsDurableAfter = 60s;  // Linux writes an inode back within 35 s
 // If records keep coming quickly, all that arrive within a pause form one local commit.
 // In a group a turn costs more, because it also writes the files.
