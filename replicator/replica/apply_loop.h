@@ -58,6 +58,7 @@ class ApplyLoop {
     void replace_unreadable_file(const Error& cause);
     void need_sync(const std::string& reason);
     Status open_applier(std::optional<RecentPages> recent = {});
+    Result<std::string> open_installed();
     Status compare_with_note(const Intent& last, RecentPages* recent);
     void begin_turn();
     void end_turn();

@@ -6,6 +6,7 @@
 #include "replicator/peer/local/diverged_tail.h"
 #include "replicator/replica/apply_loop.h"
 #include "replicator/shm/outdated_schemas.h"
+#include "replicator/sync/own_database.h"
 #include "replicator/sync/page_hashes.h"
 
 namespace tanist {
@@ -217,6 +218,14 @@ void ApplyLoop::install_failed(const Error& error) {
     retry_ = true;
 }
 
+// The file has been at its path for some syncs of the disk. Later checks only look for changes from
+// now on. Returns what has happened to the file; "": it is the installed one.
+Result<std::string> ApplyLoop::open_installed() {
+    const Intent installed = TANIST_TRY(intent_.read()).value_or(Intent{});
+    TANIST_TRY(open_applier());
+    return why_not_ours(applier_->handle(), applier_->recent_pages(), {.inode = installed.inode});
+}
+
 void ApplyLoop::handle(apply_command::SyncLogKept&) {
     if (!installed_) return;
     reader_ = shared_.log->reader();
@@ -229,13 +238,13 @@ void ApplyLoop::handle(apply_command::SyncLogKept&) {
     shared_.damaged.store(false);
     shared_.set_differs(false);
     shared_.control->sync_total_bytes.store(0);
-    if (!applier_) {
-        if (auto opened = open_applier(); !opened) {
-            shared_.control.set_problem(opened.error().message);
-            return need_sync(opened.error().message);
-        }
+    const Result<std::string> happened = applier_ ? std::string() : open_installed();
+    if (!happened) {
+        shared_.control.set_problem(happened.error().message);
+        return need_sync(happened.error().message);
     }
     shared_.installing.store(false);
+    if (!happened->empty()) return give_up_database(*happened);
     shared_.control.set_problem("");
     // Checkpoint now. After a kill a reader would do it, which the next start takes for a restore.
     maintain(true);

@@ -38,6 +38,25 @@ def a_sync_begins_again_if_a_backup_is_copied_over_its_seed(lab):
     disturb_first_sync(lab, lambda: shutil.copy('backup', B))
 
 
+def disturb_installed_file(lab, disturb):
+    create_with_backup(0), lab.must('init', A), os.symlink(B, 'stop')
+    with lab.failing_disk(RENAMES_STOP='stop'):
+        start(lab, 'b')
+    lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: ') T' in open(f'/proc/{lab.nodes["b"].pid}/stat').read())
+    disturb('backup', B), os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT)
+    shows(B, 1, 2)
+
+
+@case
+def a_sync_begins_again_if_a_backup_is_moved_over_its_new_file(lab):
+    disturb_installed_file(lab, os.rename)
+
+
+@case
+def a_sync_begins_again_if_a_backup_is_copied_over_its_new_file(lab):
+    disturb_installed_file(lab, shutil.copy)
+
+
 def remove_file_of_half_install(lab):
     lab.small_disk('b'), create_with_backup(34), set_up(lab), lab.stop('a')
     run(A, 'UPDATE ballast SET b = randomblob(1000000)'), start(lab, 'a')
