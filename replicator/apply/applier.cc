@@ -326,6 +326,12 @@ Status Applier::maintain(bool briefly) {
     return checkpoint_if_longer_than(kCheckpointFrames / (briefly ? 5 : 1));
 }
 
+bool Applier::waits_for_readers(Nanos longest) {
+    return !intent_.fsync_failed() && writer_.waits_for_readers(restart_wait_, longest, [&] {
+        return checkpoint_if_longer_than(1);
+    });
+}
+
 // Syncs before the WAL is emptied: after a power failure the database must have what the intent
 // says. While a replay waits, the database may be beyond `applied_`, so the old intent must stay.
 Status Applier::settle() {

@@ -74,6 +74,8 @@ class Applier {
     // Runs passive checkpoints, syncs the database and advances durable(). Call it after applying.
     // `briefly`: more and shorter checkpoints, for a database whose writes are scattered.
     Status maintain(bool briefly = false);
+    // True: apply() should wait, so that the WAL can restart (restart_wait.h). Ask again soon.
+    bool waits_for_readers(Nanos longest);
     // For an idle replica and for an orderly stop. Moves everything into the database file, unless
     // a reader uses the WAL, and makes it durable.
     Status settle();
@@ -105,6 +107,7 @@ class Applier {
     std::unique_ptr<SqliteHandle> handle_;
     std::unique_ptr<SqliteHandle> checkpoints_;
     WalWriter writer_;
+    RestartWait restart_wait_;
     RecentPages recent_;
     bool file_differs_ = false;
     Bytes kept_;  // images of the batch

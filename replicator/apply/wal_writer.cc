@@ -237,13 +237,43 @@ Status WalWriter::enter_frames(uint32_t first, const std::vector<Pgno>& entered)
     return ok_status();
 }
 
-// Readers without write permission cannot set a read mark, so mark 1 always follows the newest
-// frame.
+// Readers without write permission cannot set a read mark. They share the highest one, and would
+// never leave it if their reads overlap. So a free mark follows the newest frame. Requires: WRITE.
 void WalWriter::refresh_read_mark(uint32_t frame) {
-    if (!handle_.lock(lock_read(1), 1, true).ok()) return;  // a reader uses it, so others can too
-    const Held mark(handle_, lock_read(1), 1);
-    Result<volatile void*> region = handle_.region(0, false);
-    if (region.ok() && *region != nullptr) store_read_mark(*region, 1, frame);
+    for (int mark = 1; mark < kReadMarks; ++mark) {
+        if (!handle_.lock(lock_read(mark), 1, true)) continue;
+        const Held held(handle_, lock_read(mark), 1);
+        const Result<volatile void*> region = handle_.region(0, false);
+        if (region && *region != nullptr) store_read_mark(*region, mark, frame);
+        return;
+    }
+}
+
+bool WalWriter::waits_for_readers(RestartWait& wait, Nanos longest,
+                                  const std::function<Status()>& checkpoint) {
+    const auto header = handle_.header();
+    const Result<WalCheckpointInfo> info = handle_.checkpoint_info();
+    if (!header || !*header || !info) return false;
+    const uint64_t bytes = wal_frame_offset((*header)->max_frame + 1, (*header)->page_bytes);
+    if (!wait.step({bytes, info->backfilled}, boot_now(), longest)) return false;
+    if (checkpoint()) {
+        if (const Result<bool> ready = can_restart(); ready && !*ready) return true;
+    }
+    wait.end();
+    return false;
+}
+
+// The answer stays true: new readers of a WAL that is written back take READ0.
+Result<bool> WalWriter::can_restart() {
+    const WalIndexHeader header = TANIST_TRY(lock_for_write(boot_now()));
+    const Held write(handle_, kLockWrite, 1);
+    if (TANIST_TRY(handle_.checkpoint_info()).backfilled != header.max_frame) {
+        refresh_read_mark(header.max_frame);  // the last commit may have found no free mark
+        return false;
+    }
+    if (!handle_.lock(lock_read(1), kReadMarks - 1, true)) return false;
+    handle_.unlock(lock_read(1), kReadMarks - 1, true);
+    return true;
 }
 
 Status WalWriter::checkpoint_if_longer_than(uint32_t frames) {

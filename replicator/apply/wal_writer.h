@@ -10,6 +10,7 @@
 #include <optional>
 #include <vector>
 
+#include "replicator/apply/restart_wait.h"
 #include "replicator/os/clock.h"
 #include "replicator/sqlite/sqlite_handle.h"
 
@@ -78,6 +79,10 @@ class WalWriter {
     Status commit_under_lock(PageSource& pages, Synchronous sync);
     // Runs a passive checkpoint if the WAL has at least `frames` frames to write back.
     Status checkpoint_if_longer_than(uint32_t frames);
+    // One step of `wait`, with the owner's passive `checkpoint`. True: the next commit should wait.
+    // An error ends the wait; the next commit or checkpoint reports it.
+    bool waits_for_readers(RestartWait& wait, Nanos longest,
+                           const std::function<Status()>& checkpoint);
     // If all of the WAL is written back and no reader uses it, truncates it to zero bytes. The
     // database file alone is then the database.
     Status empty_wal(Nanos patience);
@@ -98,6 +103,7 @@ class WalWriter {
     Status start_wal(WalIndexHeader& header);
     Status write_frames(PageSource& pages, WalIndexHeader& header);
     Status enter_frames(uint32_t first, const std::vector<Pgno>& entered);
+    Result<bool> can_restart();
     void refresh_read_mark(uint32_t frame);
 
     SqliteHandle& handle_;

@@ -463,6 +463,13 @@ Status FileCopy::record_wal() {
     return ok_status();
 }
 
+bool FileCopy::waits_for_readers(Nanos longest) {
+    return handle_ && WalWriter(*handle_, *handle_).waits_for_readers(restart_wait_, longest, [&] {
+        write_back();
+        return ok_status();
+    });
+}
+
 // After a failure the stamp is not the known one, so the next update() compares the file.
 bool FileCopy::write_back() {
     FilePlace& place = known_.place;

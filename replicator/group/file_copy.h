@@ -4,6 +4,7 @@
 // One thread at a time.
 #pragma once
 
+#include "replicator/apply/restart_wait.h"
 #include "replicator/group/ledger.h"
 
 namespace tanist {
@@ -49,6 +50,8 @@ class FileCopy {
     const KnownFile& known() const { return known_; }
     bool is_doubted() const { return doubted_; }
     bool is_open() const { return handle_ != nullptr; }
+    // True: update() should wait, so that the WAL can restart. Ask again soon.
+    bool waits_for_readers(Nanos longest);
     // False: a reader still needs the WAL.
     bool write_back();
     void close();
@@ -75,6 +78,7 @@ class FileCopy {
     KnownFile known_;
     bool doubted_;
     bool avoids_connection_ = false;
+    RestartWait restart_wait_;
     std::unique_ptr<SqliteHandle> handle_;
 };
 

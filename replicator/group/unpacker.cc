@@ -39,7 +39,8 @@ Unpacker::~Unpacker() {
     ledger_.save();
 }
 
-Lsn Unpacker::catch_up(Lsn applied, LateFiles& late) {
+Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers) {
+    for_readers_ = for_readers;
     if (!is_running(long_work_)) end_long_work();
     round(applied, follows_ ? limits::kLargeFileBytes : UINT64_MAX);
     if (boot_now() >= close_due_) {
@@ -55,7 +56,8 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late) {
     late = {.others = shown, .names = {}};
     for (const auto& [name, behind] : behind_) {
         shown = std::min(shown, behind.shown);
-        const bool stays = behind.is_long || behind.failing_since.ns != 0;
+        const bool stays =
+            behind.is_long || behind.waits_for_readers || behind.failing_since.ns != 0;
         if (stays && late.names.size() < LateFiles::kNamesMax)
             late.names.push_back(LateFiles::hash_of(name));
         else
@@ -218,7 +220,12 @@ Status Unpacker::update_files(uint64_t bytes_max) {
     // A connection makes later commits cheap, but is slow to open. So a round opens only one.
     const size_t open_most = std::min(open_.size() + 1, open_max_);
     for (const auto& [since, name] : due) {
-        if (does_all || !behind_.at(name).is_long) {
+        Behind& behind = behind_.at(name);
+        behind.waits_for_readers =
+            !does_all && !behind.is_long && copy_of(name).waits_for_readers(for_readers_);
+        if (behind.waits_for_readers) {
+            behind.due = now + RestartWait::kPollEvery;
+        } else if (does_all || !behind.is_long) {
             FileCopy& copy = copy_of(name);
             if (open_.size() > open_most) copy.avoid_connection();
             updated(name, copy.update(*pack_, bytes_max));

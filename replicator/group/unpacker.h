@@ -18,7 +18,8 @@ class Unpacker {
 
     // The pack is at `applied`. Returns the LSN that all files have reached, and fills `late`. On a
     // former primary the first call compares every file, so make it before the pack changes.
-    Lsn catch_up(Lsn applied, LateFiles& late);
+    // A file with a long WAL may wait `for_readers` (apply/restart_wait.h).
+    Lsn catch_up(Lsn applied, LateFiles& late, Nanos for_readers);
     Nanos until_due() const;  // then call catch_up() again
     // The same, but does long work at once. An error names a file that is not equal to the pack.
     Status finish(Lsn applied);
@@ -35,6 +36,7 @@ class Unpacker {
         Instant due;
         Instant failing_since;  // zero: it has not failed
         bool is_long = false;
+        bool waits_for_readers = false;
     };
     struct Open {
         std::unique_ptr<FileCopy> copy;
@@ -87,6 +89,7 @@ class Unpacker {
     NameSet trusted_;
     int64_t last_change_ = 0;
     Lsn seen_;  // `behind_` has every file that changed up to here
+    Nanos for_readers_{0};
     Instant scan_due_;
     Instant close_due_;
     Instant delete_due_;

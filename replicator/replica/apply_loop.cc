@@ -305,7 +305,8 @@ void ApplyLoop::run() {
     end_turn();
     const Pace pace = shared_.layout.is_group() ? kPaceOfGroup : kPace;
     for (int quick_turns = 0;;) {
-        const Nanos for_files = unpacker_ && !syncing_ ? unpacker_->until_due() : kIdle;
+        Nanos for_files = unpacker_ && !syncing_ ? unpacker_->until_due() : kIdle;
+        if (std::exchange(polls_readers_, false)) for_files = RestartWait::kPollEvery;
         const Nanos next =
             std::clamp(std::min(delay_.next() - boot_now(), for_files), Nanos(1ms), kIdle);
         const uint64_t published = publications_;
@@ -397,7 +398,7 @@ void ApplyLoop::publish_applied() {
     Lsn shown = applier_->applied().position.lsn;
     LateFiles late;
     if (shared_.layout.is_group()) {
-        shown = unpacker_ ? unpacker_->catch_up(shown, late) : Lsn(0);
+        shown = unpacker_ ? unpacker_->catch_up(shown, late, patience_for_readers()) : Lsn(0);
         shared_.control.set_shown(shown, late);
     }
     applied_to(applier_->applied());
@@ -412,6 +413,19 @@ Lsn ApplyLoop::due() {
     const Lsn all = appliable(durable, Lsn{shared_.committed_lsn.load()});
     const Lsn due = delay_.due(all, boot_now());
     return shared_.holding.load() ? Lsn(0) : due;
+}
+
+Nanos ApplyLoop::patience_for_readers() const {
+    if (shared_.promoted.load() || shared_.to_apply.closed()) return Nanos(0);
+    const bool is_awaited = shared_.net_polls_at.load() == Instant{};
+    return is_awaited ? RestartWait::kLongestIfAwaited : RestartWait::kLongest;
+}
+
+// No program reads a pack.
+bool ApplyLoop::waits_for_readers() {
+    polls_readers_ =
+        !shared_.layout.is_group() && applier_->waits_for_readers(patience_for_readers());
+    return polls_readers_;
 }
 
 void ApplyLoop::apply_what_is_due() {
@@ -430,11 +444,12 @@ void ApplyLoop::apply_what_is_due() {
         if (std::exchange(retry_, false)) shared_.control.set_problem("");
         return;
     }
+    if (waits_for_readers()) return;
     // Catching up may take minutes. Commits that wait, and an operator's hold, cannot wait for its
     // end.
     auto outcome = applier_->apply(*reader_, target, [&] {
         publish_applied();
-        return shared_.held.load() == held;
+        return shared_.held.load() == held && !waits_for_readers();
     });
     if (!outcome) return apply_failed(outcome.error(), target);
     if (retry_) shared_.control.set_problem("");

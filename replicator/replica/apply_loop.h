@@ -49,6 +49,8 @@ class ApplyLoop {
     void apply_what_is_due();
     void apply_failed(const Error& error, Lsn target);
     Lsn due();
+    Nanos patience_for_readers() const;
+    bool waits_for_readers();
     void ask_more();
     void save_former_state();
     void try_install();
@@ -99,6 +101,7 @@ class ApplyLoop {
     LogPoint saved_at_;               // by save_former_state()
     bool hold_stopped_sync_ = false;  // the problem says so
     bool retry_ = false;              // the last apply failed, but may succeed later
+    bool polls_readers_ = false;      // this turn has left records for waits_for_readers()
     bool maintain_failed_ = false;    // the last maintain() or settle() failed
     uint64_t publications_ = 0;       // calls of publish_applied()
     int tries_with_loss_ = 0;         // repairs in a row that missed a frame
