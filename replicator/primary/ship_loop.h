@@ -152,8 +152,8 @@ class ShipLoop {
     Lsn skip_records_without_data(Lsn safe);
     void publish_risk(Instant now);
     size_t streaming_peers() const;
-    void rearm_when_caught_up();
-    void narrow_order(ReplicaCounts following, Instant now);
+    void rearm_when_caught_up(Nanos round_trip);
+    void narrow_order(ReplicaCounts following, Instant now, Nanos round_trip);
     LogView log_view();
     Result<LogPoint> settled_point(Peer& peer);
     size_t free_slot() const;

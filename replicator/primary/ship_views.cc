@@ -43,7 +43,7 @@ void ShipLoop::publish_views() {
     bool served = true;
     bool present_served = true;
     uint64_t late = 0;
-    Nanos nearest = Nanos::max();
+    Nanos nearest = Nanos::max(), farthest(0);
     ReplicaCounts following;
     const Nanos timeout = shortest_timeout(control_, now);
     const AckPoints acks = control_.acks();
@@ -65,6 +65,7 @@ void ShipLoop::publish_views() {
         const std::optional<Nanos> none, trip = streams ? peer.round_trip : none;
         peer.shortest_trip = trip ? std::min(*trip, peer.shortest_trip) : Nanos::max();
         nearest = std::min(nearest, peer.shortest_trip);
+        if (trip) farthest = std::max(farthest, peer.shortest_trip);
         following.durable += peer.durable.step(trip, view.durable, history_, now) < timeout;
         following.applied +=
             peer.applied.step(peer.is_held ? none : trip, view.applied, history_, now) < timeout;
@@ -84,8 +85,8 @@ void ShipLoop::publish_views() {
     control_->late_peers.store(late, std::memory_order_relaxed);
     control_->following.store(following, std::memory_order_relaxed);
     publish_risk(now);
-    rearm_when_caught_up();
-    narrow_order(following, now);
+    rearm_when_caught_up(farthest);
+    narrow_order(following, now, farthest);
     capture_.set_needed(needed);
     shipped_to_.store(shipped ? end.value : 0);
     served_to_.store(served ? end.value : 0);
@@ -181,7 +182,7 @@ void ShipLoop::publish_risk(Instant now) {
 
 // A committer has given up waiting (degraded). Commits wait again once enough
 // replicas hold the log's end. A replica that is gone may hold it, too, until the next commit.
-void ShipLoop::rearm_when_caught_up() {
+void ShipLoop::rearm_when_caught_up(Nanos round_trip) {
     const uint32_t word = control_->degraded.load(std::memory_order_acquire);
     const AckRule rule = unpack_ack_rule(word);
     if (word != degraded_logged_ && word != 0) {
@@ -192,7 +193,7 @@ void ShipLoop::rearm_when_caught_up() {
     const auto members = static_cast<uint32_t>(peers_.size());
     if (word == 0 || streaming_peers() < replicas_needed(rule, members)) return rearm_.idle();
     const Lsn reached = confirmed(rule, control_.acks().all(), members);
-    if (!rearm_.step(reached, log_.end().position.lsn, boot_now())) return;
+    if (!rearm_.step(reached, log_.end().position.lsn, boot_now(), round_trip)) return;
     uint32_t expected = word;
     if (!control_->degraded.compare_exchange_strong(expected, 0)) return;
     degraded_logged_ = 0;
@@ -202,7 +203,7 @@ void ShipLoop::rearm_when_caught_up() {
 }
 
 // An operator's order counts on each replica again as soon as that has caught up.
-void ShipLoop::narrow_order(ReplicaCounts following, Instant now) {
+void ShipLoop::narrow_order(ReplicaCounts following, Instant now, Nanos round_trip) {
     DegradeOrder order = control_->order;
     if (!order.given) return order_rearm_.idle();
     DegradeOrder next = order;
@@ -212,7 +213,7 @@ void ShipLoop::narrow_order(ReplicaCounts following, Instant now) {
                following.applied > order.counts.applied) {
         const AckRule all{AckLevel::durable, following.durable, false};
         const Lsn reached = confirmed(all, control_.acks().all(), control_->peers);
-        if (order_rearm_.step(reached, log_.end().position.lsn, now))
+        if (order_rearm_.step(reached, log_.end().position.lsn, now, round_trip))
             next.counts = {std::max(following.durable, order.counts.durable),
                            std::max(following.applied, order.counts.applied)};
     }

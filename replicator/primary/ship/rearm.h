@@ -13,9 +13,9 @@ class Rearm {
   public:
     // `confirmed`: up to where the rule holds now. `end`: the log's end. True: enough replicas have
     // what was the log's end a moment ago. No replica ever has the present end of a log that grows
-    // all the time.
-    bool step(Lsn confirmed, Lsn end, Instant now) {
-        if (target_ && confirmed >= *target_ && now - since_ <= kMoment) {
+    // all the time. `round_trip` is that of the farthest replica, which needs longer.
+    bool step(Lsn confirmed, Lsn end, Instant now, Nanos round_trip) {
+        if (target_ && confirmed >= *target_ && now - since_ <= kMoment + 2 * round_trip) {
             target_.reset();
             return true;
         }

@@ -10,9 +10,10 @@ namespace {
 struct Clock {
     Rearm rearm;
     Instant now{1'000'000'000};
+    Nanos round_trip{0};
     bool step(uint64_t confirmed, uint64_t end, Nanos after = 10ms) {
         now = now + after;
-        return rearm.step(Lsn(confirmed), Lsn(end), now);
+        return rearm.step(Lsn(confirmed), Lsn(end), now, round_trip);
     }
 };
 
@@ -29,6 +30,13 @@ TEST_CASE("rearm: the end of a moment ago is enough when the log grows all the t
     Clock clock;
     CHECK_FALSE(clock.step(3, 10));
     CHECK(clock.step(10, 25));
+}
+
+TEST_CASE("rearm: a far replica keeps up although its answers are late") {
+    Clock clock;
+    clock.round_trip = 280ms;
+    CHECK_FALSE(clock.step(3, 10));
+    CHECK(clock.step(10, 25, 300ms));
 }
 
 // What they reach only after a while they do not keep up with.
