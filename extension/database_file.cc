@@ -103,18 +103,29 @@ bool is_engine_busy(const Layout& layout, const Control& control) {
     return control->writes_back.load() != 0 && engine_sign(*control) != EngineSign::gone;
 }
 
+// The holder of ship.lock is no engine then, as on a full disk.
+bool waits_to_start(const Control& control) {
+    return control->problem_topic.load() == Topic::start &&
+           control->engine_state.load() == static_cast<uint32_t>(EngineState::starting) &&
+           engine_sign(*control) != EngineSign::at_work;
+}
+
+enum class LastClose { left_to_engine, engine_is_gone, service_waits };
+
 // Time in which the engine is busy does not count.
-// False: the engine has ended without an answer.
-bool await_last_close(const Layout& layout, Control& control, uint32_t mine, Nanos patience) {
+LastClose await_last_close(const Layout& layout, Control& control, uint32_t mine, Nanos patience) {
     const Instant latest = boot_now() + kDiskPatience;
     for (Instant give_up = boot_now() + patience;;) {
         const uint32_t done = control->last_closes_done.load(std::memory_order_seq_cst);
         if (is_engine_busy(layout, control)) give_up = std::min(latest, boot_now() + patience);
         const Nanos left = give_up - boot_now();
-        if (static_cast<int32_t>(done - mine) >= 0 || left.count() <= 0) return true;
-        if (static_cast<Role>(control->role.load()) == Role::replica) return true;
+        if (static_cast<int32_t>(done - mine) >= 0 || left.count() <= 0)
+            return LastClose::left_to_engine;
+        if (static_cast<Role>(control->role.load()) == Role::replica)
+            return LastClose::left_to_engine;
         if (!engine_is_in_line(layout.ship_lock()) && !engine_lives(layout.ship_lock()))
-            return false;
+            return LastClose::engine_is_gone;
+        if (waits_to_start(control)) return LastClose::service_waits;
         control.wake_engine(true);
         futex_wait(&control->last_closes_done, done, std::min(left, kWakeAgain));
     }
@@ -446,11 +457,14 @@ void DatabaseFile::has_closed() {
     const ActingAsOwner owner(layout.db);
     const bool needs_service = elects || is_fenced;
     engine_started_ns = {};  // there is no later chance to start one
-    if ((needs_service || ensure_engine()) &&
-        await_last_close(layout, control, mine, kClosePatience))
-        return;
+    const LastClose outcome = needs_service || ensure_engine()
+                                  ? await_last_close(layout, control, mine, kClosePatience)
+                                  : LastClose::engine_is_gone;
+    if (outcome == LastClose::left_to_engine) return;
     const Result<FileStat> left = stat_path(opened_as + "-wal");
-    if (!left || left->bytes == 0 || (needs_service && run_last_close(layout, kDiskPatience)))
+    if (!left || left->bytes == 0) return;
+    if (needs_service && outcome == LastClose::engine_is_gone &&
+        run_last_close(layout, kDiskPatience))
         return;
     remove_wal(*this);
 }

@@ -12,8 +12,9 @@ namespace {
 
 constexpr Nanos kTryEvery = std::chrono::seconds(1);
 
-bool may_pass(const Error& error, bool served_before) {
-    if (error.code == Errc::no_space) return true;
+// While the service waits, a program's last close locks the database to write its WAL back.
+bool may_pass(const Error& error, bool served_before, bool has_waited) {
+    if (error.code == Errc::no_space || (error.code == Errc::busy && has_waited)) return true;
     return served_before &&
            (error.code == Errc::io || error.code == Errc::busy || error.code == Errc::refused);
 }
@@ -25,7 +26,7 @@ Result<ShipLock> show_problem(const Layout& layout, const std::string& problem) 
     control->engine_state.store(static_cast<uint32_t>(EngineState::starting));
     control->engine_pid.store(static_cast<uint32_t>(process_id()));
     control->engine_beat_ns.store(boot_now().ns);
-    control.set_problem(problem);
+    control.set_problem(problem, Topic::start);
     return lock;
 }
 
@@ -41,7 +42,7 @@ Result<std::unique_ptr<Node>> start_when_disk_allows(const SqliteApi& api,
         // Without its file the node would begin as a new replica, or wait here for good.
         if (served_before && !path_exists(layout.node())) TANIST_TRY(read_set_up_node(layout));
         auto node = Node::start(api, options);
-        if (node || !may_pass(node.error(), served_before)) return node;
+        if (node || !may_pass(node.error(), served_before, !logged.empty())) return node;
         const std::string why = "the daemon cannot begin yet: " + node.error().message;
         if (std::exchange(logged, why) != why) {
             note(NoteLevel::error, "waits", {{"database", layout.db}, {"reason", why}});

@@ -218,7 +218,14 @@ struct ControlBypass {
 };
 
 // The subject of a problem or notice, for code that withdraws only its own.
-enum class Topic : uint32_t { other = 0, member_list = 1, restore = 2, capture = 3, rule = 4 };
+enum class Topic : uint32_t {
+    other = 0,
+    member_list = 1,
+    restore = 2,
+    capture = 3,
+    rule = 4,
+    start = 5,  // a service holds ship.lock, and waits until it can start
+};
 
 // How new records are stored. key_is_gone: sealed with a key that its file no longer has.
 enum class LogSeal : uint32_t { unknown = 0, plain = 1, sealed = 2, key_is_gone = 3 };

@@ -64,6 +64,16 @@ def a_last_close_with_an_empty_wal_does_not_wait_for_the_stop_of_the_engine(lab)
         assert 'stopped' not in open('a.log').read()
 
 
+@case
+def a_last_close_beside_a_service_that_waits_for_space_leaves_a_complete_file(lab):
+    single_pair(lab), lab.small_disk(log := DB + '-tanist/log')
+    with full_disk(log):
+        lab.spawn([lab.build + '/tanistd', '--db', DB], 'a.log'), eventually(lambda: 'cannot begin yet' in lab.problems(DB))
+        insert(db := lab.connect(DB), 1), db.close(), shutil.copy(DB, 'copy')
+    assert values('copy') == [1]
+    shows('b/x.db', 1)
+
+
 def is_braked(lab, max_lag, meanwhile=lambda: None):
     with open(DB + '-tanist/tanist.toml', 'a') as settings:
         settings.write(f'max_lag = "{max_lag}"\n')
