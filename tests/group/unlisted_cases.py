@@ -26,7 +26,7 @@ def rejoins_by_its_status(lab, *options):
     assert 'Not known yet' in says(lab, 'diverged', 'list', A) and not lab.must('diverged', 'list', A)['complete']
     eventually(lambda: lab.must('status', A)['endpoint'])
     lab.must(*shlex.split(lab.must('status', A)['way_on']['command'])[1:])
-    run(B, 'INSERT INTO t VALUES(3)'), shows(A, 1, 3)
+    run(B, 'INSERT INTO t VALUES(3)'), shows(A, 1, 3), eventually(lambda: lab.must('status', B)['replicas'][0]['state'] == 'streaming')
     assert lab.must('diverged', 'list', A)['diverged'] and lab.must('switchover', B)
 
 

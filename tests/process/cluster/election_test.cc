@@ -339,7 +339,8 @@ TEST_CASE("elections: a switchover waits for a member that was started a moment 
     Outcome done;
     REQUIRE(eventually([&] {
         done = group.run("switchover a.db --to b");
-        return !done.says("does not follow just now") && !done.says("nothing was changed");
+        return done.code == 0 ||
+               (!done.says("does not follow just now") && !done.says("nothing was changed"));
     }));
     CHECK_MESSAGE(done.code == 0, done.text);
     CHECK(group.writes_soon(group.b, "after"));
