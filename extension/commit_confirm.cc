@@ -26,8 +26,7 @@ std::optional<Lsn> CommitWait::lsn_of(const DatabaseFile& file, Unconfirmed& com
     if (auto lsn = control.find_commit_lsn(commit.moment)) return lsn;
     // Later commits may have overwritten its entry, or a GAP may cover it. iChange cannot tell
     // whether another WAL is a later one, because each wal-index counts anew.
-    const bool has_caught_up = Instant{control->caught_up_ns.load()} > commit.visible_at &&
-                               control->index_inode.load() == file.gate.index_inode();
+    const bool has_caught_up = file.is_captured_through(commit.visible_at);
     const CapturedPoint now = control.captured();
     const bool same_wal = now.salt1 == commit.moment.salt1 && now.salt2 == commit.moment.salt2;
     if (same_wal ? now.frame < commit.moment.frame : !has_caught_up) return std::nullopt;

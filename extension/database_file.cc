@@ -352,6 +352,11 @@ Status DatabaseFile::check_rule(const AckRule& rule) {
 
 bool DatabaseFile::engine_runs() const { return control && has_running_engine(control); }
 
+bool DatabaseFile::is_captured_through(Instant moment) const {
+    return Instant{control->caught_up_ns.load()} > moment &&
+           control->index_inode.load() == gate.index_inode();
+}
+
 bool DatabaseFile::engine_answers() const { return has_fresh_beat(control); }
 
 bool DatabaseFile::ensure_engine() {

@@ -124,6 +124,8 @@ struct DatabaseFile {
     void call_engine();
     // False also while an engine starts or ends. The control block may then be out of date.
     bool engine_runs() const;
+    // True: the log has all commits that this wal-index showed at `moment`. Requires: `control`.
+    bool is_captured_through(Instant moment) const;
     // True while the engine's heartbeat is fresh. A stopped process lives but does not answer.
     bool engine_answers() const;
     // Waits for at most 2 s until the engine watches the database that this connection has open.

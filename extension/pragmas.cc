@@ -77,9 +77,7 @@ Result<std::string> captured_position(DatabaseFile& file) {
         if (file.role() == Role::replica) return position_text(file);
         const bool is_fresh = has_looked_since(file, asked);
         // Beside a writer that never pauses, the header is always ahead of the captured point.
-        const bool has_earlier_commits =
-            Instant{file.control->caught_up_ns.load()} > asked &&
-            file.control->index_inode.load() == file.gate.index_inode();
+        const bool has_earlier_commits = file.is_captured_through(asked);
         const uint32_t tick = file.control->captured_tick.load(std::memory_order_seq_cst);
         const CapturedPoint point = file.control.captured();
         // A captured point that covers the header is valid even if the engine has died since.
