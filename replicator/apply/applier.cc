@@ -328,7 +328,7 @@ Status Applier::maintain(bool briefly) {
 
 bool Applier::waits_for_readers(Nanos longest) {
     return !intent_.fsync_failed() && writer_.waits_for_readers(restart_wait_, longest, [&] {
-        return checkpoint_if_longer_than(1);
+        return checkpoint_if_longer_than(1).ok();
     });
 }
 

@@ -250,7 +250,7 @@ void WalWriter::refresh_read_mark(uint32_t frame) {
 }
 
 bool WalWriter::waits_for_readers(RestartWait& wait, Nanos longest,
-                                  const std::function<Status()>& checkpoint) {
+                                  const std::function<bool()>& checkpoint) {
     const auto header = handle_.header();
     const Result<WalCheckpointInfo> info = handle_.checkpoint_info();
     if (!header || !*header || !info) return false;

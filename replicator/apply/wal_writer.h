@@ -80,9 +80,9 @@ class WalWriter {
     // Runs a passive checkpoint if the WAL has at least `frames` frames to write back.
     Status checkpoint_if_longer_than(uint32_t frames);
     // One step of `wait`, with the owner's passive `checkpoint`. True: the next commit should wait.
-    // An error ends the wait; the next commit or checkpoint reports it.
+    // If `checkpoint` returns false, the wait ends. A lasting error returns at a later commit.
     bool waits_for_readers(RestartWait& wait, Nanos longest,
-                           const std::function<Status()>& checkpoint);
+                           const std::function<bool()>& checkpoint);
     // If all of the WAL is written back and no reader uses it, truncates it to zero bytes. The
     // database file alone is then the database.
     Status empty_wal(Nanos patience);

@@ -466,7 +466,7 @@ Status FileCopy::record_wal() {
 bool FileCopy::waits_for_readers(Nanos longest) {
     return handle_ && WalWriter(*handle_, *handle_).waits_for_readers(restart_wait_, longest, [&] {
         write_back();
-        return ok_status();
+        return is_untouched();  // a checkpoint that fails midway leaves another stamp
     });
 }
 
