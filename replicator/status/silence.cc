@@ -1,5 +1,7 @@
 #include "replicator/status/silence.h"
 
+#include "replicator/os/file.h"
+
 namespace tanist {
 namespace {
 
@@ -61,6 +63,14 @@ std::string why_stalled(const Control& control) {
     if (apply < kStalledAfter) return "";
     return "commits wait, and " + process_of(control) + " has applied" + nothing_for(apply) +
            "; unless one of them is very large, look at the disk of its database";
+}
+
+std::string describe_long_wal(const Layout& layout) {
+    constexpr uint64_t kLongWalBytes = 256u << 20;
+    const Result<FileStat> wal = stat_path(layout.db + "-wal");
+    if (layout.is_group() || !wal || wal->bytes < kLongWalBytes) return "";
+    return layout.db + "-wal takes " + std::to_string(wal->bytes >> 20) +
+           " MiB; if that file keeps growing, end the long reads on this replica";
 }
 
 }  // namespace tanist

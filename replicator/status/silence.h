@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "replicator/os/layout.h"
 #include "replicator/shm/control_block.h"
 
 namespace tanist {
@@ -14,5 +15,7 @@ std::string why_starting(uint32_t process);
 std::string why_silent(const Control& control, Role role);
 // A replica answers, but its log or its database does not advance.
 std::string why_stalled(const Control& control);
+// The replica of a single database may be unable to restart its WAL (apply/restart_wait.h).
+std::string describe_long_wal(const Layout& layout);
 
 }  // namespace tanist

@@ -511,6 +511,7 @@ void add_live(Json& json, const Control& control, const Layout& layout, Role rol
     json["notice"] = live ? control.notice() : "";
     if (live && layout.is_group()) add_group(json, control->group, layout);
     if (live) add_notice(json, describe_removed(layout));
+    if (live && role == Role::replica) add_notice(json, describe_long_wal(layout));
     // A silent engine does not know of the commits since it last read the WAL.
     if (!silence.empty() && json.contains("data_at_risk")) json["data_at_risk"] = nullptr;
     json["application"] = said_by_application(layout);

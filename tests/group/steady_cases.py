@@ -111,6 +111,15 @@ def overlapping_reads_without_write_access_let_the_wal_restart(lab):
 
 
 @case
+def a_replica_says_that_a_reader_keeps_its_wal_long(lab):
+    replicate(lab, False, delay=0), insert(db := lab.waiting(A, 'applied:1'), 1)
+    with stock(B) as reader:
+        reader.executescript('BEGIN; SELECT count(*) FROM t'), insert(db, 2), os.truncate(B + '-wal', 300 << 20)
+        assert 'end the long reads' in lab.must('status', B)['notice']
+    insert(db, 3), eventually(lambda: not lab.must('status', B)['notice'])
+
+
+@case
 def a_long_wal_file_is_cut_if_its_writer_rests_before_a_checkpoint(lab):
     replicate(lab, False, 'wal_bytes_max = "16MiB"'), (db := lab.connect(A)).execute('PRAGMA wal_autocheckpoint=0')
     db.execute('UPDATE t SET v = randomblob(1000)'), os.truncate(A + '-wal', 32 << 20)  # as a large transaction leaves it
