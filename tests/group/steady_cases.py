@@ -43,7 +43,7 @@ def overlapping_commits_let_the_wal_restart_in_a_group(lab):
 
 
 @case
-def overlapping_commits_without_checkpoints_obey_wal_bytes_max(lab):
+def overlapping_commits_without_checkpoints_let_the_engine_restart_the_wal(lab):
     replicate(lab, False, 'wal_bytes_max = "16MiB"', delay=0.02), overlap_commits(lab, 'PRAGMA wal_autocheckpoint=0', times=3)
 
 
