@@ -103,7 +103,7 @@ bool is_engine_busy(const Layout& layout, const Control& control) {
     return control->writes_back.load() != 0 && engine_sign(*control) != EngineSign::gone;
 }
 
-// The holder of ship.lock is no engine then, as on a full disk.
+// True: a service holds ship.lock and cannot start its engine, as on a full disk.
 bool waits_to_start(const Control& control) {
     return control->problem_topic.load() == Topic::start &&
            control->engine_state.load() == static_cast<uint32_t>(EngineState::starting) &&

@@ -151,8 +151,8 @@ void WalGate::wait_for_writer(DatabaseFile& file, sqlite3_file* real) {
 // a while, because an engine with a full log never gets to the restart.
 void WalGate::let_engine_catch_up(const DatabaseFile& file, sqlite3_file* real) {
     if (region0_ == nullptr || !file.control || file.role() != Role::primary) return;
-    // The application may never checkpoint, and the engine cannot wait for commits that need it.
-    if (drain_.has_turn() && wal_bytes() > file.settings.wal_bytes_max && exclusive_ == 0 &&
+    // The application may never checkpoint. The engine's checkpoint then needs this drain.
+    if (drain_.is_due() && wal_bytes() > file.settings.wal_bytes_max && exclusive_ == 0 &&
         file.engine_answers() && drain_.begin({real, region0_})) {
         file.control.wake_engine(true);
         CommitDrain::await_write_back({real, region0_});
@@ -330,16 +330,16 @@ bool WalGate::refused_lately() const {
 
 // Until the WAL restarts, every commit beyond the application's auto-checkpoint limit runs a
 // checkpoint that writes back a handful of frames. That leads to no restart while the engine cannot
-// allow one. Nor does it among writers that wait, unless they are drained.
+// allow one. Among writers that wait, only a drain leads to a restart.
 int WalGate::take_checkpoint(DatabaseFile& file, sqlite3_file* real) {
     constexpr int kTake = SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE;
-    const bool is_among_writers = drain_.is_among_writers(), has_turn = drain_.has_turn();
+    const bool is_among_writers = drain_.is_among_writers(), is_drain_due = drain_.is_due();
     drain_.forget_commit();
     waits_for_mark_ns_ = 0;
     if (region0_ == nullptr || !file.active || file.role() != Role::primary)
         return real_lock(real, kLockCheckpoint, 1, kTake);
     const uint32_t behind = word(kMaxFrameAt) - word(kBackfilledAt);
-    const bool is_useful = behind >= CommitDrain::kUsefulFrames || (has_turn && behind != 0);
+    const bool is_useful = behind >= CommitDrain::kUsefulFrames || (is_drain_due && behind != 0);
     if (!is_useful && (refused_lately() || (is_among_writers && word(kBackfilledAt) != 0)))
         return SQLITE_BUSY;
     if (const int rc = real_lock(real, kLockCheckpoint, 1, kTake); rc != SQLITE_OK) return rc;

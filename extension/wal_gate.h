@@ -40,7 +40,7 @@ class WalGate {
     void wal_begins(DatabaseFile& file, const void* header) const;
     // Call when a visible commit has waited for its replicas.
     void commit_waited(Nanos duration) { drain_.waited(moment(), duration); }
-    // Call before PRAGMA wal_checkpoint. That checkpoint is neither skipped nor made to drain.
+    // Call before PRAGMA wal_checkpoint. That checkpoint does not count as an automatic one.
     void checkpoint_is_asked_for() { drain_.forget_commit(); }
     // Region 0 of the wal-index, or null when it is unmapped.
     void set_region(volatile void* region0) {

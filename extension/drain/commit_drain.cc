@@ -10,7 +10,6 @@
 namespace tanist {
 namespace {
 
-// The other commits may need twice as long as the own one, if they have just missed a batch.
 constexpr Nanos kDrainSlack = 20ms;
 constexpr Nanos kDrainLongest = 2s;
 constexpr Nanos kWriteBackPatience = 200ms;
@@ -41,7 +40,7 @@ void unlock_slot(sqlite3_file* real, int slot) {
     real->pMethods->xShmLock(real, slot, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
 }
 
-// Whether a slot from `first_mark` on has a snapshot without `frame`. The engine's pin never has.
+// Whether a slot from `first_mark` on has a snapshot without `frame`. The pin has no snapshot.
 bool has_reader_before(const CommitDrain::Wal& wal, uint32_t frame, int first_mark) {
     const WalCheckpointInfo info = read_checkpoint_info(wal.region);
     for (int mark = first_mark; mark < kReadMarks; ++mark) {
@@ -91,6 +90,7 @@ bool CommitDrain::is_among_writers() const {
 
 bool CommitDrain::begin(const Wal& wal) {
     if (!has_passed(kFramesBetweenTries) && has_long_reader(wal)) return false;
+    // A commit that has just missed a batch waits twice as long as this connection's commit.
     const Instant deadline = boot_now() + std::min(2 * waited_ + kDrainSlack, kDrainLongest);
     holds_write_ = poll_until(deadline, [&] { return lock_slot(wal.real, kLockWrite); });
     const auto is_drained = [&] {

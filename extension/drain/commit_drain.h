@@ -33,13 +33,13 @@ class CommitDrain {
     void committed(const WalMoment& before, const WalMoment& after);
     // Call when that commit has waited while it was visible. `now` is the WAL's end.
     void waited(const WalMoment& now, Nanos duration);
-    // Call at the connection's next transaction, PRAGMA or checkpoint.
+    // Call at the connection's next transaction or checkpoint.
     void forget_commit() { returned_at_.reset(); }
     // A commit has waited just now, and other connections committed right before it or meanwhile.
     // So a checkpoint at this moment is that commit's automatic one.
     bool is_among_writers() const;
     // The same, and the WAL's length passed a multiple of kUsefulFrames during that commit.
-    bool has_turn() const { return is_among_writers() && has_passed(kUsefulFrames); }
+    bool is_due() const { return is_among_writers() && has_passed(kUsefulFrames); }
 
     // Waits until a short checkpoint can write the whole WAL back, for 2 s at most. True: WRITE is
     // held until end(). Requires: the connection has neither a READ slot nor WRITE.

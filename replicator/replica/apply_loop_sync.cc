@@ -218,8 +218,8 @@ void ApplyLoop::install_failed(const Error& error) {
     retry_ = true;
 }
 
-// The file has been at its path for some syncs of the disk. Later checks only look for changes from
-// now on. Returns what has happened to the file; "": it is the installed one.
+// A program may have replaced the file since the install, and later checks find only later changes.
+// Returns the answer of why_not_ours().
 Result<std::string> ApplyLoop::open_installed() {
     const Intent installed = TANIST_TRY(intent_.read()).value_or(Intent{});
     TANIST_TRY(open_applier());

@@ -32,7 +32,7 @@ namespace {
 
 constexpr uint32_t kLongFrames = 4000;
 constexpr uint32_t kFewFrames = 256;
-// If more are left after a pack's write-back, the disk is slow. A restart would stall the packer.
+// If a pack's write-back leaves more frames, the disk is slow. A restart would stall the packer.
 constexpr uint32_t kFewFramesOfPack = 64;
 constexpr int kPassesMax = 3;
 // A disk that takes longer gets only one pass, because nothing is captured meanwhile. Writers wait
