@@ -79,7 +79,7 @@ struct SettingOption {
 constexpr auto kSettingOptions = std::to_array<SettingOption>({
     {"log_level", "info, warning or error"},
     {"log_segment_bytes", "size of one file of the log"},
-    {"log_bytes_max", "most that the log may hold"},
+    {"log_bytes_max", "size at which the log drops old records"},
     {"wal_bytes_max", "the WAL is started anew beyond this (primary)"},
     {"engine_idle_exit", "an engine leaves after this time unused"},
     {"curve", "true: keys on ipc and loopback, too"},

@@ -201,9 +201,8 @@ const Row kRows[] = {
     {"log_segment_bytes", Role::unknown, false, "Size of one file of the replication log.",
      "\"16MiB\"", store<parse_log_size<kSegmentBytesCeiling>, &Settings::log_segment_bytes>},
     {"log_bytes_max", Role::unknown, false,
-     "The log never holds more than this; a replica that needs older records is brought up to "
-     "date\n"
-     "# by a delta sync.",
+     "The log drops its oldest records beyond this; a replica that needs them gets a delta sync.\n"
+     "# A replica keeps all records that it has not applied.",
      "\"1GiB\"", store<parse_log_size<INT64_MAX>, &Settings::log_bytes_max>},
     {"wal_bytes_max", Role::primary, false,
      "The engine makes SQLite restart a WAL that exceeds this size.", "\"64MiB\"",

@@ -510,7 +510,7 @@ bool Log::was_removed() const {
     return !found || found->mark.durable < s.marked;
 }
 
-Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes) {
+Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable) {
     State& s = *state_;
     s.recent.release_if_idle();
     mark_last_sync();
@@ -519,7 +519,7 @@ Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes) {
     while (s.segments.size() > 1) {
         const LiveSegment oldest = s.segments.front();
         const Lsn next_first = s.segments[1].first();
-        if (next_first > s.published.position.lsn.next()) break;
+        if (next_first > std::min(s.published.position.lsn, dispensable).next()) break;
         if (next_first > s.head_durable) break;
         const uint64_t bytes = oldest.counted_bytes();
         const bool over = held > s.options.bytes_max;
@@ -540,8 +540,6 @@ Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes) {
     }
     return stat().first;
 }
-
-void Log::set_bytes_max(uint64_t bytes) { state_->options.bytes_max = bytes; }
 
 std::optional<ClosedSegment> Log::lend(Lsn after, Lsn durable) {
     State& s = *state_;

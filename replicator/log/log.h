@@ -163,13 +163,13 @@ class Log {
     // Drops all records. The history continues after `base`. Durable on return.
     Status reset(const LogPoint& base);
     // Drops the oldest whole segments while the log holds more than bytes_max. If `needed` is set,
-    // also drops segments below `needed` as long as `keep_bytes` remain. Keeps the last segment and
-    // unpublished records. Returns the new first LSN; zero if the log has no records.
-    Result<Lsn> retain(Lsn needed, uint64_t keep_bytes);
+    // also drops segments below `needed` as long as `keep_bytes` remain. Always keeps the last
+    // segment, unpublished records, and the records after `dispensable`. Returns the new first LSN;
+    // zero if the log has no records.
+    Result<Lsn> retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable = Lsn(UINT64_MAX));
     // Whether another program has removed or replaced the file that records are appended to, or has
     // copied an older one over it. Then nothing is durable until the log is opened again.
     bool was_removed() const;
-    void set_bytes_max(uint64_t bytes);
 
     // -- damage that appears while the log is open.
     // Reads the records from `from` to `last` anew, and compares their hashes. Call it if a read

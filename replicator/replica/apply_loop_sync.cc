@@ -203,6 +203,7 @@ void ApplyLoop::try_install() {
     end_.reset();
     retry_ = false;
     installed_ = *installed;
+    shared_.keep_from_lsn.store(installed->position.lsn.value);
     open_files();
     // The status reports a file that stays behind, and the unpacker goes on trying.
     if (unpacker_) static_cast<void>(unpacker_->finish(installed->position.lsn));

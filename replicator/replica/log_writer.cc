@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "replicator/os/disk.h"
 #include "replicator/os/priority.h"
 
 namespace tanist {
@@ -115,6 +116,7 @@ void LogWriter::fail(const Error& error) {
 void LogWriter::begin(const RecordHeader& header) {
     if (failed_) return;
     open_ = true;
+    if (!room_) return fail(room_.error());
     if (auto begun = shared_.appended_to().begin(header.payload_bytes); !begun) fail(begun.error());
 }
 
@@ -130,6 +132,7 @@ void LogWriter::finish(const RecordHeader& header) {
         return fail(finished.error());
     appended_ = true;
     unsynced_bytes_ += header.record_bytes();
+    bytes_since_retention_ += header.record_bytes();
     if (std::exchange(problem_published_, false)) shared_.control.set_problem("");
 }
 
@@ -217,6 +220,7 @@ void LogWriter::handle(receiver_action::DropSyncLog&) {
 void LogWriter::begin_other_log() {
     appended_ = failed_ = open_ = keep_is_due_ = false;
     taken_bytes_ = unsynced_bytes_ = 0;
+    room_ = ok_status();
 }
 
 void LogWriter::handle(receiver_action::KeepSyncLog&) { keep_sync_log(); }
@@ -291,39 +295,53 @@ Status LogWriter::sync_appended() {
     return ok_status();
 }
 
+// This log may have the only copy of a confirmed commit that the database lacks. And a sync needs
+// all of its log. So log_bytes_max drops neither, and check_room() protects the disk instead.
 void LogWriter::retain() {
-    Instant now = boot_now();
-    if (!shared_.log || !retention_.allows(now)) return;
-    if (!shared_.installing.load() && (shared_.log->was_removed() || shared_.control.was_removed()))
+    if (bytes_since_retention_ > shared_.settings.log_bytes_max / 8) retention_.reset();
+    if (!shared_.log || !retention_.allows(boot_now())) return;
+    bytes_since_retention_ = 0;
+    Log& log = *shared_.log;
+    const bool installs = shared_.installing.load();
+    if (!installs && (log.was_removed() || shared_.control.was_removed()))
         shared_.lost_sync.store(true);
-    shared_.log->mark_last_sync();
-    Lsn needed{shared_.keep_from_lsn.load()};
-    // Keeps the whole log: if the primary is lost, this node archives what the primary had not
-    // archived.
+    log.mark_last_sync();
+    const Lsn in_database{shared_.keep_from_lsn.load()};
+    // If the primary is lost, this node archives what the primary had not archived.
     const bool archives =
         shared_.settings.archive.location || !shared_.settings.archive.command.empty();
-    // Records that a late replica has not applied are in this log alone, so only the disk limits
-    // it.
-    const bool late = shared_.applies_late();
-    const uint64_t most = shared_.settings.log_bytes_max;
-    shared_.log->set_bytes_max(late ? UINT64_MAX : most);
-    const uint64_t keep = late && archives ? most : shared_.settings.segment_bytes() * 4;
-    if (archives && !late && needed.value != 0) needed = Lsn(1);
     // Until the log has a record of the primary's own epoch, it may have older records that the
     // primary lacks. They must be saved first (tail_check.h). The log does not grow before that.
-    const bool settled = shared_.log->end().position.epoch.value >= shared_.control->epoch.load();
-    if (needed.value != 0 && settled)
-        if (auto kept = shared_.log->retain(needed, keep); !kept)
+    const bool settled = log.end().position.epoch.value >= shared_.control->epoch.load();
+    const bool may_drop = settled && !installs && in_database.value != 0;
+    const uint64_t keep = shared_.settings.segment_bytes() * 4;
+    if (may_drop) {
+        if (auto kept = log.retain(archives ? Lsn(0) : in_database, keep, in_database); !kept)
             shared_.control.set_problem("log retention failed: " + kept.error().message);
-    LogStat stat = shared_.log->stat();
-    if (shared_.sync_log) {
-        // The sync needs all of its log, so only the hard bound applies.
-        if (auto kept = shared_.sync_log->retain(Lsn(0), 0); !kept)
-            shared_.control.set_problem("log retention failed: " + kept.error().message);
-        stat.bytes += shared_.sync_log->stat().bytes;
     }
+    LogStat stat = log.stat();
+    // The last record alone is no backlog: it may need the next one to be settled. A late replica
+    // has its backlog on purpose, and applies a little at a time.
+    const bool has_backlog =
+        may_drop && !shared_.applies_late() && in_database.next() < stat.end.position.lsn;
+    room_ = shared_.sync_log || has_backlog ? check_room() : ok_status();
+    if (shared_.sync_log) stat.bytes += shared_.sync_log->stat().bytes;
     shared_.control->log_bytes.store(stat.bytes, std::memory_order_relaxed);
     shared_.control->log_first_lsn.store(stat.first.value, std::memory_order_relaxed);
+}
+
+// Each page needs room in the WAL, and maybe in the database. Without that room the log would never
+// shrink.
+Status LogWriter::check_room() const {
+    const uint64_t bytes = shared_.appended_to().stat().bytes;
+    if (bytes <= shared_.settings.log_bytes_max) return ok_status();
+    const Result<uint64_t> room = free_bytes(shared_.layout.log());
+    if (!room || *room >= 2 * bytes) return ok_status();
+    return Error{Errc::no_space,
+                 "the log has " + size_text(bytes) +
+                     " of unapplied commits, and takes more only while twice as much is free; "
+                     "make room on the disk of " +
+                     shared_.layout.log()};
 }
 
 }  // namespace tanist

@@ -63,6 +63,7 @@ class LogWriter {
     void begin_other_log();
     void keep_sync_log();
     void retain();
+    Status check_room() const;
 
     ReplicaShared& shared_;
     // Numbers of commands handed over and handled. They are equal if the thread has nothing to do.
@@ -82,6 +83,8 @@ class LogWriter {
     RunDecoder runs_;                 // of the present session
     Instant synced_{0};
     RateLimit retention_{500ms};
+    uint64_t bytes_since_retention_ = 0;
+    Status room_ = ok_status();             // an error refuses the next record
     std::vector<ReceiverEvent> to_net_;     // reported together, before and after each sync
     std::atomic<Lsn> durable_published_{};  // to the apply thread
     std::thread thread_;

@@ -166,7 +166,8 @@ TEST_CASE_FIXTURE(
     DeltaLog, "delta records: a long log gives the saved space back, and keeps no more commits") {
     begin_anew(256 << 10);
     change_often(600);
-    log->set_bytes_max(1 << 20);
+    options.bytes_max = 1 << 20;
+    REQUIRE(reopen());
     const Lsn first = *log->retain(Lsn(0), 0);
     CHECK(first.value > 600 - 128);
     CHECK(stat_path(segment_path(first.value))->bytes < 32 << 10);
