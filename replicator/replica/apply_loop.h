@@ -111,6 +111,7 @@ class ApplyLoop {
     std::optional<SyncEnd> end_;
     std::unique_ptr<LogReader> sync_reader_;  // of the sync's log, until it is installed
     std::optional<LogPoint> installed_;       // the sync's log has not replaced the log yet
+    std::optional<FileStat> new_file_;        // SyncSink::new_file() of that sync
     Progress progress_;
     std::thread thread_;
 };

@@ -196,7 +196,8 @@ void ApplyLoop::try_install() {
     shared_.leave_database_version();
     auto installed = sink_->install(*sync_reader_, end_->end.lsn, intent_, applier_.get());
     if (!installed) return install_failed(installed.error());
-    if (sink_->replaced_database()) applier_.reset();
+    new_file_ = sink_->new_file();
+    if (new_file_) applier_.reset();
     sink_.reset();
     sync_reader_.reset();
     reader_.reset();
@@ -224,6 +225,9 @@ void ApplyLoop::install_failed(const Error& error) {
 Result<std::string> ApplyLoop::open_installed() {
     const Intent installed = TANIST_TRY(intent_.read()).value_or(Intent{});
     TANIST_TRY(open_applier());
+    if (new_file_ &&
+        (new_file_->inode != database_.inode || new_file_->modified_ns != database_.modified_ns))
+        return std::string(kNotOurs);
     return why_not_ours(applier_->handle(), applier_->recent_pages(), {.inode = installed.inode});
 }
 

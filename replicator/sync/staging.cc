@@ -201,13 +201,13 @@ std::vector<uint32_t> Staging::list(uint32_t last) const {
 }
 
 // Pages on another file system than the database cannot be renamed, so they are copied too.
-Status Staging::become_database(uint32_t db_pages) {
+Result<FileStat> Staging::become_database(uint32_t db_pages) {
     const bool copies =
         form_.sealed() || !TANIST_TRY(can_rename_between(directory_, directory_of(db_path_)));
     if (copies) {
         if (Status copied = write_copy(db_pages); !copied) {
             static_cast<void>(remove_path(copy_path()));  // the copy may be what fills the disk
-            return copied;
+            return copied.error();
         }
     } else {
         TANIST_TRY(pages_.truncate(uint64_t{db_pages} * page_bytes_));
@@ -215,6 +215,7 @@ Status Staging::become_database(uint32_t db_pages) {
     }
     const std::string ready = copies ? copy_path() : pages_path();
     TANIST_TRY(give_permissions(ready));
+    const FileStat file = TANIST_TRY(stat_path(ready));
     // The new database must never be read together with the WAL of an older file.
     TANIST_TRY(remove_path(db_path_ + "-wal"));
     TANIST_TRY(remove_path(db_path_ + "-shm"));
@@ -222,7 +223,8 @@ Status Staging::become_database(uint32_t db_pages) {
     TANIST_TRY(sync_directory(directory_of(db_path_)));
     TANIST_TRY(rename_path(ready, db_path_));
     TANIST_TRY(sync_directory(directory_of(db_path_)));
-    return remove();
+    TANIST_TRY(remove());
+    return file;
 }
 
 // Checks the free space first. Installs are retried, and each attempt would otherwise fill the

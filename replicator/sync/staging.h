@@ -46,8 +46,9 @@ class Staging {
     std::vector<uint32_t> list(uint32_t last) const;
     // Turns the staged pages into the database; afterwards nothing is staged. Plain pages are
     // renamed. Sealed pages, and pages on another file system, are first copied beside the
-    // database, so for a while both exist. After an error they are still staged.
-    Status become_database(uint32_t db_pages);
+    // database, so for a while both exist. After an error they are still staged. Returns the new
+    // file as it was before any program could reach it.
+    Result<FileStat> become_database(uint32_t db_pages);
     Status remove();
 
   private:

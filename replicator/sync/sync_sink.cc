@@ -423,7 +423,7 @@ Status SyncSink::stage_rest(LogPages& records) {
 
 Status SyncSink::replace_database(uint32_t db_pages, const LogPoint& end, IntentFile& intent) {
     TANIST_TRY(intent.write({.target = end, .syncing = true}, true));
-    TANIST_TRY(staging_.become_database(db_pages));
+    new_file_ = TANIST_TRY(staging_.become_database(db_pages));
     intent.set_database(db_path_);
     return intent.write_at_rest(Intent::at(end, end), true);
 }

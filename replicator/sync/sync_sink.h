@@ -71,8 +71,9 @@ class SyncSink {
     // (sync/install_plan.h), at whatever step. `log` holds the sync's records, as for install().
     // corrupt: the install cannot be finished.
     Status finish_install(LogReader& log, IntentFile& intent);
-    // True: install() has replaced the database file, and handles on the old file must be closed.
-    bool replaced_database() const { return replaces_; }
+    // The file with which install() has replaced the database. Handles on the old file must be
+    // closed then. Nothing: the database was updated in place.
+    const std::optional<FileStat>& new_file() const { return new_file_; }
     SyncProgress progress() const { return progress_; }
     // Counts the pages of interrupted attempts, too. Page 1 is always sent, so it does not count.
     uint64_t differing_bytes() const {
@@ -122,6 +123,7 @@ class SyncSink {
     Version version_;                         // of that database at begin()
     uint32_t in_place_ = 0;                   // the digest of its pages that were found equal
     bool replaces_ = false;  // the staged pages become the database; else they are written into it
+    std::optional<FileStat> new_file_;
     uint32_t next_page_ = 1;
     uint32_t next_ask_ = 1;
     std::unordered_map<uint32_t, Range> open_asks_;

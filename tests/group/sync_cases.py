@@ -57,6 +57,22 @@ def a_sync_begins_again_if_a_backup_is_copied_over_its_new_file(lab):
     disturb_installed_file(lab, shutil.copy)
 
 
+def with_mark_of_replica(path):
+    with open(path, 'r+b') as file:
+        file.seek(18), file.write(b'\3')
+    return path
+
+
+@case
+def a_sync_begins_again_if_an_old_replica_is_moved_over_its_new_file(lab):
+    disturb_installed_file(lab, lambda backup, path: os.rename(with_mark_of_replica(backup), path))
+
+
+@case
+def a_sync_begins_again_if_an_old_replica_is_copied_over_its_new_file(lab):
+    disturb_installed_file(lab, lambda backup, path: shutil.copy(with_mark_of_replica(backup), path))
+
+
 def remove_file_of_half_install(lab):
     lab.small_disk('b'), create_with_backup(34), set_up(lab), lab.stop('a')
     run(A, 'UPDATE ballast SET b = randomblob(1000000)'), start(lab, 'a')

@@ -79,7 +79,7 @@ struct Sync {
             sink->install(*reader, primary.end().position.lsn, intent, applier.get());
         if (!end.ok()) FAIL(end.error().message);
         CHECK(*end == primary.end());
-        if (sink->replaced_database()) applier.reset();
+        if (sink->new_file().has_value()) applier.reset();
         if (!applier) open_applier();
         CHECK(applier->applied() == primary.end());
     }
