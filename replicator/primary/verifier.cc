@@ -16,6 +16,7 @@ namespace {
 constexpr size_t kBytesTogether = 2u << 20;
 constexpr int kComparisonsMax = 10;
 constexpr Nanos kReplicaPatience = 30s;  // for one range
+constexpr Nanos kReturnPatience = limits::kPeerSilentAfter + 2 * limits::kReconnectMax;
 constexpr Nanos kConnectPatience = 5s;
 constexpr Nanos kDeltaSyncPatience = 12h;  // no replica is compared meanwhile
 constexpr Nanos kCapturePatience = 10s;
@@ -25,6 +26,11 @@ constexpr size_t kPagesShown = 1000;
 constexpr int kRetriesAfterFailure = 24;  // within the usual interval
 
 const Error kStopping{Errc::busy, "the daemon stops"};
+
+std::string describe(const PeerReport& peer) {
+    return std::string("it is ") + to_string(peer.state) +
+           (peer.reason.empty() ? "" : ": " + peer.reason);
+}
 
 // For the status. A replica that was not compared keeps the difference that was found before.
 void keep_result(const Layout& layout, const Json& report) {
@@ -123,6 +129,10 @@ Result<std::string> Verifier::carry_out(const Order& order) {
 void Verifier::heard(const std::string& endpoint, PeerState state) {
     const std::lock_guard lock(awaiting_);
     if (endpoint == repaired_) states_.put(state);
+    // The ask was lost with its session. A sync may change the pages that are compared already.
+    if (state == PeerState::syncing) open_ask_.awaited.erase(endpoint);
+    if (state == PeerState::streaming && open_ask_.awaited.contains(endpoint))
+        send_(endpoint, sent_ask_);
 }
 
 // A sync that is broken off does not begin again by itself, because the replica follows as before.
@@ -183,8 +193,7 @@ std::vector<Verifier::Copy> Verifier::wait_for_replicas(Lsn since) {
             copy.endpoint = peer.endpoint;
             copy.shows = peer.applied;
             if (!streams) {
-                copy.why_not = std::string("it is ") + to_string(peer.state) +
-                               (peer.reason.empty() ? "" : ": " + peer.reason);
+                copy.why_not = describe(peer);
             } else if (peer.applied < log_.base().position.lsn) {
                 copy.why_not = "its database is so late that the log no longer has all it lacks";
             }
@@ -262,7 +271,7 @@ Result<std::vector<Verifier::Copy*>> Verifier::compare_once(Work& work, uint32_t
             return one.endpoint == copy->endpoint;
         });
         if (answer == answers.end()) {
-            copy->why_not = "it did not answer; does it run this version?";
+            copy->why_not = why_no_answer(copy->endpoint);
             continue;
         }
         bool unsettled = false;
@@ -284,27 +293,39 @@ std::vector<Verifier::Compared> Verifier::ask(const SyncAsk& ask, const std::vec
     {
         const std::lock_guard lock(awaiting_);
         open_ask_ = {ask.ask, ask.first, ask.count, {}};
+        sent_ask_ = ask;
         for (const Copy* copy : asked) open_ask_.awaited.insert(copy->endpoint);
     }
     for (const Copy* copy : asked) send_(copy->endpoint, ask);
     std::vector<Compared> answers;
-    const Instant give_up = boot_now() + kReplicaPatience;
-    while (answers.size() < asked.size() && !answers_.closed() && boot_now() < give_up) {
+    const Instant began = boot_now();
+    while (answers.size() < asked.size() && !answers_.closed()) {
         for (Compared& answer : answers_.wait(kStateWait)) {
             if (answer.ask == ask.ask) answers.push_back(std::move(answer));
         }
         const bool awaited = std::any_of(asked.begin(), asked.end(), [&](const Copy* copy) {
             const auto is_its = [&](const Compared& one) { return one.endpoint == copy->endpoint; };
-            return streams(copy->endpoint) && std::none_of(answers.begin(), answers.end(), is_its);
+            return may_answer(copy->endpoint, boot_now() - began) &&
+                   std::none_of(answers.begin(), answers.end(), is_its);
         });
         if (!awaited) break;
     }
+    const std::lock_guard lock(awaiting_);
+    open_ask_.awaited.clear();
     return answers;
 }
 
-bool Verifier::streams(const std::string& endpoint) const {
+// A comparison may take longer than the connections of a poor network last.
+bool Verifier::may_answer(const std::string& endpoint, Nanos waited) const {
     const std::optional<PeerReport> peer = control_.peer_at(endpoint);
-    return peer && peer->state == PeerState::streaming;
+    if (!peer || peer->state == PeerState::syncing) return false;
+    return waited < (peer->state == PeerState::streaming ? kReplicaPatience : kReturnPatience);
+}
+
+std::string Verifier::why_no_answer(const std::string& endpoint) const {
+    const std::optional<PeerReport> peer = control_.peer_at(endpoint);
+    if (peer && peer->state != PeerState::streaming) return describe(*peer);
+    return "it did not answer; does it run this version?";
 }
 
 // Waits until the log has everything that was visible when the last page was read.

@@ -99,7 +99,8 @@ class Verifier {
     Result<std::vector<Copy*>> compare_once(Work& work, uint32_t first, uint32_t count,
                                             const std::vector<Copy*>& asked);
     std::vector<Compared> ask(const SyncAsk& ask, const std::vector<Copy*>& asked);
-    bool streams(const std::string& endpoint) const;
+    bool may_answer(const std::string& endpoint, Nanos waited) const;
+    std::string why_no_answer(const std::string& endpoint) const;
     Status take_log(Work& work);
     Status take_visible(Work& work);
     std::string report_of(const Work& work, Nanos took) const;
@@ -116,9 +117,10 @@ class Verifier {
     Mailbox<Order> orders_;
     Mailbox<Compared> answers_;
     Mailbox<PeerState> states_;  // of the member that is being repaired
-    std::mutex awaiting_;        // guards the next two
+    std::mutex awaiting_;        // guards the next three
     std::string repaired_;
     OpenAsk open_ask_;
+    SyncAsk sent_ask_;  // its message, for a replica that comes back
     uint32_t asks_ = 0;
     std::atomic<bool> at_work_{false};
     std::once_flag begun_;

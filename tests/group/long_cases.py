@@ -1,0 +1,20 @@
+"""Something ordinary happens during an operation that takes long."""
+from groups import *
+from sync_cases import A, B, set_up, start
+
+
+@contextlib.contextmanager
+def comparison_that_waits(lab):
+    """Yields the future of its report. The primary has read the first range, and the replica does not answer."""
+    with lab.hanging_thread('b', 'apply'):
+        before, report = lab.bytes_read('a'), beside(lab.tanist, 'verify', A)
+        eventually(lambda: lab.bytes_read('a') > before + (2 << 20))
+        yield report
+
+
+@case
+def a_long_comparison_outlives_its_connection(lab):
+    create(A, megabytes=5), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 1)
+    with comparison_that_waits(lab) as report, lab.hanging_thread('b', 'net'):
+        eventually(lambda: lab.must('status', A)['replicas'][0]['state'] == 'connecting')
+    assert report.result()['replicas'][0]['compared']
