@@ -190,6 +190,7 @@ class CaptureLoop {
     Instant alone_since_;  // zero: another program has or just had the database open
     FileUse file_use_;
     int readers_waiting_ = 0;
+    Instant read_since_;                // file_use_ has had readers since then, if it has any
     std::condition_variable attached_;  // also notified at the stop
     std::atomic<bool> at_rest_{false};
     std::atomic<bool> keeps_open_{false};

@@ -23,6 +23,8 @@ constexpr int kBusyTimeoutMs = 500;
 // From a connection's first lock on the file until it uses the wal-index.
 constexpr Nanos kOpeningTakesMost = 200ms;
 constexpr Nanos kBriefReader = 5s;
+// A sync or a comparison may read for an hour. A last close then leaves an empty WAL.
+constexpr Nanos kLongRead = 1s;
 
 bool same_file_state(const FileStat& a, const FileStat& b) {
     return a.id() == b.id() && a.bytes == b.bytes && a.modified_ns == b.modified_ns;
@@ -206,13 +208,15 @@ void CaptureLoop::publish_attached() {
     if (!is_unused) futex_wake_all(&control_->at_rest);
 }
 
-// Unknown: for example, another thread here reads the database, or a program has just opened it.
+// Unknown: for example, a program or another thread here has just opened the database.
 CaptureLoop::Use CaptureLoop::release(bool program_closes) {
     const EngineWritesBack shown(control_);
     const FileChange change = capturer_->check_file(program_closes);
     if (change == FileChange::restored) return drop_wal();
     auto stop = capturer_->close_cleanly(program_closes);
-    if (!stop || !*stop || file_use_.readers.load() != 0) return Use::unknown;
+    if (!stop || !*stop) return Use::unknown;
+    if (file_use_.readers.load() != 0)
+        return boot_now() - read_since_ < kLongRead ? Use::unknown : Use::others;
     if (auto synced = log_.sync(); synced) durable_through(log_.end().position.lsn);
     left_stat_ = {.bytes = (*stop)->db_bytes,
                   .device = file_lock_.id().device,
@@ -400,7 +404,7 @@ Result<uint32_t> CaptureLoop::admit_reader() {
         const std::string why = options_.layout.db + " is missing, or is being replaced";
         return Error{Errc::busy, problem_.empty() ? why : problem_};
     }
-    file_use_.readers.fetch_add(1);
+    if (file_use_.readers.fetch_add(1) == 0) read_since_ = boot_now();
     return file_use_.replaced.load();
 }
 

@@ -18,3 +18,14 @@ def a_long_comparison_outlives_its_connection(lab):
     with comparison_that_waits(lab) as report, lab.hanging_thread('b', 'net'):
         eventually(lambda: lab.must('status', A)['replicas'][0]['state'] == 'connecting')
     assert report.result()['replicas'][0]['compared']
+
+
+@case
+def a_long_comparison_holds_up_no_last_close(lab):
+    """The comparison gives up after 30 s, and each of these closes used to take 1 s."""
+    create(A, megabytes=5), set_up(lab), insert(db := lab.waiting(A, 'applied:1'), 0), db.close()
+    with comparison_that_waits(lab) as report:
+        for value in range(1, 40):
+            insert(db := lab.connect(A), value), db.close()
+        subprocess.run(['cp', A, 'copy'])
+    assert report.result()['replicas'][0]['compared'] and values('copy') == list(range(40))

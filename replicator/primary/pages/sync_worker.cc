@@ -7,7 +7,7 @@ namespace tanist {
 namespace {
 
 constexpr uint64_t kWaitingBytesMax = 4u << 20;
-constexpr Nanos kSourceIdle = 500ms;  // then the page source is closed
+constexpr Nanos kSourceIdle = 100ms;  // then the page source is closed; a last close waits for that
 constexpr Nanos kSourcePoll = 50ms;
 // A replica may ask again before this thread has noted its last answer.
 constexpr int kUnansweredMax = 2 * limits::kSyncAsksInFlight;
