@@ -156,7 +156,7 @@ Nanos Packer::until_due() const {
     const Instant now = boot_now();
     Instant due = scan_due_;
     if (!backlog_.empty() || !tickets_.empty()) due = now;
-    const Instant long_step_due = replicas_keep_up() ? now : now + 1ms;
+    const Instant long_step_due = long_steps_.has_room(now) ? now : now + 1ms;
     if (folded_) due = std::min(due, round_at_ + kRoundLongest);
     if (!untidy_.empty()) due = std::min(due, long_step_due);
     for (const auto& [name, work] : work_) due = std::min(due, work.job ? long_step_due : work.due);
@@ -189,6 +189,7 @@ void Packer::start_over(const std::string& name) {
 
 // True: there was a request. Changes are read last, so they include what preceded the requests.
 bool Packer::listen() {
+    long_steps_.set_streaming(has_streaming_replica(), boot_now());
     long_steps_.confirmed(control_.acks().durable_somewhere(),
                           Nanos(control_->group.round_trip_ns.load()), boot_now());
     const std::vector<PackRequest> requests = take_requests(requests_);
@@ -284,7 +285,7 @@ Status Packer::pack_what_is_due() {
     std::ranges::sort(due);
     round_files_ = due.size();
     // Every commit queues behind the long jobs' pages, so a round takes only one step of those.
-    const bool has_room = replicas_keep_up();
+    const bool has_room = long_steps_.has_room(now);
     bool stepped = false;
     for (const auto& [since, name] : due) {
         Work& work = work_.at(name);
@@ -349,12 +350,11 @@ Status Packer::tidy() {
     return ok_status();
 }
 
-bool Packer::replicas_keep_up() const {
-    if (long_steps_.has_room(boot_now())) return true;
+bool Packer::has_streaming_replica() const {
     for (size_t i = 0; i < std::min<size_t>(control_->peers.load(), limits::kMembersMax); ++i) {
-        if (control_.peer(i, 0ns).state == PeerState::streaming) return false;
+        if (control_.peer(i, 0ns).state == PeerState::streaming) return true;
     }
-    return true;
+    return false;
 }
 
 // Elections count on this node to keep what replicas have confirmed. So the pack's WAL is synced
@@ -386,6 +386,7 @@ Status Packer::flush(Nanos patience) {
     };
     for (;; pause_for(std::min<Nanos>(until_due(), 1ms)), listen()) {
         const bool finds_files = !backlog_.empty() || boot_now() >= scan_due_;
+        long_steps_.hurry(boot_now());
         round();
         if (finds_files) began = boot_now();
         if (!pack_) return Error{Errc::busy, layout_.db + " cannot be written"};
@@ -443,6 +444,7 @@ Status Packer::drain(Nanos patience) {
         return work.job || (work.changed && !(work.failing_since.ns != 0 && is_damaged));
     };
     for (listen();; pause_for(std::min<Nanos>(until_due(), 1ms))) {
+        long_steps_.hurry(boot_now());
         round();
         if (!pack_) return Error{Errc::busy, layout_.db + " cannot be written; see: tanist status"};
         const auto late = std::ranges::find_if(work_, holds_up);

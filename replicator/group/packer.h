@@ -99,7 +99,7 @@ class Packer {
     Status pack_what_is_due();
     std::set<int64_t> files_with_job() const;
     Status tidy();
-    bool replicas_keep_up() const;
+    bool has_streaming_replica() const;
     void answer();
     void show();
     // packer_names.cc

@@ -1,6 +1,9 @@
 // Decides when the packer may take the next step of long work. Commits queue behind those steps, so
 // a near replica gets one at a time. That would leave a long link idle. So the window grows while
-// steps are confirmed in little more than the link's round trip, as in TCP Vegas. Pure.
+// steps are confirmed in little more than the link's round trip, as in TCP Vegas.
+//
+// The steps wait for a narrow link, and for a replica that connects again. But the archive needs
+// the work, too. So it goes on after kPatience without a confirmation. Pure.
 #pragma once
 
 #include <algorithm>
@@ -14,11 +17,14 @@ namespace tanist {
 class StepWindow {
   public:
     static constexpr size_t kStepsMax = 16;
-    static constexpr Nanos kPatience = std::chrono::milliseconds(200);  // then a step is due anyway
+    static constexpr Nanos kPatience = std::chrono::seconds(10);
+    // Between two steps that do not wait for a replica that streams.
+    static constexpr Nanos kInterval = std::chrono::milliseconds(200);
 
     // The log ends at `end` after a step. A step that only reads adds no record.
     void sent(Lsn end, Instant now) {
         if (end == last_.end) return;
+        if (unconfirmed_.empty()) waits_since_ = now;
         if (unconfirmed_.size() == kStepsMax) unconfirmed_.pop_back();
         last_ = {end, now, unconfirmed_.size() + 1};
         unconfirmed_.push_back(last_);
@@ -33,11 +39,24 @@ class StepWindow {
             size_ = was_queued ? std::min(size_, step.in_flight - 1)
                                : std::max(size_, step.in_flight + 1);
             size_ = std::clamp<size_t>(size_, 1, kStepsMax);
+            waits_since_ = now;
         }
     }
 
+    // Whether any replica streams. Call before has_room().
+    void set_streaming(bool streams, Instant now) {
+        streams_ = streams;
+        if (streams) returns_by_ = now + kPatience;
+    }
+
+    // A stop or a command waits for the work. Call before each has_room() meanwhile.
+    void hurry(Instant now) { hurries_until_ = now + kInterval; }
+
     bool has_room(Instant now) const {
-        return unconfirmed_.size() < size_ || now - last_.at >= kPatience;
+        if (unconfirmed_.size() < size_) return true;
+        if (now >= hurries_until_ && now < std::min(waits_since_ + kPatience, returns_by_))
+            return false;
+        return !streams_ || now - last_.at >= kInterval;
     }
 
   private:
@@ -49,6 +68,10 @@ class StepWindow {
     std::deque<Step> unconfirmed_;
     Step last_;
     size_t size_ = 1;
+    bool streams_ = false;
+    Instant waits_since_;  // for the first unconfirmed step
+    Instant returns_by_;   // a replica that has lost its connection
+    Instant hurries_until_;
 };
 
 }  // namespace tanist

@@ -1,5 +1,9 @@
 """Something ordinary happens during an operation that takes long."""
+import shutil
+
 from groups import *
+from move_cases import two_groups, waiting_move
+from network_cases import relay
 from sync_cases import A, B, set_up, start
 
 
@@ -29,3 +33,17 @@ def a_long_comparison_holds_up_no_last_close(lab):
             insert(db := lab.connect(A), value), db.close()
         subprocess.run(['cp', A, 'copy'])
     assert report.result()['replicas'][0]['compared'] and values('copy') == list(range(40))
+
+
+def narrow_group(lab):
+    create('a/s.db'), lab.cluster(), lab.kill('a'), relay(lab, 'b', bytes_a_second=2e6), lab.start('a'), lab.streams('a')
+
+
+def logged(lab, node):
+    return lab.must('status', node)['log']['bytes'] >> 20
+
+
+@case
+def a_long_transfer_leaves_no_queue_on_a_narrow_link(lab):
+    narrow_group(lab), create('large', megabytes=30), os.rename('large', A), eventually(lambda: logged(lab, 'b') > 5)
+    assert logged(lab, 'a') - logged(lab, 'b') < 5
