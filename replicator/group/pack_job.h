@@ -19,6 +19,11 @@ class PackJob {
     // Pack::fold() must spare the file until then. `earlier`: of a job that was dropped.
     static Result<PackJob> begin(Pack& pack, FileView& view, std::string name,
                                  const KnownFile& known, const Suspects& earlier);
+    // A new file takes the row that a dropped job has left without a name. All pages are written
+    // again, but SQLite logs only those that differ. Call before the first step.
+    void reuse(const PackedFile& unfinished) {
+        if (is_new_ && unfinished.page_bytes == file_.page_bytes) file_.id = unfinished.id;
+    }
     // True: the pack has the view's state.
     Result<bool> step(Pack& pack, FileView& view);
 

@@ -334,6 +334,7 @@ std::set<int64_t> Packer::files_with_job() const {
     std::set<int64_t> ids;
     for (const auto& [name, work] : work_) {
         if (work.job) ids.insert(work.job->file().id);
+        if (work.unfinished.id != 0) ids.insert(work.unfinished.id);
     }
     return ids;
 }

@@ -64,7 +64,8 @@ class Packer {
         Work(const SqliteApi& api, std::string path) : view(api, std::move(path)) {}
         FileView view;
         std::optional<PackJob> job;
-        Suspects suspects;  // of the last long job, until a job has ended
+        Suspects suspects;      // of the last long job, until a job has ended
+        PackedFile unfinished;  // between two jobs, for PackJob::reuse(); id 0: none
         Instant due;
         bool changed = false;      // since the last look
         bool overwritten = false;  // not by SQLite, since the last job

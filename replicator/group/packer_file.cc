@@ -139,6 +139,8 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     // With journal_mode MEMORY or OFF, each commit looks like a cp.
     if (work.overwritten && (view.is_wal_mode() || !known.place.in_rollback_mode))
         job->take_for_other();
+    job->reuse(work.unfinished);
+    drop_job(work);
     work.job = std::move(*job);
     work.changed = false;
     work.covered.merge(work.asked);
@@ -206,10 +208,13 @@ Status Packer::finish_job(const std::string& name, Work& work) {
 
 void Packer::drop_job(Work& work) {
     if (work.job && work.job->file().id != 0) untidy_.insert(work.job->file().id);
+    if (work.unfinished.id != 0) untidy_.insert(work.unfinished.id);
     work.job.reset();
+    work.unfinished = {};
 }
 
 Status Packer::forget(const std::string& name, Work& work) {
+    drop_job(work);
     const auto packed = TANIST_TRY(pack_->find(name));
     if (packed) {
         if (watch_.patterns().match(name) && path_exists(layout_.path_of(name)))
@@ -217,7 +222,7 @@ Status Packer::forget(const std::string& name, Work& work) {
         if (watch_.patterns().match(name)) TANIST_TRY(check_directory(directory_part(name)));
         // It may have been copied first. Its commits must not leave the pack before they return.
         const auto may_be_it = [&](const auto& one) {
-            return one.second.job && one.second.job->is_new();
+            return one.second.job ? one.second.job->is_new() : one.second.unfinished.id != 0;
         };
         if ((!draining_ && boot_now() - work.changed_at < kAbsentFor) || !backlog_.empty() ||
             std::ranges::any_of(work_, may_be_it)) {
@@ -241,7 +246,10 @@ Status Packer::forget(const std::string& name, Work& work) {
 
 void Packer::retry(const std::string& name, Work& work, const Error& error) {
     work.broken_reads += work.job.has_value();
+    const PackedFile unfinished =
+        work.job && work.job->is_new() ? work.job->file() : work.unfinished;
     drop_job(work);
+    if (error.code == Errc::busy || error.code == Errc::refused) work.unfinished = unfinished;
     if (!work.view.is_kept() || error.code != Errc::busy) work.view.close();
     if (work.failing_since.ns == 0) work.failing_since = boot_now();
     work.failure = error;

@@ -1,6 +1,4 @@
 """Something ordinary happens during an operation that takes long."""
-import shutil
-
 from groups import *
 from move_cases import two_groups, waiting_move
 from network_cases import relay
@@ -47,3 +45,35 @@ def logged(lab, node):
 def a_long_transfer_leaves_no_queue_on_a_narrow_link(lab):
     narrow_group(lab), create('large', megabytes=30), os.rename('large', A), eventually(lambda: logged(lab, 'b') > 5)
     assert logged(lab, 'a') - logged(lab, 'b') < 5
+
+
+def write_until_replicated(lab):
+    """A program opens, writes and closes whenever two more MiB are packed."""
+    packed = logged(lab, 'a')
+    while not os.path.exists(B):
+        eventually(lambda: logged(lab, 'a') >= packed + 2 or os.path.exists(B))
+        run(A, 'INSERT INTO t VALUES(1)')
+        assert (packed := logged(lab, 'a')) < 30
+    become_equal('a', 'b')
+
+
+@case
+def a_long_transfer_of_a_file_without_a_wal_goes_on_after_each_write(lab):
+    narrow_group(lab), create('large', megabytes=8, journal='delete'), os.rename('large', A), write_until_replicated(lab)
+
+
+@case
+def a_long_transfer_holds_a_deletion_back_although_it_is_interrupted(lab):
+    narrow_group(lab), create('large', megabytes=30, journal='delete'), os.rename('large', A), eventually(lambda: logged(lab, 'a'))
+    with stock(A) as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1); BEGIN; INSERT INTO t VALUES(2)'), os.remove('a/s.db')
+        eventually(lambda: lab.databases('a')['with_problem'])
+        assert lab.databases('a')['removed'] == 0
+    os.remove(A), become_equal('a', 'b')
+
+
+@case
+def a_long_transfer_ends_well_if_a_smaller_file_takes_its_place(lab):
+    narrow_group(lab), create('large', megabytes=30), os.rename('large', A), eventually(lambda: logged(lab, 'b') > 2)
+    create('small', 1), os.rename('small', A), shows(B, 1)
+    run(A, 'INSERT INTO ballast VALUES(zeroblob(1500000))'), become_equal('a', 'b')
