@@ -18,6 +18,7 @@ constexpr Nanos kQuickRound = 20ms;
 constexpr Nanos kWritersWaitLongest = 3s;
 constexpr Nanos kPassiveCheckpointGivesUp = 2ms;
 constexpr Nanos kReplicasFollowWithin = 1h;
+constexpr Nanos kReconnectsWithin = 10s;
 constexpr Nanos kStalledAfter = 30s;
 constexpr Nanos kArchiveFailsAfter = 10s;
 
@@ -183,7 +184,7 @@ struct MoveSide {
         std::optional<Lsn> lsn;
         uint64_t last_stored = 0;
         const Instant began = boot_now();
-        for (Instant progress_at = began;
+        for (Instant progress_at = began, followed_at = began;
              boot_now() < std::min(began + patience, progress_at + kStalledAfter);
              pause_for(500us)) {
             if (!lsn) lsn = question.answer(control);
@@ -192,7 +193,11 @@ struct MoveSide {
             TANIST_TRY(check());
             if (lsn && (!rule.waits() || satisfied(rule, acks.all(), control->peers.load(), *lsn)))
                 return *lsn;
-            TANIST_TRY(has_replicas());
+            // A replica may connect again, but writers must not wait for that.
+            const Status followed = has_replicas();
+            if (followed) followed_at = boot_now();
+            if (patience <= kWritersWaitLongest || boot_now() - followed_at >= kReconnectsWithin)
+                TANIST_TRY(followed);
             TANIST_TRY(meanwhile());
             const uint64_t stored = lsn ? records_stored(acks, *lsn) : 0;
             if (std::exchange(last_stored, stored) != stored) progress_at = boot_now();

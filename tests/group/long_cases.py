@@ -77,3 +77,12 @@ def a_long_transfer_ends_well_if_a_smaller_file_takes_its_place(lab):
     narrow_group(lab), create('large', megabytes=30), os.rename('large', A), eventually(lambda: logged(lab, 'b') > 2)
     create('small', 1), os.rename('small', A), shows(B, 1)
     run(A, 'INSERT INTO ballast VALUES(zeroblob(1500000))'), become_equal('a', 'b')
+
+
+@case
+def a_long_move_outlives_the_connection_to_a_replica(lab):
+    two_groups(lab)
+    with waiting_move(lab) as mover:
+        eventually(lambda: lab.must('status', 'c')['replicas'][0]['state'] == 'connecting')
+    assert mover.returncode == 0
+    shows('d/x.db', 1)
