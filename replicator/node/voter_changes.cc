@@ -293,6 +293,9 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
                                   : "commits wait for more replicas again as soon as all "
                                     "of them hold the whole log"};
     if (needs_copies && failover::k_max(staying) < next.sync_k) return too_early;
+    // A replica that hangs or lags must not make the writers wait at each attempt.
+    if (needs_copies && !all_hold_the_log(staying, role_.engine()->log_end().position.lsn))
+        return too_early;
     const auto change = [&]() -> Status {
         const Result<WriteHold> hold = site_.hold_writers(kHoldPatience);
         // A held-back commit may keep WRITE until the new voter confirms it. The election ends it.
@@ -303,11 +306,8 @@ Status Elections::change_voters(const failover::Config& now, const failover::Con
         if (!lacks_replicas(now)) await_confirmations(site_.control, kHoldPatience / 2);
         return adopt(next, self_);
     };
-    // The hold stops only a group's packer, so the commits of its files must end before that. A
-    // replica that hangs must not make them wait at each attempt.
-    const Lsn end = role_.engine()->log_end().position.lsn;
-    if (site_.layout.is_group() && !lacks_replicas(now) &&
-        (!needs_copies || all_hold_the_log(staying, end))) {
+    // The hold stops only a group's packer, so the commits of its files must end before that.
+    if (site_.layout.is_group() && !lacks_replicas(now)) {
         role_.engine()->pause_files(kHoldPatience / 4);
         await_confirmations(site_.control, kHoldPatience / 2, kPackedWithin);
     }
