@@ -43,15 +43,6 @@ Status read_in_steps(PageReader& pages, uint64_t offset, MutableBytes images) {
     return ok_status();
 }
 
-// The number of parts without a file.
-size_t unfinished_work(const Survey& survey) {
-    size_t objects = 0;
-    for (const uint64_t id : survey.catalog.unfinished()) {
-        objects += survey.catalog.parts.at(id).size();
-    }
-    return objects;
-}
-
 }  // namespace
 
 Nanos survey_interval(const ArchiveSettings& settings) {
@@ -77,16 +68,30 @@ Result<Survey> survey(const HistoryFolder& history, const DamagedBases& damaged,
     return found;
 }
 
+// Returns the parts of the longest unfinished file that has grown since the last call.
+size_t BaseSchedule::follow_unfinished(const Catalog& catalog) {
+    std::map<uint64_t, size_t> before = std::exchange(unfinished_, {});
+    size_t longest = 0;
+    for (const uint64_t id : catalog.unfinished()) {
+        const size_t parts = unfinished_[id] = catalog.parts.at(id).size();
+        if (parts > before[id]) longest = std::max(longest, parts);
+    }
+    return longest;
+}
+
 BaseSchedule::Verdict BaseSchedule::step(const Survey& survey, Nanos patience, UtcTime today,
                                          Instant now) {
     if (!survey.latest) return Verdict::make;
-    const size_t unfinished = unfinished_work(survey);
-    const bool others_work =
-        unfinished > std::exchange(unfinished_, unfinished) || !survey.catalog.offers.empty();
+    const size_t parts = follow_unfinished(survey.catalog);
+    const bool is_offered = !survey.catalog.offers.empty();
     if (!is_due(*survey.latest, every_, today)) return Verdict::not_due;
     const uint64_t base = survey.latest->base.id;
-    if (std::exchange(due_after_, base) != base || others_work) idle_since_ = now;
-    return others_work || now - idle_since_ < patience ? Verdict::leave_to_others : Verdict::make;
+    if (std::exchange(due_after_, base) != base || parts > furthest_ || is_offered) {
+        idle_since_ = now;
+        furthest_ = parts;
+    }
+    const bool waits = patience > Nanos(0) ? now - idle_since_ < patience : parts > 0 || is_offered;
+    return waits ? Verdict::leave_to_others : Verdict::make;
 }
 
 Status read_pages(LiveDatabase& database, const std::function<Status(ByteView image)>& visit,

@@ -38,14 +38,19 @@ class BaseSchedule {
     enum class Verdict { not_due, leave_to_others, make };
     explicit BaseSchedule(std::chrono::milliseconds every) : every_(every) {}
     // A base is due when the last one is old, or when replaying the log takes longer than reading
-    // it. This node makes it if no other node has worked on one for `patience`.
+    // it. This node makes it if no other node has got further with one for `patience`. A node that
+    // begins again and again gets no further. With zero patience, any work since the last step
+    // counts.
     Verdict step(const Survey& survey, Nanos patience, UtcTime today, Instant now);
 
   private:
+    size_t follow_unfinished(const Catalog& catalog);
+
     std::chrono::milliseconds every_;
     uint64_t due_after_ = 0;  // id of the base whose successor is due
-    Instant idle_since_;      // when another node last worked on that successor
-    size_t unfinished_ = 0;   // objects of such work at the last step
+    Instant idle_since_;      // when another node last got further with that successor
+    size_t furthest_ = 0;     // the parts that it had then
+    std::map<uint64_t, size_t> unfinished_;  // the parts of each such file at the last step, by id
 };
 
 // Waits for the given time. busy: the caller must cancel its work.

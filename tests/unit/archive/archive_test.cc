@@ -270,6 +270,17 @@ TEST_CASE_FIXTURE(Archive,
     CHECK(schedule.step(found, 5s, at(99), Instant() + 22s) == make);
 }
 
+TEST_CASE_FIXTURE(Archive, "base: a primary makes it if a replica begins again and again") {
+    using enum BaseSchedule::Verdict;
+    commit("a");
+    Survey found = *survey(history, {}, 0);
+    BaseSchedule schedule(10s);
+    found.catalog.parts[1].resize(3);
+    CHECK(schedule.step(found, 5s, at(99), Instant() + 10s) == leave_to_others);
+    found.catalog.parts[2].resize(3);
+    CHECK(schedule.step(found, 5s, at(99), Instant() + 16s) == make);
+}
+
 TEST_CASE_FIXTURE(Archive, "lineage: the time chooses among histories, unless two overlap") {
     std::vector<HistorySpan> spans = {span(1, 10, 20), span(2, 30, 40)};
     CHECK(*choose_history(spans, at(25)) == &spans[0]);
