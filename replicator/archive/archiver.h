@@ -76,6 +76,7 @@ class Archiver {
     Status maintain_bases();
     Result<Survey> survey_and_publish();
     Status make_base();
+    Status outlast_outage(const std::function<Status()>& put);
     Status assist_primary(const Survey& found);
     Result<bool> judge_offer(const Catalog& catalog, const ArchivedFile& offer);
     Pause yielding_to_commits();

@@ -12,8 +12,9 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kBaseRetryFirst = 1s;
-// Less than the time after which parts count as abandoned (retention.cc).
+// Both are less than the time after which parts count as abandoned (retention.cc).
 constexpr Nanos kLogReachesBaseWithin = 10min;
+constexpr Nanos kOutageLongest = 10min;
 // While commits arrive, a base leaves disk and processors to them for most of the time.
 constexpr int kRestPerWork = 19;
 constexpr Nanos kRestMax = 600ms;
@@ -168,10 +169,27 @@ Pause Archiver::yielding_to_commits() {
     };
 }
 
+// A base may take hours, so a short outage of the store must not make it begin again.
+Status Archiver::outlast_outage(const std::function<Status()>& put) {
+    const Instant give_up = boot_now() + kOutageLongest;
+    Status done = put();
+    while (!done && done.error().code == Errc::unreachable && boot_now() < give_up) {
+        Lock lock(mutex_);
+        report(base_failure_, done);
+        if (changed_.wait_for(lock, kBaseRetryFirst, [&] { return stopping_; })) break;
+        lock.unlock();
+        done = put();
+        lock.lock();
+        if (done) report(base_failure_, done);
+    }
+    return done;
+}
+
 Status Archiver::make_base() {
     const LogPoint from = TANIST_TRY(options_.database->at_least());
-    FileWriter pages(history_, ArchivedFile::Kind::base);
-    FileWriter hashes(history_, ArchivedFile::Kind::hashes);
+    const auto retry = [this](const auto& put) { return outlast_outage(put); };
+    FileWriter pages(history_, ArchivedFile::Kind::base, retry);
+    FileWriter hashes(history_, ArchivedFile::Kind::hashes, retry);
     const auto copy = [&](ByteView image) -> Status {
         Bytes hash;
         if (!options_.primary) ByteWriter(hash).u64(hash64(image));

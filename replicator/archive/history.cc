@@ -159,10 +159,12 @@ Result<bool> HistoryFolder::is_torn(const ArchivedFile& file) const {
     return true;
 }
 
-Status HistoryFolder::write_part(const std::string& name, PartBuilder& part) const {
+Status HistoryFolder::write_part(const std::string& name, PartBuilder& part,
+                                 const Retry& retry) const {
     const LogCipher* cipher = keys_.empty() ? nullptr : keys_.front().get();
-    return store_->put(to_string(group_) + "/" + name,
-                       part.finish(name, cipher, random_id<SealNonce>()));
+    const Bytes content = part.finish(name, cipher, random_id<SealNonce>());
+    const auto put = [&] { return store_->put(to_string(group_) + "/" + name, content); };
+    return retry ? retry(put) : put();
 }
 
 Result<Origin> HistoryFolder::read_origin() const {
@@ -200,8 +202,10 @@ Status HistoryFolder::remove(const ArchivedFile& file) const {
     return ok_status();
 }
 
-FileWriter::FileWriter(const HistoryFolder& history, ArchivedFile::Kind kind)
+FileWriter::FileWriter(const HistoryFolder& history, ArchivedFile::Kind kind,
+                       HistoryFolder::Retry retry)
     : history_(history),
+      retry_(std::move(retry)),
       block_bytes_(kind == ArchivedFile::Kind::base ? kBaseBlockBytes : kBlockBytesMax),
       part_(kind == ArchivedFile::Kind::base ? kBaseLevel : kLogLevel) {
     file_.kind = kind;
@@ -227,7 +231,8 @@ Status FileWriter::write(ByteView content) {
 }
 
 Status FileWriter::add_block() {
-    if (part_.is_full()) TANIST_TRY(history_.write_part(file_.part_name(parts_written_++), part_));
+    if (part_.is_full())
+        TANIST_TRY(history_.write_part(file_.part_name(parts_written_++), part_, retry_));
     // Without yields, a writer that wakes on this processor waits for the scheduler's next tick.
     const bool yields = file_.kind == ArchivedFile::Kind::base;
     TANIST_TRY(part_.add(block_, yields ? +[] { std::this_thread::yield(); } : nullptr));
@@ -243,7 +248,7 @@ Result<ArchivedFile> FileWriter::finish(ArchivePoint from, ArchivePoint last, Ut
     file_.time = time;
     file_.sequence = sequence;
     file_.parts = parts_written_ + 1;
-    const Status written = history_.write_part(file_.name(), part_);
+    const Status written = history_.write_part(file_.name(), part_, retry_);
     if (written) return file_;
     // After other errors the name may still appear, and then needs its parts.
     if (written.error().code == Errc::no_space) static_cast<void>(history_.remove(file_));

@@ -69,7 +69,9 @@ class HistoryFolder {
     // others were confirmed before. Errors: unreachable, busy, a bad read. Other errors are only
     // logged, so that cold storage or another key stops no archiving.
     Result<bool> is_torn(const ArchivedFile& file) const;
-    Status write_part(const std::string& name, PartBuilder& part) const;
+    // Runs `put` once or more, and returns its last outcome. Empty: once.
+    using Retry = std::function<Status(const std::function<Status()>& put)>;
+    Status write_part(const std::string& name, PartBuilder& part, const Retry& retry = {}) const;
     Result<Origin> read_origin() const;
     Status write_origin(const Origin& origin) const;
     Status remove(const std::string& name) const;
@@ -89,7 +91,8 @@ class HistoryFolder {
 class FileWriter {
   public:
     // `history` must outlive the writer.
-    FileWriter(const HistoryFolder& history, ArchivedFile::Kind kind);
+    FileWriter(const HistoryFolder& history, ArchivedFile::Kind kind,
+               HistoryFolder::Retry retry = {});
     // Removes the parts of an unfinished file, until the first error.
     ~FileWriter();
     Status write(ByteView content);
@@ -102,6 +105,7 @@ class FileWriter {
     Status add_block();
 
     const HistoryFolder& history_;
+    HistoryFolder::Retry retry_;
     ArchivedFile file_;
     size_t block_bytes_;
     PartBuilder part_;
