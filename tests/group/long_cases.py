@@ -86,3 +86,10 @@ def a_long_move_outlives_the_connection_to_a_replica(lab):
         eventually(lambda: lab.must('status', 'c')['replicas'][0]['state'] == 'connecting')
     assert mover.returncode == 0
     shows('d/x.db', 1)
+
+
+@case
+def a_long_commit_crosses_a_link_that_keeps_breaking(lab):
+    create(A), set_up(lab), lab.kill('a'), relay(lab, 'b', breaks_after=6e6), start(lab, 'a')
+    insert(lab.waiting(A, 'applied:1'), 1), (db := lab.connect(A)).execute('INSERT INTO ballast VALUES(randomblob(9000000))')
+    insert(db, 2), shows(B, 1, 2)

@@ -72,10 +72,11 @@ def a_primary_at_a_new_address_is_not_taken_for_dead_on_a_slow_network(lab):
         assert sees_primary()
 
 
-def relay(lab, node, delay=0, bytes_a_second=1e9):
-    """The node is reached through a relay from now on. `delay` is that of one way."""
+def relay(lab, node, delay=0, bytes_a_second=1e9, breaks_after=1e18):
+    """The node is reached through a relay from now on. `delay` is that of one way. A connection breaks after so many bytes."""
     async def carry(reader, writer):
-        while data := await reader.read(4096):
+        left = breaks_after
+        while (data := await reader.read(4096)) and (left := left - len(data)) > 0:
             asyncio.get_running_loop().call_later(delay, writer.write, data)
             await asyncio.sleep(len(data) / bytes_a_second)
         asyncio.get_running_loop().call_later(delay, writer.close)

@@ -17,6 +17,11 @@ constexpr Nanos kSyncUnansweredAfter = std::chrono::seconds(10);
 
 constexpr Nanos kSendSyncedEvery = std::chrono::milliseconds(20);
 
+// A record begins anew in each session, but a sync keeps the pages that have arrived. So a sync
+// takes over after this many sessions have ended this far into the same record.
+constexpr int kBrokenTransfersMax = 3;
+constexpr uint64_t kBrokenTransferBytes = 2u << 20;
+
 // splitmix64.
 uint64_t next_random(uint64_t& state) {
     uint64_t z = (state += 0x9e3779b97f4a7c15u);
@@ -54,10 +59,12 @@ struct ReplicaProgress::State {
     // Cumulative since the session's start. Invariant: sent <= credit.
     uint64_t sent = 0;
     uint64_t credit = 0;
-    Lsn next;                  // the record to send next
-    uint64_t next_offset = 0;  // the first byte of it to send
-    bool sending = false;      // SendRecords is out, its Sent has not arrived
-    bool log_grew = true;      // worth another SendRecords
+    uint64_t credit_at_received = 0;  // `credit` when `received` was last set
+    int broken_transfers = 0;         // of the record after `received`
+    Lsn next;                         // the record to send next
+    uint64_t next_offset = 0;         // the first byte of it to send
+    bool sending = false;             // SendRecords is out, its Sent has not arrived
+    bool log_grew = true;             // worth another SendRecords
     Lsn end_seen, committed_sent, synced_sent;
     LogPoint welcome_end;  // while checking
     Lsn sync_base, sync_end;
@@ -164,6 +171,9 @@ void ReplicaProgress::State::connect() {
 // Ends the session. The pause before the next attempt doubles each time. Jitter keeps many
 // primaries from coming back in step.
 void ReplicaProgress::State::fail(std::string why, bool by_refusal) {
+    if (phase == Phase::streaming && !by_refusal &&
+        credit - credit_at_received >= kBrokenTransferBytes)
+        ++broken_transfers;
     stop_sync();
     if (phase != Phase::idle) emit(output::Disconnect{});
     phase = Phase::idle;
@@ -273,7 +283,7 @@ void ReplicaProgress::State::welcome(const Welcome& welcome) {
         return fail("it holds another database", true);
     }
     node = welcome.node;
-    credit = welcome.credit;
+    credit = credit_at_received = welcome.credit;
     received = welcome.end.lsn;
     durable = welcome.durable;
     applied = welcome.applied;
@@ -291,6 +301,10 @@ void ReplicaProgress::State::welcome(const Welcome& welcome) {
         return start_sync("the log no longer has record " + std::to_string(lsn.value + 1));
     }
     if (lsn < log.damaged) return start_sync("this node's log is damaged");
+    // A sync would end the lag that an operator has asked for.
+    if (broken_transfers >= kBrokenTransfersMax && !late)
+        return start_sync("no connection lasts long enough for record " +
+                          std::to_string(lsn.value + 1));
     if (lsn == log.end.position.lsn) return check_history(log.end);
     if (lsn == log.base.position.lsn) return check_history(log.base);
     phase = Phase::checking;
@@ -350,6 +364,10 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
         following = true;
         reason.clear();
         changed = true;
+    }
+    if (phase == Phase::streaming && (received != was[0] || !follows)) {
+        credit_at_received = credit;
+        broken_transfers = 0;
     }
     if (changed && phase == Phase::streaming) {
         emit(output::Acknowledged{received, durable, applied, ack.late});
