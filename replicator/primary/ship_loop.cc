@@ -138,6 +138,7 @@ void ShipLoop::tick(Peer& peer) {
 Nanos ShipLoop::until_next_deadline() const {
     Instant now = boot_now();
     Nanos wait = expects_until_ ? std::max(*expects_until_ - now, Nanos(0)) : kShipWait;
+    if (const auto due = gathering_.deadline()) wait = std::clamp(*due - now, Nanos(0), wait);
     for (const auto& peer : peers_) {
         Nanos left = peer->progress->deadline() - now;
         wait = std::clamp(left, Nanos(0), wait);
@@ -531,10 +532,10 @@ void ShipLoop::act(Peer& peer, replica_progress_action::Acknowledged& action) {
     const AckPoint point{action.received, action.durable, action.applied};
     const auto count = [&] {
         const Lsn was_durable = control_.acks().point[peer.slot].durable;
+        gather_next_batch(receipts_are_wanted() ? point.received : point.durable);
         control_.set_ack(peer.slot, point, action.late);
         expect_next_commit(point.received);
         control_.bump_acks(action.durable != was_durable);
-        gathering_.confirmed(receipts_are_wanted() ? point.received : point.durable);
     };
     if (options_.host == nullptr) return count();
     options_.host->epoch_guard().count(options_.self.epoch, peer.member.endpoint, point, count);

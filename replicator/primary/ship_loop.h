@@ -110,6 +110,7 @@ class ShipLoop {
     void expect_next_commit(Lsn received);
     void stop_expecting();
     void ship_what_was_expected();
+    void gather_next_batch(Lsn confirmed);
     void ship_what_was_gathered();
     bool receipts_are_wanted() const;
     bool commits_wait() const;

@@ -33,7 +33,7 @@ void ShipLoop::ship_what_is_waited_for() {
     const Lsn end = log_.end().position.lsn;
     if (control_->committed_lsn.load() != committed_before) settled_at_ = now;
     if (end != end_before) commits_are_close_ = now - settled_at_ < kNewsWait;
-    gathering_.shipped(commits, end);
+    gathering_.shipped(commits, end, now);
     control_->gather.shipped_ns.store(now.ns, std::memory_order_relaxed);
     control_.set_gather(gathering_.complete_at());
     const bool news_waits = commits_are_close_ && !is_wanted(control_->applied_wanted_ns);
@@ -68,9 +68,19 @@ void ShipLoop::ship_what_was_expected() {
     ship_what_is_waited_for();
 }
 
+// Call before the writers hear of the confirmation: the first one may commit again at once.
+void ShipLoop::gather_next_batch(Lsn confirmed) {
+    const Instant now = boot_now();
+    gathering_.confirmed(confirmed, control_->gather.commits.load(), now);
+    if (!gathering_.deadline()) return;
+    control_.set_gather(gathering_.complete_at());
+    control_->gather.shipped_ns.store(now.ns, std::memory_order_relaxed);
+}
+
 // Without a wake pipe no commits are gathered: each one wakes the engine through wake_word.
 void ShipLoop::ship_what_was_gathered() {
     if (!wake_pipe_.is_open()) return;
+    gathering_.tick(boot_now());
     control_.set_gather(gathering_.complete_at());
     if (control_.batch_is_complete()) ship_what_is_waited_for();
 }

@@ -135,7 +135,7 @@ struct ControlTurn {
 struct ControlGather {
     std::atomic<uint32_t> commits;      // VFS: how many commits have ever waited
     std::atomic<uint32_t> complete_at;  // engine: the commit that reaches this count wakes it
-    std::atomic<int64_t> shipped_ns;    // engine, boot clock: when it last shipped such commits
+    std::atomic<int64_t> shipped_ns;    // engine, boot clock: its last shipment or wait for all
 };
 // If the last shipment is longer ago than this, every commit wakes the engine. So no commit waits
 // for the confirmations of a replica that is far away or gone. Commits still travel in batches,
