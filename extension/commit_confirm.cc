@@ -68,7 +68,12 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     const Instant visible_at = unconfirmed_ ? unconfirmed_->visible_at : Instant();
     const auto sync_files = [&] { return sync_wal(file, real); };
     const GroupSync::Sync sync = std::ref(sync_files);  // allocates nothing
-    if (ticket != 0) wal_syncs_->help(ticket, sync);    // in parallel with the replicas
+    // The sync runs in parallel with those of the replicas. If this process has other writers, an
+    // earlier sync would miss the rest of the batch.
+    const auto help = [&] {
+        if (ticket != 0) wal_syncs_->help(ticket, sync);
+    };
+    if (!is_gathered_ || wal_syncs_.use_count() == 1) help();
     // SQLite makes the name of a new WAL durable at the first sync of the connection that created
     // it. In synchronous = OFF that sync never comes. A failure here loses no write, so it must not
     // fail the commits that share the WAL's sync.
@@ -76,7 +81,7 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
                              ? ok_status()
                              : sync_directory(directory_of(file.opened_as));
     const Instant began = boot_now();
-    const bool met = await_rule(file);
+    const bool met = await_rule(file, std::ref(help));
     if (ticket != 0 && wal_syncs_->await(ticket, sync) != 0) {
         last_ = LastCommit::unconfirmed;
         file.last_error = "committed here, not confirmed: the WAL of " + file.opened_as +
@@ -104,7 +109,7 @@ int CommitWait::sync_wal(DatabaseFile& file, sqlite3_file* database) {
     return database_synced_ ? SQLITE_OK : SQLITE_IOERR_FSYNC;
 }
 
-bool CommitWait::await_rule(DatabaseFile& file) {
+bool CommitWait::await_rule(DatabaseFile& file, const std::function<void()>& shipped) {
     if (!std::exchange(owes_confirmation_, false)) return true;
     if (!unconfirmed_) return false;
     Unconfirmed commit = *std::exchange(unconfirmed_, std::nullopt);
@@ -138,6 +143,7 @@ bool CommitWait::await_rule(DatabaseFile& file) {
         const Nanos left = deadline - boot_now();
         if (end || passes_unconfirmed(control, left.count() <= 0)) break;
         if (left.count() <= 0) return false;
+        if (commit.lsn.value != 0 || control.batch_is_complete()) shipped();
         await_acks(file, tick, left, policy_.rule.level == AckLevel::durable);
     }
     degrade(file);

@@ -167,7 +167,7 @@ void CommitWait::began(DatabaseFile& file) {
     word_ = 0;
     policy_ = file.settings.commit;
     degraded_ = false;
-    withholds_ = urgent_ = false;
+    withholds_ = urgent_ = is_gathered_ = false;
     if (!file.control) return;
     record_write_begin(file.control, key_for_bypass(file));
     if (phase_of(file.control->prepare.word.load(std::memory_order_acquire)) !=

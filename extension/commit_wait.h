@@ -61,6 +61,11 @@ class CommitWait {
     void ending(DatabaseFile& file, bool committed) noexcept;
     // A thread waits for this commit, so the engine must be woken at once.
     bool urgent() const { return urgent_; }
+    // Call after the release of WRITE. False: the engine ships this commit with later ones.
+    bool completes_batch(const Control& control) {
+        is_gathered_ = !control.count_waiting();
+        return !is_gathered_;
+    }
     // The engine must settle this commit.
     bool was_held_back() const { return urgent_ && policy_.mode == CommitMode::before_visible; }
 
@@ -130,7 +135,8 @@ class CommitWait {
     static bool follow_epoch(const DatabaseFile& file, Unconfirmed& commit);
     // Nothing: the commit must wait.
     std::optional<End> met(const DatabaseFile& file, AckRule rule, Lsn lsn) const;
-    bool await_rule(DatabaseFile& file);
+    // Calls `shipped` before each sleep once the commit is on its way.
+    bool await_rule(DatabaseFile& file, const std::function<void()>& shipped);
     int sync_wal(DatabaseFile& file, sqlite3_file* database);
     Instant deadline_from(Instant now, const Control& control) const;
     bool may_degrade(const Control& control) const;
@@ -145,6 +151,7 @@ class CommitWait {
     bool withholds_ = false;        // this transaction's commit will be held back
     bool degraded_ = false;         // by its policy, this transaction does not wait
     bool urgent_ = false;           // this transaction's commit waits for replicas
+    bool is_gathered_ = false;      // it waits for the rest of its batch, too
     bool needs_log_ = false;        // it also waits for this node's log, even if the WAL is synced
     bool synced_ = false;           // SQLite's last operation on the WAL was a sync
     bool wal_sync_is_due_ = false;  // in NORMAL, SQLite would sync before its next write

@@ -315,7 +315,7 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
             if (!is_next_expected(*file.control, boot_now())) file.call_engine();
             file.engine_after_commit(true);
         } else if (file.commits.urgent()) {
-            if (file.control.count_waiting()) file.call_engine();
+            if (file.commits.completes_batch(file.control)) file.call_engine();
             file.engine_after_commit(true);
         } else {
             file.engine_after_commit(file.control.wake_engine(false));
