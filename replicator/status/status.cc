@@ -435,9 +435,10 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     json["endpoint"] = text(elections, "endpoint");
     json["failover"] = failover_json(elections, now);
     json["lease"] = Json(at(json["failover"], "lease_seconds"));
-    // A voter publishes nothing between two lists of voters, or without a list.
-    const bool is_closed = role == Role::primary && lease_gate(*control, now) != LeaseGate::open;
-    if (is_closed && json["lease"].is_null()) json["lease"] = 0.0;
+    // A voter without a list publishes nothing. A new leader has its lease before it takes writes.
+    const bool is_closed = json["lease"].is_null() ? lease_gate(*control, now) != LeaseGate::open
+                                                   : Role(control->role.load()) != role;
+    if (role == Role::primary && is_closed) json["lease"] = 0.0;
     if (role == Role::fenced && !json.contains("set_back")) {
         add_problem(json, "fenced",
                     "fenced: every write is refused; `tanist unfence " + layout.argument() +
