@@ -128,8 +128,8 @@ void Capturer::State::record_pace(Instant now) {
         wal_was_long_at = {};
     }
     if (wal_was_long_at.ns == 0 && known.wal.frame >= kHoldFrames) wal_was_long_at = now;
-    const bool commits_wait = prepared || control->ack_waiters.load(std::memory_order_relaxed) != 0;
-    if (commits_wait) waiters_seen_at = now;
+    const uint32_t waited = control->gather.commits.load(std::memory_order_relaxed);
+    if (std::exchange(waited_commits, waited) != waited || prepared) waiters_seen_at = now;
 }
 
 // Requires: the WAL is long.

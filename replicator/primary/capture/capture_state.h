@@ -263,6 +263,7 @@ struct Capturer::State {
     uint32_t paced_salt2 = 0;        // salt of the WAL to which the next two belong
     Instant wal_began_at;
     Instant wal_was_long_at;
+    uint32_t waited_commits = control->gather.commits.load();  // as last seen
     Instant waiters_seen_at;  // when a commit last waited for a confirmation
     Instant checkpoint_held_since;
     bool wal_file_is_too_long = false;

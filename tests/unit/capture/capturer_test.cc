@@ -265,11 +265,22 @@ TEST_CASE("capturer: with the extension a program whose commits wait for replica
     Stock app(p.path);
     p.start();
     write_fast(p, app);
-    p.control->ack_waiters.fetch_add(1);
+    p.control->gather.commits.fetch_add(1);
     p.maintain();
     CHECK_FALSE(p.capturer->needs_polling());
     CHECK(app.number("PRAGMA wal_checkpoint(PASSIVE)") == 0);
     CHECK(p.handle->checkpoint_info()->backfilled == p.header().max_frame);
+}
+
+TEST_CASE("capturer: a writer that was killed in its wait changes nothing for a fast writer") {
+    Primary p;
+    Result<Control> extension = Control::open(p.dir.path("control"), false, true);
+    Stock app(p.path);
+    p.control->gather.commits = p.control->ack_waiters = 1;
+    p.start();
+    write_fast(p, app);
+    p.maintain();
+    CHECK(p.capturer->needs_polling());
 }
 
 // A program that is its database's only writer has no reason to know SQLITE_BUSY.
