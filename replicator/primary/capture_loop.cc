@@ -496,6 +496,7 @@ void CaptureLoop::maintain() {
     if (log_.was_removed() || control_.was_removed()) view_.lost_sync.store(true);
     leave_moved_file();
     if (capturer_ && has_connections()) capturer_->check_file(true);
+    SharedLock::close_deleted();
     notify_archive();
     wal_floor_.saw(control_.captured());
     if (const Status kept = retain(); !kept)

@@ -170,6 +170,7 @@ void ApplyLoop::maintain_database(bool idle) {
     const Instant now = boot_now();
     if (stuck_ || (!idle && now - polled_at_ < kPollEvery)) return;
     polled_at_ = now;
+    SharedLock::close_deleted();
     const Result<FileStat> found = stat_path(shared_.layout.db);
     const bool untouched =
         found && found->id() == database_.id() && found->modified_ns == database_.modified_ns;

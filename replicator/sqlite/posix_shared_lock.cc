@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "replicator/base/rate_limit.h"
+#include "replicator/os/clock.h"
 #include "replicator/os/file.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/shared_lock.h"
@@ -84,6 +86,15 @@ class KeptDescriptors {
     void put(int fd) {
         const std::lock_guard lock(mutex_);
         fds_.push_back(fd);
+        close_deleted();
+    }
+    void poll() {
+        const std::lock_guard lock(mutex_);
+        if (polls_.allows(boot_now())) close_deleted();
+    }
+
+  private:
+    void close_deleted() {
         std::erase_if(fds_, [](int kept) {
             struct stat found {};
             const bool is_deleted = ::fstat(kept, &found) == 0 && found.st_nlink == 0;
@@ -92,8 +103,8 @@ class KeptDescriptors {
         });
     }
 
-  private:
     std::mutex mutex_;
+    RateLimit polls_{1s};
     std::vector<int> fds_;
 };
 
@@ -117,6 +128,8 @@ Result<SharedLock> SharedLock::open(const std::string& path) {
     lock.id_ = {found.st_dev, found.st_ino};
     return lock;
 }
+
+void SharedLock::close_deleted() { kept().poll(); }
 
 SharedLock::SharedLock(SharedLock&& other) noexcept
     : fd_(std::exchange(other.fd_, -1)), id_(std::exchange(other.id_, {})) {}

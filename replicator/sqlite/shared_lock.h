@@ -32,6 +32,8 @@ class SharedLock {
   public:
     // Errors: not_found, io.
     static Result<SharedLock> open(const std::string& path);
+    // Frees the space of kept files that were deleted since. Call it regularly. Any thread.
+    static void close_deleted();
     SharedLock() = default;
     SharedLock(SharedLock&& other) noexcept;
     SharedLock& operator=(SharedLock&& other) noexcept;

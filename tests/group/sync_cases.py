@@ -118,3 +118,11 @@ def no_replica_gets_a_mixture_of_a_restored_file_and_the_former_wal(lab):
     start(lab, 'c'), lab.add(A, 'c'), eventually(lambda: 'was replaced while' in open('a.log').read())
     assert values('c/x.db') is None and 'was replaced while' in lab.must('backup', A, 'out')['warning']
     db.close(), shows('c/x.db', 1)
+
+
+@case
+def a_file_that_was_moved_aside_and_then_deleted_takes_no_space(lab):
+    create_with_backup(0), set_up(lab), insert(db := lab.waiting(A), 3), db.close()
+    os.rename(A, 'a/old'), os.rename('backup', A), shows(B, 1), insert(db := lab.waiting(A), 4)
+    os.rename(B, 'b/old'), shows(B, 1, 4), insert(db, 5), shows(B, 1, 4, 5), os.remove('a/old'), os.remove('b/old')
+    eventually(lambda: '/old' not in str(lab.open_files('a') + lab.open_files('b')))
