@@ -7,6 +7,7 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
 namespace {
@@ -189,9 +190,7 @@ void Packer::start_over(const std::string& name) {
 
 // True: there was a request. Changes are read last, so they include what preceded the requests.
 bool Packer::listen() {
-    long_steps_.set_streaming(has_streaming_replica(), boot_now());
-    long_steps_.confirmed(control_.acks().durable_somewhere(),
-                          Nanos(control_->group.round_trip_ns.load()), boot_now());
+    pace_long_steps();
     const std::vector<PackRequest> requests = take_requests(requests_);
     for (const PackRequest& request : requests) {
         if (!watch_.patterns().match(request.name)) continue;
@@ -349,6 +348,24 @@ Status Packer::tidy() {
         bytes += done;
     }
     return ok_status();
+}
+
+// A slow job keeps its file's commits from the archive, and lets its WAL grow. Only commits that
+// wait for the link are worth that. And a job that must begin anew after each write would never
+// end.
+void Packer::pace_long_steps() {
+    const Instant now = boot_now();
+    long_steps_.set_streaming(has_streaming_replica(), now);
+    long_steps_.confirmed(control_.acks().durable_somewhere(),
+                          Nanos(control_->group.round_trip_ns.load()), now);
+    if (long_steps_.has_room(now)) return;
+    const auto is_urgent = [](const auto& one) {
+        const Work& work = one.second;
+        return work.job && work.broken_reads > 0 && (!work.job->is_new() || work.releases);
+    };
+    const bool commits_wait = unpack_commit_policy(control_->commit_policy.load()).rule.waits() ||
+                              !rules_in_force(control_, now).empty();
+    if (!commits_wait || std::ranges::any_of(work_, is_urgent)) long_steps_.hurry(now);
 }
 
 bool Packer::has_streaming_replica() const {

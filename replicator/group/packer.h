@@ -100,6 +100,7 @@ class Packer {
     Status pack_what_is_due();
     std::set<int64_t> files_with_job() const;
     Status tidy();
+    void pace_long_steps();
     bool has_streaming_replica() const;
     void answer();
     void show();

@@ -49,7 +49,7 @@ class StepWindow {
         if (streams) returns_by_ = now + kPatience;
     }
 
-    // A stop or a command waits for the work. Call before each has_room() meanwhile.
+    // The work matters more than the queue on the link. Call before each has_room() meanwhile.
     void hurry(Instant now) { hurries_until_ = now + kInterval; }
 
     bool has_room(Instant now) const {

@@ -33,8 +33,8 @@ def a_long_comparison_holds_up_no_last_close(lab):
     assert report.result()['replicas'][0]['compared'] and values('copy') == list(range(40))
 
 
-def narrow_group(lab):
-    create('a/s.db'), lab.cluster(), lab.kill('a'), relay(lab, 'b', bytes_a_second=2e6), lab.start('a'), lab.streams('a')
+def narrow_group(lab, ack='durable:1', rate=2e6):
+    create('a/s.db'), lab.cluster(ack=ack), lab.kill('a'), relay(lab, 'b', bytes_a_second=rate), lab.start('a'), lab.streams('a')
 
 
 def logged(lab, node):
@@ -93,3 +93,10 @@ def a_long_commit_crosses_a_link_that_keeps_breaking(lab):
     create(A), set_up(lab), lab.kill('a'), relay(lab, 'b', breaks_after=6e6), start(lab, 'a')
     insert(lab.waiting(A, 'applied:1'), 1), (db := lab.connect(A)).execute('INSERT INTO ballast VALUES(randomblob(9000000))')
     insert(db, 2), shows(B, 1, 2)
+
+
+@case
+def a_long_transfer_does_not_wait_for_the_link_unless_commits_do(lab):
+    narrow_group(lab, 'async', rate=3e5), create('large', megabytes=12), os.rename('large', A)
+    eventually(lambda: lab.databases('a')['count'] == 2)
+    assert logged(lab, 'b') < 8
