@@ -510,6 +510,16 @@ bool Log::was_removed() const {
     return !found || found->mark.durable < s.marked;
 }
 
+Lsn Log::excess_end() const {
+    const auto& segments = state_->segments;
+    uint64_t held = segments.back().counted_bytes();
+    for (size_t i = segments.size() - 1; i > 0; --i) {
+        held += segments[i - 1].counted_bytes();
+        if (held > state_->options.bytes_max) return segments[i].previous.position.lsn;
+    }
+    return Lsn(0);
+}
+
 Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable) {
     State& s = *state_;
     s.recent.release_if_idle();

@@ -513,8 +513,10 @@ void CaptureLoop::maintain() {
 // none.
 Status CaptureLoop::retain() {
     const Lsn needed = needed_by_copies();
-    TANIST_TRY(
-        log_.retain(std::min(needed, wal_floor_.needed()), options_.settings.segment_bytes() * 4));
+    const Lsn floor = std::max(wal_floor_.needed(), Lsn(1));
+    TANIST_TRY(log_.retain(std::min(needed, floor), options_.settings.segment_bytes() * 4,
+                           Lsn(floor.value - 1)));
+    if (log_.excess_end() >= floor) TANIST_TRY(raise_wal_floor());
     const std::optional<LogDamage> damage = log_.damage();
     if (!damage || view_.lost_sync.load()) return ok_status();
     const Lsn in_doubt = log_.stat().in_doubt;
@@ -528,6 +530,16 @@ Status CaptureLoop::retain() {
     if (needed <= in_doubt) return ok_status();
     if (handle_) TANIST_TRY(handle_->sync_wal());
     return log_.drop_damaged(needed);
+}
+
+// With synchronous=NORMAL only the log may have a confirmed commit durably. So the database is
+// synced before log_bytes_max drops records of its WAL.
+Status CaptureLoop::raise_wal_floor() {
+    const Lsn committed{control_->committed_lsn.load()};
+    if (committed <= wal_floor_.needed()) return ok_status();
+    if (handle_) TANIST_TRY(handle_->sync_wal());
+    if (sync_here()) wal_floor_.synced(committed);
+    return ok_status();
 }
 
 // The oldest record that a replica, the verifier or an archive needs. Zero: unknown.

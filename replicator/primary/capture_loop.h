@@ -153,6 +153,7 @@ class CaptureLoop {
     Nanos until_next_poll();
     void maintain();
     Status retain();
+    Status raise_wal_floor();
     void sync_waited_commits(Instant now);
     void sync_now_and_then(Instant now);
     Lsn needed_by_copies() const;

@@ -1,8 +1,9 @@
-"""A replica has more unapplied commits than log_bytes_max."""
+"""More commits than log_bytes_max are in a log, and not yet durable in its database."""
 from groups import *
 from sync_cases import A, B, start
 
 SMALL_LOG = ('--log-bytes-max', '1MiB')
+NORMAL = "PRAGMA synchronous=NORMAL; PRAGMA tanist_ack='durable:1';"
 
 
 def set_up(lab, *options):
@@ -56,3 +57,29 @@ def a_backlog_of_a_sync_does_not_make_it_begin_again(lab):
         eventually(lambda: os.path.exists(B + '-tanist/base/install')), outlast_retention(lab, db)
     repair.result(), become_equal('a', 'b')
     assert open('b.log').read().count('the sync is installed') == 2
+
+
+def commit_on_small_log(lab, script):
+    lab.own_machine('a'), create(A), lab.must('init', A), start(lab, 'b'), lab.add(A, 'b')
+    start(lab, 'a', *SMALL_LOG), become_equal('a', 'b'), subprocess.run(['sync', '-f', 'a'])
+    lab.program(A, NORMAL + script), lab.kill('b')
+
+
+def survives_power_cut(lab, *wanted):
+    """The log has dropped its first records by then."""
+    eventually(lambda: lab.must('status', A)['log']['first'] > 1), lab.cut_power('a'), start(lab, 'a', *SMALL_LOG)
+    assert values(A) == list(wanted) and open('a.log').read().count('gap in the captured history') <= 1
+
+
+@case
+def a_backlog_of_the_primary_survives_a_power_cut(lab):
+    commit_on_small_log(lab, 'INSERT INTO t VALUES(1);' * 400), survives_power_cut(lab, *[1] * 400)
+
+
+@case
+def a_backlog_of_refused_commits_takes_no_confirmed_one_from_the_primary(lab):
+    commit_on_small_log(lab, 'INSERT INTO t VALUES(1); INSERT INTO t VALUES(2)')
+    for _ in range(3):
+        with contextlib.suppress(AssertionError):
+            lab.program(A, NORMAL + "PRAGMA tanist_ack_timeout='200ms'; INSERT INTO t VALUES(randomblob(2000000))")
+    survives_power_cut(lab, 1, 2)

@@ -7,6 +7,8 @@
 // Not thread-safe; the capture thread owns it.
 #pragma once
 
+#include <algorithm>
+
 #include "replicator/log/log.h"
 #include "replicator/shm/control_block.h"
 
@@ -19,8 +21,10 @@ class WalFloor {
     explicit WalFloor(Log& log);
     // Call now and then with capture's present point.
     void saw(const CapturedPoint& captured);
-    // The oldest record to keep.
-    Lsn needed() const { return previous_; }
+    // Database and log are durable up to this settled record.
+    void synced(Lsn lsn) { synced_ = lsn; }
+    // The oldest record to keep, also beyond log_bytes_max. Zero: all.
+    Lsn needed() const { return std::max(previous_, synced_); }
 
   private:
     bool known_ = false;
@@ -29,6 +33,7 @@ class WalFloor {
     Lsn seen_;      // newest position seen in the present WAL
     Lsn present_;   // the present WAL began here or later
     Lsn previous_;  // the WAL before it began here or later
+    Lsn synced_;
 };
 
 }  // namespace tanist
