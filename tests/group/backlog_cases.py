@@ -83,3 +83,10 @@ def a_backlog_of_refused_commits_takes_no_confirmed_one_from_the_primary(lab):
         with contextlib.suppress(AssertionError):
             lab.program(A, NORMAL + "PRAGMA tanist_ack_timeout='200ms'; INSERT INTO t VALUES(randomblob(2000000))")
     survives_power_cut(lab, 1, 2)
+
+
+@case
+def a_primary_starts_after_a_power_cut_a_truncated_wal_and_another_one(lab):
+    commit_on_small_log(lab, 'INSERT INTO t VALUES(1)'), lab.cut_power('a'), start(lab, 'a')
+    lab.program(A, 'SELECT * FROM t; PRAGMA wal_checkpoint(TRUNCATE)'), subprocess.run(['sync', '-f', 'a'])
+    lab.cut_power('a'), start(lab, 'a'), shows(A, 1)

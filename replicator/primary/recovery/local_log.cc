@@ -262,7 +262,11 @@ Result<OwnPlace> find_own_place(Log& log, const WalEnd& wal, const ShowsCommit& 
         }
         const bool is_gap = record.kind == RecordKind::gap;
         // An EPOCH after a replay says where in the WAL the replayed commits ended.
-        const bool is_epoch = record.kind == RecordKind::epoch && record.page_bytes != 0;
+        // If that WAL is gone, only the commits before the EPOCH can be compared with the file.
+        const bool is_gone =
+            wal.salt1 == 0 && wal.salt2 == 0 && !wal.header_is_torn && record.wal.frame != 0;
+        const bool is_epoch =
+            record.kind == RecordKind::epoch && record.page_bytes != 0 && !is_gone;
         if (record.kind != RecordKind::commit && !is_gap && !is_epoch) continue;
         const LogPoint here{record.position(), record.chain};
         if (!newest) {
