@@ -510,6 +510,8 @@ bool Log::was_removed() const {
     return !found || found->mark.durable < s.marked;
 }
 
+Lsn Log::last_segment_first() const { return state_->segments.back().first(); }
+
 Lsn Log::excess_end() const {
     const auto& segments = state_->segments;
     uint64_t held = segments.back().counted_bytes();

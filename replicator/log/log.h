@@ -169,6 +169,8 @@ class Log {
     Result<Lsn> retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable = Lsn(UINT64_MAX));
     // The last record that retain() must drop to meet bytes_max. Zero: none.
     Lsn excess_end() const;
+    // The LSN at which the last segment begins.
+    Lsn last_segment_first() const;
     // Whether another program has removed or replaced the file that records are appended to, or has
     // copied an older one over it. Then nothing is durable until the log is opened again.
     bool was_removed() const;

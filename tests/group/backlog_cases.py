@@ -65,6 +65,12 @@ def commit_on_small_log(lab, script):
     lab.program(A, NORMAL + script), lab.kill('b')
 
 
+def refuse_commits(lab, count=3, size=2000000):
+    for _ in range(count):
+        with contextlib.suppress(AssertionError):
+            lab.program(A, NORMAL + f"PRAGMA tanist_ack_timeout='200ms'; INSERT INTO t VALUES(randomblob({size}))")
+
+
 def survives_power_cut(lab, *wanted):
     """The log has dropped its first records by then."""
     eventually(lambda: lab.must('status', A)['log']['first'] > 1), lab.cut_power('a'), start(lab, 'a', *SMALL_LOG)
@@ -79,9 +85,14 @@ def a_backlog_of_the_primary_survives_a_power_cut(lab):
 @case
 def a_backlog_of_refused_commits_takes_no_confirmed_one_from_the_primary(lab):
     commit_on_small_log(lab, 'INSERT INTO t VALUES(1); INSERT INTO t VALUES(2)')
-    for _ in range(3):
-        with contextlib.suppress(AssertionError):
-            lab.program(A, NORMAL + "PRAGMA tanist_ack_timeout='200ms'; INSERT INTO t VALUES(randomblob(2000000))")
+    refuse_commits(lab), survives_power_cut(lab, 1, 2)
+
+
+@case
+def a_backlog_of_refused_commits_lets_a_later_commit_be_replayed(lab):
+    commit_on_small_log(lab, 'INSERT INTO t VALUES(1)'), refuse_commits(lab)
+    eventually(lambda: lab.must('status', A)['log']['bytes'] < 1 << 20 or refuse_commits(lab, 1, 10000))
+    start(lab, 'b'), lab.program(A, NORMAL + "PRAGMA tanist_ack_timeout='60s'; INSERT INTO t VALUES(2)"), lab.kill('b')
     survives_power_cut(lab, 1, 2)
 
 

@@ -72,11 +72,18 @@ Status Capturer::State::maintain_prepare() {
             settle_due = word;
             return ok_status();
         case PreparePhase::refused:
-            TANIST_TRY(abort_prepared());
-            settle_due = word;
-            return ok_status();
+            return settle_refused(word);
     }
     return ok_status();
+}
+
+// A refused commit has no place in the WAL. But retention may leave only one segment, and a start
+// needs such a place (recovery/local_log.h). So a segment that begins here gets an EPOCH record.
+Status Capturer::State::settle_refused(uint32_t word) {
+    const Lsn refused = prepared ? prepared->lsn : Lsn(UINT64_MAX);
+    TANIST_TRY(abort_prepared());
+    settle_due = word;
+    return log.last_segment_first() >= refused ? append_epoch() : ok_status();
 }
 
 // The writer waits under WRITE, so frames and wal-index do not change while the word says posted.

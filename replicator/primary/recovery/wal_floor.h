@@ -2,7 +2,7 @@
 // database what the present WAL holds, because SQLite need not have synced it. If it also takes the
 // present WAL's header, the WAL before it comes back. So retention keeps the records of both WALs,
 // and one record by which the database is found in the log (local_log.h), even if no replica needs
-// them.
+// them. Each segment has such a record before any settled position in it (capture_prepare.cc).
 //
 // Not thread-safe; the capture thread owns it.
 #pragma once
