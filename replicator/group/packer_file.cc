@@ -231,8 +231,11 @@ Status Packer::forget(const std::string& name, Work& work) {
         }
         // A file that has left the patterns must not hold the group up.
         if (ledger_.get(name).marked && !find_group(Layout(layout_.path_of(name))) &&
-            !set_mark(name, work.view, false))
+            !set_mark(name, work.view, false)) {
+            work.due = next_poll(work.changed_at);  // a reader may have it locked for a moment
+            if (!draining_ && boot_now() - work.changed_at < kReportAfter) return ok_status();
             note(NoteLevel::warning, "a dropped database stays read-only", {{"name", name}});
+        }
         TANIST_TRY(pack_->remove(name));
         untidy_.insert(packed->id);
         control_->group.removed.fetch_add(1);
