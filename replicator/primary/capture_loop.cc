@@ -536,8 +536,13 @@ Status CaptureLoop::retain() {
 // synced before log_bytes_max drops records of its WAL.
 Status CaptureLoop::raise_wal_floor() {
     const Lsn committed{control_->committed_lsn.load()};
-    if (committed <= wal_floor_.needed()) return ok_status();
-    if (handle_) TANIST_TRY(handle_->sync_wal());
+    if (committed <= wal_floor_.needed() || !wal_floor_.trusts_sync()) return ok_status();
+    if (const Status synced = handle_ ? handle_->sync_wal() : ok_status(); !synced) {
+        wal_floor_.sync_failed();
+        control_.set_notice(
+            "a sync of the WAL has failed, so the log may exceed log_bytes_max; check the disk");
+        return synced;
+    }
     if (sync_here()) wal_floor_.synced(committed);
     return ok_status();
 }

@@ -35,6 +35,7 @@ void WalFloor::saw(const CapturedPoint& captured) {
     if (known_ && !same) {
         previous_ = present_;
         present_ = seen_;
+        trusts_sync_ = true;
     }
     known_ = true;
     salt1_ = captured.salt1;
