@@ -363,8 +363,8 @@ void Packer::pace_long_steps() {
         const Work& work = one.second;
         return work.job && work.broken_reads > 0 && (!work.job->is_new() || work.releases);
     };
-    const bool commits_wait = unpack_commit_policy(control_->commit_policy.load()).rule.waits() ||
-                              !rules_in_force(control_, now).empty();
+    const bool commits_wait =
+        policy_of_node(control_).rule.waits() || !rules_in_force(control_, now).empty();
     if (!commits_wait || std::ranges::any_of(work_, is_urgent)) long_steps_.hurry(now);
 }
 

@@ -528,13 +528,14 @@ Result<Lsn> Log::retain(Lsn needed, uint64_t keep_bytes, Lsn dispensable) {
     mark_last_sync();
     uint64_t held = 0;
     for (const LiveSegment& segment : s.segments) held += segment.counted_bytes();
+    const Lsn excess = excess_end();
     while (s.segments.size() > 1) {
         const LiveSegment oldest = s.segments.front();
         const Lsn next_first = s.segments[1].first();
         if (next_first > std::min(s.published.position.lsn, dispensable).next()) break;
         if (next_first > s.head_durable) break;
         const uint64_t bytes = oldest.counted_bytes();
-        const bool over = held > s.options.bytes_max;
+        const bool over = oldest.first() <= excess;
         const bool unneeded =
             needed.value != 0 && next_first <= needed && held - bytes >= keep_bytes;
         if (!over && !unneeded) break;

@@ -15,10 +15,6 @@ bool is_in_force(const Reported& entry, Instant now) {
     return entry.second != 0 && Nanos(now.ns) - std::chrono::seconds(entry.second) <= kInForceFor;
 }
 
-CommitPolicy policy_of_node(const Control& control) {
-    return unpack_commit_policy(control->commit_policy.load());
-}
-
 // The rule at which a commit with this policy fails; async if it always goes through.
 AckRule failing_rule(const Control& control, const CommitPolicy& policy) {
     if (policy.on_timeout != OnTimeout::degrade) return raised_for_voters(control, policy.rule);
@@ -42,6 +38,10 @@ std::optional<AckRule> first_beyond(const Control& control, ReplicaCounts counts
 }
 
 }  // namespace
+
+CommitPolicy policy_of_node(const Control& control) {
+    return unpack_commit_policy(control->commit_policy.load());
+}
 
 bool voters_decide(const Control& control) { return control->confirmations.load() != 0; }
 

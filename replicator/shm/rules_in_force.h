@@ -12,6 +12,7 @@
 
 namespace tanist {
 
+CommitPolicy policy_of_node(const Control& control);  // as the engine has published it
 // True: the voters decide how many confirmations are enough, and no committer does.
 bool voters_decide(const Control& control);
 // A majority shrinks with the members, before the voters know that. Until then commits wait for as
