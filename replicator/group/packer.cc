@@ -350,9 +350,8 @@ Status Packer::tidy() {
     return ok_status();
 }
 
-// A slow job keeps its file's commits from the archive, and lets its WAL grow. Only commits that
-// wait for the link are worth that. And a job that must begin anew after each write would never
-// end.
+// A slow job keeps its file's commits from the archive, and lets its WAL grow. So jobs wait for the
+// link only while commits do. An interrupted job hurries, because a slow one might never end.
 void Packer::pace_long_steps() {
     const Instant now = boot_now();
     long_steps_.set_streaming(has_streaming_replica(), now);

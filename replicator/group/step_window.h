@@ -3,7 +3,7 @@
 // steps are confirmed in little more than the link's round trip, as in TCP Vegas.
 //
 // The steps wait for a narrow link, and for a replica that connects again. But the archive needs
-// the work, too. So it goes on after kPatience without a confirmation. Pure.
+// the work, too. So the packer goes on after kPatience without a confirmation. Pure.
 #pragma once
 
 #include <algorithm>
@@ -70,7 +70,7 @@ class StepWindow {
     size_t size_ = 1;
     bool streams_ = false;
     Instant waits_since_;  // for the first unconfirmed step
-    Instant returns_by_;   // a replica that has lost its connection
+    Instant returns_by_;   // the steps wait until then for a disconnected replica
     Instant hurries_until_;
 };
 

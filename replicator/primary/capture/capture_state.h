@@ -141,8 +141,8 @@ struct Capturer::State {
     Result<bool> refuse_granted();
     Status take_header_back(const WalIndexHeader& visible);
     // Requires: the held-back commit was never visible and never will be.
-    Status settle_refused(uint32_t word);
     Status abort_prepared();
+    Status settle_refused(uint32_t word);
     void settle_slot();
     Status resolve_abandoned(Instant now);
     Status resolve_under_write_lock();

@@ -6,9 +6,9 @@
 // the place of bytes.)
 //
 // That rule splits a few writers into batches whose syncs wait for each other. So after a
-// confirmation the next batch waits for all of them, for one round trip and 1 ms at most. Writers
-// that work between their commits do not come back in time. Each such miss makes the wait half as
-// frequent. Pure.
+// confirmation the next batch waits for all those writers, for one round trip and 1 ms at most.
+// Writers that work between their commits do not come back in time. Each such miss makes the wait
+// half as frequent. Pure.
 //
 // Counts are of commits that have ever waited (ControlGather), modulo 2^32.
 #pragma once
@@ -52,7 +52,7 @@ class Gathering {
     std::optional<Instant> deadline_;
     uint32_t writers_ = 0;  // while there is a deadline
     uint32_t backoff_ = 0;  // confirmations without a wait, after the next miss
-    uint32_t skips_ = 0;    // those that are left
+    uint32_t skips_ = 0;    // such confirmations that are still to come
 };
 
 }  // namespace tanist
