@@ -181,7 +181,9 @@ void Voter::grant(const NodeKey& to, const VoteAsk& ask) {
         const bool with_token = config_.manual() && to == self();
         if (!with_token) promised_serial_ = persist();
     }
-    be_patient(to, kGrantPatienceRounds * timing_.round);
+    // A successor is silent while it stores its token. A slow disk must not cost it the role.
+    const Nanos for_successor = is_successor(to) ? released_at_ + timing_.promise - now_ : Nanos(0);
+    be_patient(to, std::max(kGrantPatienceRounds * timing_.round, for_successor));
     const Grant grant =
         make_grant(ask.terms, counts_as_data(), hard_state_.policy, context_.signer);
     reply(promised_serial_, to, VoteGrant{ask.terms.epoch, ask.terms.nonce, grant});
@@ -289,7 +291,8 @@ void Voter::on_release(const ReleaseCert& cert) {
     if (!verify(cert, config_, context_.signer).ok()) return;
     release_ = cert;
     released_at_ = now_;
-    patience_until_ = Instant{0};
+    // Without a promise to the leader, only this patience lets the successor go first.
+    be_patient(cert.successor, is_successor(cert.successor) ? timing_.handover_window : Nanos(0));
 }
 
 // ---- tokens

@@ -121,6 +121,7 @@ class Voter : NodePart {
     Verdict judge(const NodeKey& from, const VoteAsk& ask) const;
     Instant promise_ends_for(const NodeKey& from, const ReleaseCert* shown) const;
     bool pause_excludes(const NodeKey& candidate) const;
+    bool is_successor(const NodeKey& node) const;
     bool log_forbids(const GrantTerms& terms) const;
     void refuse(const NodeKey& to, Refuse refuse, const Verdict& verdict);
     bool knows_leader(Epoch epoch, const NodeKey& leader) const;

@@ -188,10 +188,13 @@ bool Voter::electable() const {
 // During a pause only the last leader or its named successor is elected.
 bool Voter::pause_excludes(const NodeKey& candidate) const {
     if (!hard_state_.policy.paused) return false;
-    if (!token_) return true;
-    const bool named =
-        release_ && release_->epoch == token_->epoch() && release_->successor == candidate;
-    return token_->leader() != candidate && !named;
+    return !token_ || (token_->leader() != candidate && !is_successor(candidate));
+}
+
+// The newest elected leader has named this node in its release.
+bool Voter::is_successor(const NodeKey& node) const {
+    return !config_.manual() && token_ && release_ && release_->epoch == token_->epoch() &&
+           release_->successor == node && !node.is_zero();
 }
 
 Instant Voter::campaign_after() const {

@@ -114,6 +114,22 @@ TEST_CASE_FIXTURE(VoterFixture, "voter: G4, after the handover window anybody") 
     CHECK(granted());
 }
 
+TEST_CASE_FIXTURE(VoterFixture, "voter: a successor with its vote may store its token slowly") {
+    adopt(1, 1);
+    renew(1, 1);
+    voter->on_release(release_of(config, 1, 1, 2));
+    const Instant released = now;
+    ask(2, 2);
+    REQUIRE(granted());
+    CHECK(voter->campaign_after() == released + config.timing.promise);
+}
+
+TEST_CASE_FIXTURE(VoterFixture, "voter: without a promise it still lets the successor go first") {
+    adopt(1, 1);
+    voter->on_release(release_of(config, 1, 1, 2));
+    CHECK(voter->campaign_after() == now + config.timing.handover_window);
+}
+
 TEST_CASE_FIXTURE(VoterFixture, "voter: it grants a hand-over of an epoch that it missed") {
     adopt(1, 1);
     VoteAsk handover = ask_for(3, 2);
