@@ -63,7 +63,7 @@ Json way_to_stuck_node(const std::vector<Asked>& answering) {
 // Pure. Requires: `answering` has this node. `missing`: the names of the other members.
 // `move`: the way on if this voter does not answer at its own address, else null.
 Json choose_way(const std::vector<Asked>& answering, const std::vector<std::string>& missing,
-                const Json& authority, const Json& move) {
+                const Json& authority, const Json& move, bool may_be_removed) {
     const bool has_authority = flag(authority, "votes");
     const bool authority_elects = has_authority && flag(authority, "would_elect");
     const size_t all = answering.size() + missing.size() + has_authority;
@@ -107,7 +107,7 @@ Json choose_way(const std::vector<Asked>& answering, const std::vector<std::stri
     });
     const size_t votes = std::ranges::count_if(answering, &Asked::has_vote);
     const bool safe = is_longest && (votes + authority_elects) * 2 > all && data >= data_needed &&
-                      knows_members(best, answering) &&
+                      knows_members(best, answering) && !may_be_removed &&
                       best.said.primary_end <= best.said.log_end.lsn;
     // Behind some NATs a node cannot reach its own address. So that address is named only if
     // nothing else explains why the voters do not elect.
@@ -236,8 +236,7 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
                          const Asked& self) {
     const Json& failover = at(status, "failover");
     const std::vector<Member> members = members_to_ask(keys, failover);
-    const std::vector<PolledStatus> answers =
-        poll_status(layout, Settings{}, members, kPollPatience);
+    std::vector<PolledStatus> answers = poll_status(layout, Settings{}, members, kPollPatience);
     const std::string listens = text(status, "endpoint");
     const bool is_copy =
         self.said.sessions.empty() && std::ranges::any_of(answers, [&](const PolledStatus& other) {
@@ -249,7 +248,8 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
     const Member* moved = nullptr;
     for (size_t i = 0; i < members.size(); ++i) {
         const Member& member = members[i];
-        const bool reached = answers[i].reached && answers[i].group == self.said.group;
+        answers[i].reached &= answers[i].group == self.said.group;
+        const bool reached = answers[i].reached;
         if (member.name == self.name) {
             if (reached || listens.empty()) continue;
             if (listens != member.endpoint && is_copy) return way_of_copy(self);
@@ -281,7 +281,9 @@ Json way_without_primary(const Layout& layout, const Json& status, const MemberL
                                          : "the primary is fenced",
                        node, "unfence", "");
     }
-    Json chosen = choose_way(answering, missing, at(failover, "authority"), move);
+    answers.push_back(self.said);
+    Json chosen = choose_way(answering, missing, at(failover, "authority"), move,
+                             !self.said.votes && may_all_be_removed(keys, answers));
     if (chosen.is_object() && moved != nullptr) {
         return {
             {"why", moved->name + " was heard just now, and does not answer at " + moved->endpoint},

@@ -64,6 +64,7 @@ Status Node::open() {
     TANIST_TRY(finish_key_change(layout_));
     auto key = TANIST_TRY(load_or_create_identity(layout_.identity()));
     control_ = TANIST_TRY(Control::open(layout_.control(), true, false));
+    control_->primary_heard_ns.store(0);  // this node may have been removed while it was down
     control_.show_use();
     TANIST_TRY(open_log_key());
     // libzmq starts its threads with the first socket. They inherit the priority of the thread that

@@ -34,6 +34,10 @@ constexpr const char* kMayNotLead =
     "this node's key may not lead its cluster, so nobody would follow it; on the primary: tanist "
     "members allow-lead DATABASE NODE";
 
+constexpr const char* kMayBeRemoved =
+    "this node has not heard its primary since its start, so it may have been removed, or lack "
+    "commits; start that primary, or see `tanist members list` there";
+
 Json member_json(const Member& member, const PolledStatus& answer) {
     Json json{{"name", member.name}, {"endpoint", member.endpoint}, {"reached", answer.reached}};
     if (!answer.reached) return json;
@@ -156,7 +160,7 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
         return (host->manual() && member.witness) || member.endpoint == site_.host.own_endpoint();
     });
     const Position end = site_.control.captured().position;
-    const std::vector<PolledStatus> answers = survey(members, end, plan.json);
+    std::vector<PolledStatus> answers = survey(members, end, plan.json);
     const failover::Config& config = host->list().config;
     Epoch highest = std::max(role_.file().epoch, host->view().promised);
     size_t granting = 1;
@@ -211,6 +215,9 @@ Epoch Handover::ask_members(PromotionPlan& plan) {
     const size_t all = config.manual() ? members.size() + 1 : config.members.size();
     count_votes(plan, config, all, granting + (authority && authority->would_elect),
                 std::ranges::count_if(answers, &PolledStatus::suspect));
+    answers.push_back(own);
+    if (config.manual() && may_all_be_removed(elections_.list(), answers))
+        plan.unsafe.push_back(kMayBeRemoved);
     return highest;
 }
 

@@ -182,6 +182,8 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     into.differs = text(at(json, "problems"), "differs");
     into.engine_problem = text(at(json, "problems"), "engine");
     into.heard_open = read_heard_open(json);
+    into.may_be_removed = into.role == "replica" && (at(json, "problems").contains("removed") ||
+                                                     !real(json, "primary_heard_seconds_ago"));
     into.unready = text(json, "unready");
     into.database = text(json, "database");
     const char* state = text(json, "link") == "connected" ? "primary" : "streaming";
@@ -200,6 +202,19 @@ void read_status(const std::string& status, Epoch epoch, PolledStatus& into) {
     const Json& failover = at(json, "failover");
     into.votes = failover.is_object();
     if (into.votes) read_failover(failover, into);
+}
+
+// A primary may live if it has no address, or if it runs and does not admit this node.
+bool may_all_be_removed(const MemberList& list, std::span<const PolledStatus> answers) {
+    const Member* primary = list.node_of(list.author);
+    if (primary == nullptr) return false;
+    bool may_live = primary->endpoint.empty();
+    for (const PolledStatus& answer : answers) {
+        if (answer.reached && (!answer.may_be_removed || answer.key == to_string(primary->key)))
+            return false;
+        may_live |= answer.runs && answer.endpoint == primary->endpoint;
+    }
+    return may_live;
 }
 
 std::vector<PolledStatus> poll_status(const Layout& layout, const Settings& settings,

@@ -1,6 +1,7 @@
 // Asks several nodes for their status at the same time.
 #pragma once
 
+#include <span>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,8 @@ struct PolledStatus {
     // The age of a replica's last heartbeat, if an open primary sent it and the next is not
     // overdue.
     std::optional<Nanos> heard_open;
+    // A replica that was removed, or has heard no primary since its start.
+    bool may_be_removed = false;
     std::string database;
     std::vector<std::string> sessions;  // names of the members with which it exchanges records
     std::string primary_key;            // hex, by its member list
@@ -65,6 +68,11 @@ struct PolledStatus {
 // Reads another node's status. Fields that are absent or of another type stay as they are, and
 // `reached` stays false if the text is no status. `epoch`: of the message that had the text.
 void read_status(const std::string& status, Epoch epoch, PolledStatus& into);
+
+// A node that is down at its removal is never told, and takes its primary for lost. True: the
+// primary of `list` may live, and none of the `answers` has heard from it that it is a member.
+// `answers` include this node's own status. Only manual failover needs this test.
+bool may_all_be_removed(const MemberList& list, std::span<const PolledStatus> answers);
 
 // How long an operator's command waits for the first byte of a node.
 constexpr Nanos kPollPatience = std::chrono::seconds(1);

@@ -303,7 +303,7 @@ struct ControlBlock {
     std::atomic<uint64_t> durable_lsn;      // of this node's own log
     std::atomic<uint64_t> applied_lsn;      // replica: readable here
     std::atomic<uint64_t> primary_lsn;      // replica: end of the primary's log, as last heard
-    std::atomic<int64_t> primary_heard_ns;  // replica: boot clock
+    std::atomic<int64_t> primary_heard_ns;  // replica: boot clock; 0: not since its start
     std::atomic<uint64_t> lag_ns;           // replica
     std::atomic<uint64_t> lag_bytes;        // replica
     std::atomic<uint64_t> sync_done_bytes;  // replica: delta sync under way; total 0: none

@@ -3,7 +3,7 @@ import shutil
 
 from groups import *
 from member_cases import use_invitations
-from unlisted_cases import A, B, end, set_up
+from unlisted_cases import A, B, C, add_third, end, set_up
 
 
 def is_removed(lab, target):
@@ -68,3 +68,35 @@ def a_primary_with_a_restored_member_list_ends_a_removal(lab):
     end(set_up(lab)), shutil.copy(A + '-tanist/members', 'members'), lab.must('members', 'remove', A, 'b')
     shutil.copy('members', A + '-tanist/members'), lab.spawn([lab.build + '/tanistd', '--db', A], 'a.log')
     eventually(lambda: not is_removed(lab, B))
+
+
+def needs_force(lab, target):
+    assert 'may have been removed' in lab.tanist('promote', target, '--yes')['error']
+    assert '--force' in eventually(lambda: lab.must('status', target).get('way_on'))['command']
+
+
+@case
+def a_replica_that_was_down_at_its_removal_is_not_promoted(lab):
+    set_up(lab), lab.stop('b'), lab.must('members', 'remove', A, 'b'), lab.serve('b', '--db', B), needs_force(lab, B)
+
+
+@case
+def a_replica_that_was_down_at_its_removal_is_not_promoted_by_a_removed_one(lab):
+    set_up(lab), add_third(lab), lab.stop('b'), lab.must('members', 'remove', A, 'c'), lab.must('members', 'remove', A, 'b')
+    lab.serve('b', '--db', B), needs_force(lab, B)
+
+
+@case
+def replicas_that_were_down_at_their_removal_do_not_outvote_a_primary_that_shuts_them_out(lab):
+    use_invitations(lab), create('a/x.db'), lab.cluster('abc', '--curve', 'true')
+    eventually(lambda: all(len(lab.must('status', node)['members']) == 3 for node in 'bc')), lab.kill('b', 'c')
+    for node in 'bc':
+        lab.must('members', 'remove', 'a', node)
+    lab.start('b'), lab.start('c'), needs_force(lab, 'b')
+
+
+@case
+def a_restarted_replica_is_promoted_if_another_has_heard_the_primary(lab):
+    engine = set_up(lab)
+    add_third(lab), eventually(lambda: len(lab.must('status', B)['members']) == 3), end(engine)
+    lab.stop('b'), lab.serve('b', '--db', B), lab.must('promote', B, '--yes')
