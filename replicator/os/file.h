@@ -95,6 +95,7 @@ class File {
     Status truncate(uint64_t bytes);
     Status allocate(uint64_t bytes);  // reserves blocks; the range reads as zeros
     Status sync_data();               // fdatasync
+    Status sync_with_times();         // fsync
     // After a failed sync, makes the next one cover the first `bytes` again. For a moment, a reader
     // finds what the disk has. Nobody else may write meanwhile. It ends this process's POSIX locks
     // on the file.

@@ -250,6 +250,11 @@ Status File::sync_data() {
     return os_error("sync", path_, errno);
 }
 
+Status File::sync_with_times() {
+    if (TEMP_FAILURE_RETRY(::fsync(fd())) == 0) return ok_status();
+    return os_error("sync", path_, errno);
+}
+
 void drop_from_cache(int fd, uint64_t offset, uint64_t bytes) {
     const auto from = static_cast<off_t>(offset), count = static_cast<off_t>(bytes);
     // The first wait may end with an earlier error, before anything is written.

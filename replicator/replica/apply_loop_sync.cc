@@ -195,9 +195,9 @@ void ApplyLoop::try_install() {
     shared_.control->installs.fetch_add(1);
     shared_.leave_database_version();
     auto installed = sink_->install(*sync_reader_, end_->end.lsn, intent_, applier_.get());
-    if (!installed) return install_failed(installed.error());
     new_file_ = sink_->new_file();
     if (new_file_) applier_.reset();
+    if (!installed) return install_failed(installed.error());
     sink_.reset();
     sync_reader_.reset();
     reader_.reset();

@@ -48,7 +48,7 @@ Result<bool> settle_unfinished_sync(const SqliteApi& api, const Layout& layout,
     const std::optional<Intent> last = TANIST_TRY(intent.read());
     const bool there = last && !last->syncing && last->done == plan->end;
     if (!there && !(last && last->syncing)) return drop();  // the install had not begun
-    if (!there) {
+    if (!there || plan->replaces) {  // a new file may not be compared with the plan yet
         const LogOptions options = TANIST_TRY(log_options(layout, settings));
         const auto log = Log::open(files.path(), group, options);
         if (!log && log.error().code == Errc::refused) return log.error();  // its key may come back

@@ -1,6 +1,6 @@
 #include "replicator/sync/install_plan.h"
 
-#include "replicator/os/file.h"
+#include "replicator/base/hash.h"
 
 namespace tanist {
 namespace {
@@ -22,6 +22,12 @@ Bytes encode(const InstallPlan& plan) {
 }
 
 }  // namespace
+
+uint32_t digest_of_file(const FileStat& file) {
+    Bytes bytes;
+    ByteWriter(bytes).fields(file.inode, file.modified_ns);
+    return static_cast<uint32_t>(hash64(bytes)) | 1;
+}
 
 bool has_install_plan(const std::string& directory) { return path_exists(path_in(directory)); }
 

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "replicator/log/log.h"
+#include "replicator/os/file.h"
 
 namespace tanist {
 
@@ -16,10 +17,13 @@ struct InstallPlan {
     uint32_t db_pages = 0;  // size of the database after the install
     bool replaces = false;  // the staged pages become the database; else it is updated
     // Tells whether the file is still the one that the install builds on. It covers the pages that
-    // stay in place; with `replaces`, the new page 1. 0: not known.
+    // stay in place. With `replaces` it is digest_of_file() of the new file. 0: not known.
     uint32_t digest = 0;
     bool operator==(const InstallPlan&) const = default;
 };
+
+// Of inode and mtime. An old copy of the same database may have the same page 1 and size.
+uint32_t digest_of_file(const FileStat& file);
 
 bool has_install_plan(const std::string& directory);
 // not_found: there is no plan. corrupt: the plan cannot be decoded.

@@ -201,7 +201,7 @@ std::vector<uint32_t> Staging::list(uint32_t last) const {
 }
 
 // Pages on another file system than the database cannot be renamed, so they are copied too.
-Result<FileStat> Staging::become_database(uint32_t db_pages) {
+Status Staging::become_database(uint32_t db_pages, const Announce& announce) {
     const bool copies =
         form_.sealed() || !TANIST_TRY(can_rename_between(directory_, directory_of(db_path_)));
     if (copies) {
@@ -211,11 +211,12 @@ Result<FileStat> Staging::become_database(uint32_t db_pages) {
         }
     } else {
         TANIST_TRY(pages_.truncate(uint64_t{db_pages} * page_bytes_));
-        TANIST_TRY(pages_.sync_data());
+        TANIST_TRY(pages_.sync_with_times());
     }
     const std::string ready = copies ? copy_path() : pages_path();
     TANIST_TRY(give_permissions(ready));
     const FileStat file = TANIST_TRY(stat_path(ready));
+    TANIST_TRY(announce(file));
     // The new database must never be read together with the WAL of an older file.
     TANIST_TRY(remove_path(db_path_ + "-wal"));
     TANIST_TRY(remove_path(db_path_ + "-shm"));
@@ -223,8 +224,7 @@ Result<FileStat> Staging::become_database(uint32_t db_pages) {
     TANIST_TRY(sync_directory(directory_of(db_path_)));
     TANIST_TRY(rename_path(ready, db_path_));
     TANIST_TRY(sync_directory(directory_of(db_path_)));
-    TANIST_TRY(remove());
-    return file;
+    return remove();
 }
 
 // Checks the free space first. Installs are retried, and each attempt would otherwise fill the
@@ -253,7 +253,7 @@ Status Staging::copy_pages(File& copy, uint32_t db_pages) const {
         TANIST_TRY(copy.write_at(uint64_t{done} * page_bytes_, images));
         done += count;
     }
-    return copy.sync_data();
+    return copy.sync_with_times();
 }
 
 // Keeps the permissions of the replaced replica, which its owner may have opened to others. A new

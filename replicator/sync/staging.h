@@ -6,6 +6,7 @@
 // Memory: one bit per page.
 #pragma once
 
+#include <functional>
 #include <span>
 #include <string>
 
@@ -46,9 +47,10 @@ class Staging {
     std::vector<uint32_t> list(uint32_t last) const;
     // Turns the staged pages into the database; afterwards nothing is staged. Plain pages are
     // renamed. Sealed pages, and pages on another file system, are first copied beside the
-    // database, so for a while both exist. After an error they are still staged. Returns the new
-    // file as it was before any program could reach it.
-    Result<FileStat> become_database(uint32_t db_pages);
+    // database, so for a while both exist. After an error they are still staged. `announce` gets
+    // the finished file before any program can reach it. Its inode and mtime are durable then.
+    using Announce = std::function<Status(const FileStat&)>;
+    Status become_database(uint32_t db_pages, const Announce& announce);
     Status remove();
 
   private:

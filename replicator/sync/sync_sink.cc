@@ -7,7 +7,6 @@
 #include "replicator/os/file.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sync/cached_schema.h"
-#include "replicator/sync/install_plan.h"
 
 namespace tanist {
 namespace {
@@ -264,11 +263,16 @@ Result<LogPoint> SyncSink::install(LogReader& log, Lsn up_to, IntentFile& intent
     const uint32_t db_pages = records.db_pages() != 0 ? records.db_pages() : began_.db_pages;
     if (replaces_) TANIST_TRY(stage_rest(records));
     if (!replaces_ && !current_) return refused("the install has failed at its last step");
-    const uint32_t digest = TANIST_TRY(digest_for_plan(records, db_pages));
-    SqliteHandle* database = applier != nullptr ? &applier->handle() : old_copy_.get();
-    TANIST_TRY(write_plan(end, db_pages, digest, replaces_ ? nullptr : database, intent));
+    const uint32_t digest = replaces_ ? 0 : TANIST_TRY(digest_for_plan(records, db_pages));
+    const InstallPlan plan{.base = {began_.base, began_.base_chain},
+                           .end = end,
+                           .page_bytes = began_.page_bytes,
+                           .db_pages = db_pages,
+                           .replaces = replaces_,
+                           .digest = digest};
+    TANIST_TRY(write_plan(plan, applier != nullptr ? &applier->handle() : old_copy_.get(), intent));
     if (replaces_) {
-        TANIST_TRY(replace_database(db_pages, end, intent));
+        TANIST_TRY(replace_database(plan, intent));
     } else {
         TANIST_TRY(check_unchanged());
         TANIST_TRY(update_database(records, db_pages, end, intent, applier));
@@ -283,11 +287,6 @@ bool SyncSink::stays(uint32_t pgno, const LogPages& records) const {
 
 // Reads only the pages that the records replace, add or cut off.
 Result<uint32_t> SyncSink::digest_for_plan(const LogPages& records, uint32_t db_pages) {
-    if (replaces_) {
-        Bytes image(began_.page_bytes);
-        TANIST_TRY(staging_.read(1, image));
-        return digest_of(1, hash128(image));
-    }
     const auto changes_side = [&](uint32_t pgno) {
         const bool was_equal = pgno <= began_.db_pages && !staging_.has(pgno);
         return was_equal != (pgno <= db_pages && stays(pgno, records));
@@ -299,19 +298,13 @@ Result<uint32_t> SyncSink::digest_for_plan(const LogPages& records, uint32_t db_
 // From here on a crash does not undo the install: the next start finishes it. Everything that the
 // install builds on must therefore be durable, also database pages that the sync found in place.
 // None of it may be written again, because a power failure could tear it.
-Status SyncSink::write_plan(const LogPoint& end, uint32_t db_pages, uint32_t digest,
-                            SqliteHandle* database, IntentFile& intent) {
+Status SyncSink::write_plan(const InstallPlan& plan, SqliteHandle* database, IntentFile& intent) {
     TANIST_TRY(staging_.sync());
-    if (database != nullptr) {
+    if (!plan.replaces) {
         TANIST_TRY(watch_fsync(*database, intent, database->sync_wal()));
         TANIST_TRY(watch_fsync(*database, intent, database->sync_db()));
     }
-    return write_install_plan(directory_, {.base = {began_.base, began_.base_chain},
-                                           .end = end,
-                                           .page_bytes = began_.page_bytes,
-                                           .db_pages = db_pages,
-                                           .replaces = database == nullptr,
-                                           .digest = digest});
+    return write_install_plan(directory_, plan);
 }
 
 Status SyncSink::end_install() {
@@ -324,19 +317,10 @@ Status SyncSink::end_install() {
 Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
     const InstallPlan plan = TANIST_TRY(read_install_plan(directory_));
     const bool staged = staging_.is_whole(plan.page_bytes);
-    const auto fits = [&](uint32_t digest) { return plan.digest == 0 || plan.digest == digest; };
     const bool is_missing = TANIST_TRY(stat_if_there(db_path_)).bytes == 0;
     if (is_missing && !(plan.replaces && staged)) return another_file();
-    if (plan.replaces && !staged) {
-        // The staged pages have become the database, unless they were removed or have another key.
-        old_copy_ = TANIST_TRY(SqliteHandle::open(api_, db_path_, {.switch_to_wal = true}));
-        Bytes image(plan.page_bytes);
-        TANIST_TRY(old_copy_->read_db(0, image));
-        old_copy_.reset();
-        if (!fits(digest_of(1, hash128(image)))) return another_file();
-        intent.set_database(db_path_);
-        return intent.write_at_rest(Intent::at(plan.end, plan.end), true);
-    }
+    // The staged pages have become the database, unless they were removed or have another key.
+    if (plan.replaces && !staged) return accept_new_file(plan, intent);
     if (!staged) return corrupt("the pages of a sync are gone");
     began_ = {.base = plan.base.position,
               .base_chain = plan.base.chain,
@@ -344,7 +328,7 @@ Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
               .db_pages = plan.db_pages};
     TANIST_TRY(staging_.begin(plan.page_bytes, plan.db_pages, /*for_install=*/true));
     if (plan.replaces) {
-        TANIST_TRY(replace_database(plan.db_pages, plan.end, intent));
+        TANIST_TRY(replace_database(plan, intent));
         return end_install();
     }
     old_copy_ = TANIST_TRY(SqliteHandle::open(api_, db_path_, {.switch_to_wal = true}));
@@ -354,7 +338,8 @@ Status SyncSink::finish_install(LogReader& log, IntentFile& intent) {
     if (end != plan.end) return corrupt("the log of a sync is another one");
     const auto counts = [&](uint32_t pgno) { return stays(pgno, records); };
     if (current_->page_bytes() != plan.page_bytes ||
-        !fits(TANIST_TRY(digest_of(*current_, plan.db_pages, counts))))
+        (plan.digest != 0 &&
+         plan.digest != TANIST_TRY(digest_of(*current_, plan.db_pages, counts))))
         return another_file();
     TANIST_TRY(update_database(records, plan.db_pages, end, intent, nullptr));
     return end_install();
@@ -421,11 +406,24 @@ Status SyncSink::stage_rest(LogPages& records) {
     return staging_.put({&page_1, 1}, image);
 }
 
-Status SyncSink::replace_database(uint32_t db_pages, const LogPoint& end, IntentFile& intent) {
-    TANIST_TRY(intent.write({.target = end, .syncing = true}, true));
-    new_file_ = TANIST_TRY(staging_.become_database(db_pages));
+Status SyncSink::replace_database(InstallPlan plan, IntentFile& intent) {
+    TANIST_TRY(intent.write({.target = plan.end, .syncing = true}, true));
+    TANIST_TRY(staging_.become_database(plan.db_pages, [&](const FileStat& file) {
+        new_file_ = file;
+        plan.digest = digest_of_file(file);
+        return write_install_plan(directory_, plan);
+    }));
+    return accept_new_file(plan, intent);
+}
+
+// The intent describes any file that is at the path, and later checks find only later changes. So
+// the file is compared with the plan after that write.
+Status SyncSink::accept_new_file(const InstallPlan& plan, IntentFile& intent) {
     intent.set_database(db_path_);
-    return intent.write_at_rest(Intent::at(end, end), true);
+    TANIST_TRY(intent.write_at_rest(Intent::at(plan.end, plan.end), true));
+    if (digest_of_file(TANIST_TRY(stat_if_there(db_path_))) == plan.digest) return ok_status();
+    TANIST_TRY(intent.write({.target = plan.end, .syncing = true}, true));
+    return another_file();
 }
 
 }  // namespace tanist

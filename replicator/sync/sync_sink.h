@@ -29,6 +29,7 @@
 
 #include "replicator/apply/applier.h"
 #include "replicator/apply/log_pages.h"
+#include "replicator/sync/install_plan.h"
 #include "replicator/sync/page_reader.h"
 #include "replicator/sync/staging.h"
 #include "replicator/wire/message.h"
@@ -71,8 +72,8 @@ class SyncSink {
     // (sync/install_plan.h), at whatever step. `log` holds the sync's records, as for install().
     // corrupt: the install cannot be finished.
     Status finish_install(LogReader& log, IntentFile& intent);
-    // The file with which install() has replaced the database. Handles on the old file must be
-    // closed then. Nothing: the database was updated in place.
+    // The file that install() has made to replace the database. Handles on the old file must be
+    // closed then, also after an error. Nothing: the database was updated in place.
     const std::optional<FileStat>& new_file() const { return new_file_; }
     SyncProgress progress() const { return progress_; }
     // Counts the pages of interrupted attempts, too. Page 1 is always sent, so it does not count.
@@ -103,14 +104,14 @@ class SyncSink {
     Status hash_range(SyncAsk& ask, Range& range);
     Result<LogPoint> gather(LogReader& log, Lsn up_to, LogPages& records) const;
     Status stage_rest(LogPages& records);
-    Status write_plan(const LogPoint& end, uint32_t db_pages, uint32_t digest,
-                      SqliteHandle* database, IntentFile& intent);
+    Status write_plan(const InstallPlan& plan, SqliteHandle* database, IntentFile& intent);
     Status end_install();
     Result<bool> outdates_schemas(SqliteHandle& database, LogPages& records, uint32_t db_pages);
     Status update_database(LogPages& records, uint32_t db_pages, const LogPoint& end,
                            IntentFile& intent, Applier* applier);
     Status commit(PageSource& pages, const LogPoint& end, IntentFile& intent, Applier* applier);
-    Status replace_database(uint32_t db_pages, const LogPoint& end, IntentFile& intent);
+    Status replace_database(InstallPlan plan, IntentFile& intent);
+    Status accept_new_file(const InstallPlan& plan, IntentFile& intent);
 
     const SqliteApi& api_;
     std::string db_path_;

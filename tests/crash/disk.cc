@@ -285,6 +285,8 @@ std::string Disk::write_to(const std::string& root, const Image& image, testing:
     }
     for (const auto& [name, content] : image) {
         fs::create_directories((root + "/" + name).substr(0, (root + "/" + name).rfind('/')));
+        // A file that has lost nothing keeps its time, as on a real disk.
+        if (fs::exists(root + "/" + name) && read_content(root + "/" + name) == content) continue;
         write_content(root + "/" + name, content);
         if (read_content(root + "/" + name) != content) return "cannot write " + root + "/" + name;
     }

@@ -38,12 +38,15 @@ def a_sync_begins_again_if_a_backup_is_copied_over_its_seed(lab):
     disturb_first_sync(lab, lambda: shutil.copy('backup', B))
 
 
-def disturb_installed_file(lab, disturb):
+def stop_at_installed_file(lab):
     create_with_backup(0), lab.must('init', A), os.symlink(B, 'stop')
     with lab.failing_disk(RENAMES_STOP='stop'):
         start(lab, 'b')
     lab.add(A, 'b'), start(lab, 'a'), eventually(lambda: ') T' in open(f'/proc/{lab.nodes["b"].pid}/stat').read())
-    disturb('backup', B), os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT)
+
+
+def disturb_installed_file(lab, disturb):
+    stop_at_installed_file(lab), disturb('backup', B), os.remove('stop'), lab.nodes['b'].send_signal(signal.SIGCONT)
     shows(B, 1, 2)
 
 
@@ -71,6 +74,29 @@ def a_sync_begins_again_if_an_old_replica_is_moved_over_its_new_file(lab):
 @case
 def a_sync_begins_again_if_an_old_replica_is_copied_over_its_new_file(lab):
     disturb_installed_file(lab, lambda backup, path: shutil.copy(with_mark_of_replica(backup), path))
+
+
+def kill_at_old_replica(lab, put):
+    """The old replica differs in one row, and not in page 1."""
+    stop_at_installed_file(lab), lab.kill('b')
+    pathlib.Path('old').write_bytes(pathlib.Path(B).read_bytes()[:4096] + pathlib.Path('backup').read_bytes()[4096:])
+    put('old', B), start(lab, 'b'), shows(B, 1, 2)
+
+
+@case
+def a_killed_sync_is_not_finished_on_an_old_replica_that_was_moved_there(lab):
+    kill_at_old_replica(lab, os.rename)
+
+
+@case
+def a_killed_sync_is_not_finished_on_an_old_replica_that_was_copied_there(lab):
+    kill_at_old_replica(lab, shutil.copy2)
+
+
+@case
+def a_sync_is_finished_without_its_primary_after_a_power_cut_at_its_new_file(lab):
+    lab.own_machine('b'), stop_at_installed_file(lab), lab.kill('a'), subprocess.run(['sync', 'b']), lab.cut_power('b')
+    start(lab, 'b'), lab.fail_over(new=B), shows(B, 1, 2)
 
 
 def remove_file_of_half_install(lab):
