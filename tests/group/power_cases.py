@@ -262,3 +262,19 @@ def an_export_has_the_commits_that_only_the_log_of_a_former_primary_kept(lab):
     with stock('out') as db:
         assert db.execute("SELECT count(*) FROM tanist_earlier_row WHERE tbl = 't'").fetchone() == (20,)
     assert glob.glob('out*') == ['out']
+
+
+def lose_power_after_a_gap_beside_a_wal(lab):
+    set_up(lab), Program(lab, OTHER_TABLE).end(), lab.kill('a')
+    Program(lab, OTHER_TABLE + 'PRAGMA wal_checkpoint(TRUNCATE);' + TWENTY, extension=False)
+    start(lab, 'a'), shows('b/x.db', *range(20)), sync('-f', 'a'), boot(lab)
+
+
+@case
+def power_cut_after_a_gap_needs_no_operator_if_a_reader_writes_the_wal_back(lab):
+    lose_power_after_a_gap_beside_a_wal(lab), shows(DB, *range(20)), start(lab, 'a'), become_equal('a', 'b')
+
+
+@case
+def power_cut_after_a_gap_stops_the_primary_if_its_wal_is_removed(lab):
+    lose_power_after_a_gap_beside_a_wal(lab), os.remove(DB + '-wal'), refuses_to_start(lab)

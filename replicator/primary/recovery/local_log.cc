@@ -55,8 +55,9 @@ Result<bool> is_written_back(const RecordHeader& newest, const WalEnd& wal,
     const bool is_unlogged = newest.wal.salt1 - wal.salt1 > kRestartsMax;
     if (is_unlogged && !wal.header_is_torn && wal.after && wal.after->frame == 0) return true;
     // It may also be so if the next WAL has no header yet, and after a TRUNCATE checkpoint.
-    if (wal.salt1 == 0 && wal.salt2 == 0 && newest.kind == RecordKind::commit) return shows(newest);
-    return false;
+    const bool can_tell = newest.kind == RecordKind::commit ||
+                          (newest.kind == RecordKind::gap && !wal.header_is_torn);
+    return wal.salt1 == 0 && wal.salt2 == 0 && can_tell ? shows(newest) : false;
 }
 
 Result<WalFrameHeader> read_frame_header(SqliteHandle& handle, uint32_t frame,
@@ -207,6 +208,12 @@ Result<RecordHeader> skip_refused(LogReader& log, Lsn lsn) {
     }
 }
 
+// A GAP has no pages to compare. Its WAL was synced, so no power cut takes the frames before it.
+// They are lost only with a -wal that was removed, and then no checkpoint has written the file.
+Result<bool> was_written_after(const std::string& db_path, const RecordHeader& gap) {
+    return TANIST_TRY(stat_path(db_path)).modified_ns > gap.commit_time_ns;
+}
+
 using Replayed = std::optional<WalIndexHeader>;
 
 Result<Replayed> replay(const SqliteApi& api, const std::string& db_path, Log& log,
@@ -217,6 +224,7 @@ Result<Replayed> replay(const SqliteApi& api, const std::string& db_path, Log& l
     const WalEnd wal = TANIST_TRY(end_of_wal(*handle, log, *header, begun));
     const std::unique_ptr<LogReader> reader = log.reader();
     const auto shows = [&](const RecordHeader& record) {
+        if (record.kind == RecordKind::gap) return was_written_after(db_path, record);
         return shows_commit(*handle, *reader, record);
     };
     const OwnPlace place = TANIST_TRY(find_own_place(log, wal, shows));

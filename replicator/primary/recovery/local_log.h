@@ -51,7 +51,7 @@ struct OwnPlace {
     Kind kind = Kind::covered;
     LogPoint from;
 };
-// Whether the database has each page as the commit left it. Called if the WAL cannot tell.
+// Whether the database has each page as the commit or GAP left it. Called if the WAL cannot tell.
 using ShowsCommit = std::function<Result<bool>(const RecordHeader&)>;
 // Finds the place by the end of the database's WAL. Page images are whole, so replaying commits
 // that the database already has does no harm. Replaying over commits that the log does not know
