@@ -278,3 +278,14 @@ def power_cut_after_a_gap_needs_no_operator_if_a_reader_writes_the_wal_back(lab)
 @case
 def power_cut_after_a_gap_stops_the_primary_if_its_wal_is_removed(lab):
     lose_power_after_a_gap_beside_a_wal(lab), os.remove(DB + '-wal'), refuses_to_start(lab)
+
+
+@case
+def power_cut_takes_no_commit_that_a_replica_has_before_a_refused_one(lab):
+    lab.options = '--log-bytes-max', '1MiB'
+    set_up(lab, 'bc', ack='async'), lab.kill('c'), (program := Program(lab, 'PRAGMA synchronous=FULL;' + OTHER_TABLE))
+    refused = Program(lab, "PRAGMA tanist_ack='received:2'; PRAGMA tanist_ack_timeout='200ms'")
+    sync('-f', 'a'), pathlib.Path('hang').touch(), program('PRAGMA synchronous=NORMAL;' + TWENTY)
+    refused.begin('INSERT INTO ballast VALUES(randomblob(200000))').wait()
+    eventually(lambda: lab.must('status', 'b/x.db')['durable'] == lab.must('status', DB)['log']['end'])
+    both_have_twenty_after_a_boot(lab)

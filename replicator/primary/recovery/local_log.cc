@@ -324,7 +324,7 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
     const RecordHeader* last = nullptr;
     for (const RecordHeader& record : more) {
         if (record.kind == RecordKind::commit) last = &record;
-        if (record.kind != RecordKind::commit && record.kind != RecordKind::abort) return false;
+        if (record.kind == RecordKind::gap) return false;
     }
     if (last == nullptr) return true;
     auto handle = TANIST_TRY(SqliteHandle::open(api, db_path, {}));
