@@ -71,10 +71,10 @@ def refuse_commits(lab, count=3, size=2000000):
             lab.program(A, NORMAL + f"PRAGMA tanist_ack_timeout='200ms'; INSERT INTO t VALUES(randomblob({size}))")
 
 
-def survives_power_cut(lab, *wanted):
+def survives_power_cut(lab, *wanted, gaps=1):
     """The log has dropped its first records by then."""
     eventually(lambda: lab.must('status', A)['log']['first'] > 1), lab.cut_power('a'), start(lab, 'a', *SMALL_LOG)
-    assert values(A) == list(wanted) and open('a.log').read().count('gap in the captured history') <= 1
+    assert values(A) == list(wanted) and open('a.log').read().count('gap in the captured history') <= gaps
 
 
 @case
@@ -85,7 +85,7 @@ def a_backlog_of_the_primary_survives_a_power_cut(lab):
 @case
 def a_backlog_of_refused_commits_takes_no_confirmed_one_from_the_primary(lab):
     commit_on_small_log(lab, 'INSERT INTO t VALUES(1); INSERT INTO t VALUES(2)')
-    refuse_commits(lab), survives_power_cut(lab, 1, 2)
+    refuse_commits(lab), survives_power_cut(lab, 1, 2, gaps=2)  # a refused commit may begin a WAL that no record names
 
 
 @case
@@ -101,3 +101,18 @@ def a_primary_starts_after_a_power_cut_a_truncated_wal_and_another_one(lab):
     commit_on_small_log(lab, 'INSERT INTO t VALUES(1)'), lab.cut_power('a'), start(lab, 'a')
     lab.program(A, 'SELECT * FROM t; PRAGMA wal_checkpoint(TRUNCATE)'), subprocess.run(['sync', '-f', 'a'])
     lab.cut_power('a'), start(lab, 'a'), shows(A, 1)
+
+
+def kill_all_and_remove_wal(lab):
+    for process in lab.processes[::-1]:
+        if process.node == 'a':
+            process.kill(), process.wait()
+    os.remove(A + '-wal')
+
+
+@case
+def a_removed_wal_is_noticed_after_a_replay(lab):
+    commit_on_small_log(lab, 'INSERT INTO t VALUES(1)'), lab.cut_power('a'), lab.program(A, 'SELECT * FROM t'), start(lab, 'a')
+    shows(A, 1), kill_all_and_remove_wal(lab)
+    assert lab.spawn_on('a', [lab.build + '/tanistd', '--db', A], 'a.log').wait(10) != 0
+    assert 'has lost commits with its -wal' in open('a.log').read()

@@ -196,15 +196,12 @@ Result<bool> ends_with_replay(SqliteHandle& handle, Log& log, WalEnd wal, uint32
     return true;
 }
 
-// The last record up to `lsn` that is no refused commit, no ABORT, and no EPOCH after an ABORT.
-Result<RecordHeader> skip_refused(LogReader& log, Lsn lsn) {
+// The last GAP or visible commit up to `lsn`. not_found: the log has none.
+Result<RecordHeader> find_last_change(LogReader& log, Lsn lsn) {
     for (;;) {
         const RecordHeader record = TANIST_TRY(log.header_of(lsn));
-        const Result<RecordHeader> abort =
-            record.kind == RecordKind::epoch ? log.header_of(Lsn(lsn.value - 1)) : record;
-        if (!abort || abort->kind != RecordKind::abort || abort->epoch != record.epoch)
-            return record;
-        lsn = Lsn(abort->subject.value - 1);
+        if (record.kind == RecordKind::commit || record.kind == RecordKind::gap) return record;
+        lsn = Lsn((record.kind == RecordKind::abort ? record.subject : lsn).value - 1);
     }
 }
 
@@ -348,7 +345,7 @@ Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log,
     if (const Result<bool> clean = was_left_at_log_end(layout, log); !clean || *clean)
         return ok_status();
     const std::unique_ptr<LogReader> reader = log.reader();
-    const Result<RecordHeader> last = skip_refused(*reader, Lsn(control.committed_lsn.load()));
+    const Result<RecordHeader> last = find_last_change(*reader, Lsn(control.committed_lsn.load()));
     const Result<FileStat> file = stat_path(layout.db);
     if (!last || last->kind != RecordKind::commit || !file) return ok_status();
     const bool is_unchanged =
