@@ -82,7 +82,10 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
                              : sync_directory(directory_of(file.opened_as));
     const Instant began = boot_now();
     const bool met = await_rule(file, std::ref(help));
-    if (ticket != 0 && wal_syncs_->await(ticket, sync) != 0) {
+    const bool is_synced = ticket == 0 || wal_syncs_->await(ticket, sync) == 0;
+    // A commit that fails has held its READ lock, too.
+    if (visible_at.ns != 0) file.gate.commit_waited(boot_now() - visible_at);
+    if (!is_synced) {
         last_ = LastCommit::unconfirmed;
         file.last_error = "committed here, not confirmed: the WAL of " + file.opened_as +
                           " cannot be synced; look at its disk";
@@ -94,7 +97,6 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
         return kCommittedUnconfirmed;
     }
     wal_name_synced_ |= ticket != 0;
-    if (met && visible_at.ns != 0) file.gate.commit_waited(boot_now() - visible_at);
     if (met) return SQLITE_OK;
     const bool timed_out = boot_now() >= deadline_from(began, file.control);
     file.last_error = sentence(policy_, "committed here, not confirmed by the replicas", timed_out);

@@ -48,6 +48,14 @@ def overlapping_commits_without_checkpoints_let_the_engine_restart_the_wal(lab):
 
 
 @case
+def overlapping_commits_that_nobody_confirms_let_the_wal_restart(lab):
+    replicate(lab, False, 'wal_bytes_max = "4MiB"'), lab.kill('b')
+    writers = Programs(lab, A, 8, PIPELINED + "PRAGMA tanist_ack_timeout='20ms'", rows=64, ignores=UNCONFIRMED)
+    restarts(A, writers, 5)
+    assert wal_mebibytes(A) < 24
+
+
+@case
 def overlapping_commits_restart_the_wal_after_a_long_reader(lab):
     replicate(lab, False), (reader := lab.connect(A)).executescript('BEGIN; SELECT count(*) FROM t')
     writers = Programs(lab, A, 8, PIPELINED, rows=16)
