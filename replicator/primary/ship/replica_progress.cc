@@ -54,7 +54,7 @@ struct ReplicaProgress::State {
     std::string reason;
     NodeKey node;
     Lsn received, durable, applied;
-    Lsn others_applied;  // LateFiles::others of the last acknowledgement
+    LateFiles late_files;  // of the last acknowledgement
     uint64_t session = 0;
     // Cumulative since the session's start. Invariant: sent <= credit.
     uint64_t sent = 0;
@@ -287,7 +287,7 @@ void ReplicaProgress::State::welcome(const Welcome& welcome) {
     received = welcome.end.lsn;
     durable = welcome.durable;
     applied = welcome.applied;
-    others_applied = {};
+    late_files = {};
     late = (welcome.capabilities & kAppliesLate) != 0;
     refused = false;
     if (welcome.state == ReplicaState::empty) return start_sync("it is empty");
@@ -351,9 +351,9 @@ void ReplicaProgress::State::acknowledged(const Ack& ack, uint64_t of_sync) {
     durable = later(ack.durable, durable);
     applied = later(ack.applied, applied);
     bool changed = received != was[0] || durable != was[1] || applied != was[2];
-    changed |= std::exchange(others_applied, ack.late.others) != ack.late.others;
+    changed |= std::exchange(late_files, ack.late) != ack.late;
     if (phase == Phase::streaming &&
-        std::max({received, applied, others_applied}) > log.end.position.lsn) {
+        std::max({received, applied, late_files.others}) > log.end.position.lsn) {
         return fail("it acknowledged what was never sent", false);
     }
     // One file of a group that stays behind must not keep the replica from streaming.
