@@ -5,6 +5,7 @@
 #include "extension/database_file.h"
 #include "extension/host/host.h"
 #include "replicator/os/file.h"
+#include "replicator/shm/failed_wal_sync.h"
 #include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
@@ -82,13 +83,15 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
                              : sync_directory(directory_of(file.opened_as));
     const Instant began = boot_now();
     const bool met = await_rule(file, std::ref(help));
-    const bool is_synced = ticket == 0 || wal_syncs_->await(ticket, sync) == 0;
+    const bool is_synced = ticket == 0 || (wal_syncs_->await(ticket, sync) == 0 &&
+                                           !has_failed_sync(file.control, generation_));
     // A commit that fails has held its READ lock, too.
     if (visible_at.ns != 0) file.gate.commit_waited(boot_now() - visible_at);
     if (!is_synced) {
         last_ = LastCommit::unconfirmed;
         file.last_error = "committed here, not confirmed: the WAL of " + file.opened_as +
-                          " cannot be synced; look at its disk";
+                          " cannot be synced; check its disk, and if that lasts run PRAGMA "
+                          "wal_checkpoint(RESTART)";
         return kCommittedUnconfirmed;
     }
     if (!named) {
@@ -101,14 +104,6 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     const bool timed_out = boot_now() >= deadline_from(began, file.control);
     file.last_error = sentence(policy_, "committed here, not confirmed by the replicas", timed_out);
     return kCommittedUnconfirmed;
-}
-
-// Nobody else syncs a file that was copied into a group.
-int CommitWait::sync_wal(DatabaseFile& file, sqlite3_file* database) {
-    const int rc = file.wal->pMethods->xSync(file.wal, sync_later_);
-    if (rc != SQLITE_OK || database_synced_ || !file.in_group()) return rc;
-    database_synced_ = sync_real(database) == SQLITE_OK;
-    return database_synced_ ? SQLITE_OK : SQLITE_IOERR_FSYNC;
 }
 
 bool CommitWait::await_rule(DatabaseFile& file, const std::function<void()>& shipped) {

@@ -11,6 +11,7 @@
 #include "replicator/os/event.h"
 #include "replicator/os/file.h"
 #include "replicator/shm/bypass.h"
+#include "replicator/shm/failed_wal_sync.h"
 #include "replicator/shm/prepare_slot.h"
 #include "replicator/shm/rules_in_force.h"
 #include "replicator/shm/waited.h"
@@ -33,6 +34,15 @@ int write_real(sqlite3_file* real, ByteView bytes, int64_t offset) {
     return real->pMethods->xWrite(real, bytes.data(), static_cast<int>(bytes.size()), offset);
 }
 
+// Every sync of the WAL goes through here, because only this call may learn of a lost write.
+int sync_frames(DatabaseFile& file, sqlite3_file* wal, int flags) {
+    const int rc = wal->pMethods->xSync(wal, flags);
+    if (rc == SQLITE_OK || !file.control) return rc;
+    const WalMoment now = file.gate.moment();
+    record_failed_sync(file.control, wal_generation(now.salt1, now.salt2));
+    return rc;
+}
+
 // Zeros the header of the last frame that the slot describes, also on the disk. Otherwise a power
 // cut could bring that commit back in the place of the next one.
 bool take_header_back(DatabaseFile& file, const ControlPrepare& slot) {
@@ -41,7 +51,7 @@ bool take_header_back(DatabaseFile& file, const ControlPrepare& slot) {
     const uint32_t page_bytes = slot.page_bytes.load(std::memory_order_relaxed);
     return write_real(file.wal, kNoHeader,
                       static_cast<int64_t>(wal_frame_offset(frame, page_bytes))) == SQLITE_OK &&
-           file.wal->pMethods->xSync(file.wal, SQLITE_SYNC_NORMAL) == SQLITE_OK;
+           sync_frames(file, file.wal, SQLITE_SYNC_NORMAL) == SQLITE_OK;
 }
 
 // The engine asks the replicas for a receipt when it ships the commit.
@@ -219,7 +229,7 @@ void CommitWait::ending(DatabaseFile& file, bool committed) noexcept try {
     synchronous_full_ = synced_;
     const bool has_wal = file.gate.region() != nullptr;  // see wal_mode.h
     const auto header = has_wal ? read_wal_index_header(file.gate.region()) : std::nullopt;
-    if (header) generation_ = uint64_t{header->salt.salt1} << 32 | header->salt.salt2;
+    if (header) generation_ = wal_generation(header->salt.salt1, header->salt.salt2);
     const bool pipelined = policy_.mode == CommitMode::pipelined;
     const bool durable = policy_.rule.level != AckLevel::received;
     if (has_wal && pipelined && durable && !degraded_ && !synced_) sync_later_ = SQLITE_SYNC_NORMAL;
@@ -331,16 +341,24 @@ bool CommitWait::may_sync_later() const {
            wal_syncs_ != nullptr;
 }
 
-int CommitWait::sync(sqlite3_file* real, int flags) {
+int CommitWait::sync(DatabaseFile& file, sqlite3_file* real, int flags) {
     if (may_sync_later()) {
         sync_later_ = flags;
         synced_ = true;
         return SQLITE_OK;
     }
-    const int rc = real->pMethods->xSync(real, flags);
+    const int rc = sync_frames(file, real, flags);
     synced_ = rc == SQLITE_OK;
     wal_sync_is_due_ = false;
     return rc;
+}
+
+// Nobody else syncs a file that was copied into a group.
+int CommitWait::sync_wal(DatabaseFile& file, sqlite3_file* database) {
+    const int rc = sync_frames(file, file.wal, sync_later_);
+    if (rc != SQLITE_OK || database_synced_ || !file.in_group()) return rc;
+    database_synced_ = sync_real(database) == SQLITE_OK;
+    return database_synced_ ? SQLITE_OK : SQLITE_IOERR_FSYNC;
 }
 
 // A group has no file that tells of other connections' commits.
@@ -351,7 +369,8 @@ bool CommitWait::has_confirmed_commits(const DatabaseFile& file) const {
 
 int CommitWait::sync_wal_if_due(DatabaseFile& file) {
     if (!std::exchange(wal_sync_is_due_, false) || file.wal == nullptr) return SQLITE_OK;
-    return has_confirmed_commits(file) ? sync_real(file.wal) : SQLITE_OK;
+    return has_confirmed_commits(file) ? sync_frames(file, file.wal, SQLITE_SYNC_NORMAL)
+                                       : SQLITE_OK;
 }
 
 // If SQLite has synced the WAL for this checkpoint, it syncs the file next.
@@ -371,7 +390,7 @@ int CommitWait::decide(DatabaseFile& file, sqlite3_file* real, uint32_t page_byt
             // In parallel with the syncs of the replicas; SQLite's own sync then has only one
             // header left to write. For a small transaction an extra sync takes as long and only
             // delays the replicas.
-            synced = sync_real(real);
+            synced = sync_frames(file, real, SQLITE_SYNC_NORMAL);
         }
         // The system reports a lost write only once: SQLite's own sync would succeed afterwards.
         if (synced == SQLITE_OK) {
@@ -426,6 +445,7 @@ bool CommitWait::post(DatabaseFile& file, uint32_t page_bytes, Instant deadline)
     frames.checksum_a = load_be32(header_.data() + 16);
     frames.checksum_b = load_be32(header_.data() + 20);
     if (policy_.rule.level == AckLevel::applied) want_applied(file.control);
+    needs_log_ |= has_failed_sync(file.control, wal_generation(frames.salt1, frames.salt2));
     word_ = post_commit(file.control->prepare, frames);
     if (policy_.rule.level == AckLevel::received) {
         want_receipt(file.control);
@@ -513,7 +533,7 @@ bool CommitWait::decide_slot(Control& control, PreparePhase phase) {
 void CommitWait::withdraw(DatabaseFile& file) {
     if (file.wal != nullptr) {
         write_real(file.wal, kNoHeader, header_at_);
-        sync_real(file.wal);
+        sync_frames(file, file.wal, SQLITE_SYNC_NORMAL);
     }
     withdraw_commit(file.control->prepare, word_);
     file.control.wake_engine(true);

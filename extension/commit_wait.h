@@ -75,7 +75,7 @@ class CommitWait {
     int write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, int64_t offset);
     // Call before a read: a VFS above this one may read the header between the two writes.
     int write_held_header(sqlite3_file* real);
-    int sync(sqlite3_file* real, int flags);
+    int sync(DatabaseFile& file, sqlite3_file* real, int flags);
     // Call before the writes of a commit whose COMMIT_PHASETWO cannot fail. A pipelined commit is
     // then held back. kRuleImpossible: its rule can be met only after it is visible.
     int decide_before_visible(DatabaseFile& file);

@@ -91,7 +91,8 @@ int wal_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offse
     }
 }
 int wal_sync(sqlite3_file* file, int flags) noexcept {
-    return wrapped(file)->database->commits.sync(real_of(file), flags);
+    DatabaseFile& db = *wrapped(file)->database;
+    return db.commits.sync(db, real_of(file), flags);
 }
 
 // SQLite uses shared memory and memory maps only through the main database file.

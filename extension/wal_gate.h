@@ -40,6 +40,8 @@ class WalGate {
     void wal_begins(DatabaseFile& file, const void* header) const;
     // Call when a visible commit has waited for its replicas.
     void commit_waited(Nanos duration) { drain_.waited(moment(), duration); }
+    // The WAL's end; zeros without a wal-index. Without WRITE, only the salts belong together.
+    WalMoment moment() const;
     // Call before PRAGMA wal_checkpoint. That checkpoint does not count as an automatic one.
     void checkpoint_is_asked_for() { drain_.forget_commit(); }
     // Region 0 of the wal-index, or null when it is unmapped.
@@ -65,7 +67,6 @@ class WalGate {
     int wait_for_engine(DatabaseFile& file, sqlite3_file* real);
     int ask_lease(DatabaseFile& file) const;
     int unlock_write(DatabaseFile& file, sqlite3_file* real);
-    WalMoment moment() const;
     int take_checkpoint(DatabaseFile& file, sqlite3_file* real);
     int take_restart(DatabaseFile& file, sqlite3_file* real);
     int unlock_restart(DatabaseFile& file, sqlite3_file* real);

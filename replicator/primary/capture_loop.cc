@@ -7,6 +7,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/peer/local/write_hold.h"
+#include "replicator/shm/failed_wal_sync.h"
 
 namespace tanist {
 namespace {
@@ -235,7 +236,7 @@ bool CaptureLoop::poll_with_sync_count() {
 // one record of each WAL is made durable.
 void CaptureLoop::sync_as_asked(bool here) {
     const CapturedPoint captured = control_.captured();
-    const uint64_t wal = uint64_t{captured.salt1} << 32 | captured.salt2;
+    const uint64_t wal = wal_generation(captured.salt1, captured.salt2);
     if (syncs_asked_ == syncs_begun_ && wal == synced_wal_) return;
     if (!begin_sync(here) || !capturer_->took_all()) return;
     syncs_begun_ = syncs_asked_;
@@ -505,53 +506,6 @@ void CaptureLoop::maintain() {
     control_->log_bytes.store(stat.bytes, std::memory_order_relaxed);
     control_->log_first_lsn.store(stat.first.value, std::memory_order_relaxed);
     sync_now_and_then(now);
-}
-
-// After damage an EPOCH record begins a new segment, and says where the log stands in the WAL. The
-// earlier segments go as soon as no copy needs them, because the next start may refuse them. The
-// log then cannot repair the WAL after a power cut, so the WAL is synced first. At rest there is
-// none.
-Status CaptureLoop::retain() {
-    const Lsn needed = needed_by_copies();
-    const Lsn floor = std::max(wal_floor_.needed(), Lsn(1));
-    TANIST_TRY(log_.retain(std::min(needed, floor), options_.settings.segment_bytes() * 4,
-                           Lsn(floor.value - 1)));
-    if (log_.excess_end() >= floor) TANIST_TRY(raise_wal_floor());
-    const std::optional<LogDamage> damage = log_.damage();
-    if (!damage || view_.lost_sync.load()) return ok_status();
-    const Lsn in_doubt = log_.stat().in_doubt;
-    if (std::exchange(reported_doubt_, in_doubt) != in_doubt) {
-        note(NoteLevel::error, "the log is damaged", {{"reason", damage->reason}});
-        control_.set_notice("the log was damaged at record " + std::to_string(damage->lsn.value) +
-                            ", so replicas that lack it sync; check the disk, and remove no file "
-                            "of the log by hand");
-        request_epoch_record();
-    }
-    if (needed <= in_doubt) return ok_status();
-    if (handle_) TANIST_TRY(handle_->sync_wal());
-    return log_.drop_damaged(needed);
-}
-
-// With synchronous=NORMAL only the log may have a confirmed commit durably. So the database is
-// synced before log_bytes_max drops records of its WAL.
-Status CaptureLoop::raise_wal_floor() {
-    const Lsn committed{control_->committed_lsn.load()};
-    if (committed <= wal_floor_.needed() || !wal_floor_.trusts_sync()) return ok_status();
-    if (const Status synced = handle_ ? handle_->sync_wal() : ok_status(); !synced) {
-        wal_floor_.sync_failed();
-        control_.set_notice(
-            "a sync of the WAL has failed, so the log may exceed log_bytes_max; check the disk");
-        return synced;
-    }
-    if (sync_here()) wal_floor_.synced(committed);
-    return ok_status();
-}
-
-// The oldest record that a replica, the verifier or an archive needs. Zero: unknown.
-Lsn CaptureLoop::needed_by_copies() const {
-    Lsn here = std::min(Lsn{view_.needed_lsn.load()}, Lsn{view_.verifier_lsn.load()});
-    if (options_.settings.archive.location) here = std::min(here, options_.archiver_needs());
-    return options_.archive == nullptr ? here : std::min(here, options_.archive->needs());
 }
 
 void CaptureLoop::notify_archive() {

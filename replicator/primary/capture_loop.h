@@ -152,12 +152,15 @@ class CaptureLoop {
     bool poll_again(Nanos& longest);
     Nanos until_next_poll();
     void maintain();
-    Status retain();
-    Status raise_wal_floor();
     void sync_waited_commits(Instant now);
     void sync_now_and_then(Instant now);
-    Lsn needed_by_copies() const;
     void notify_archive();
+    // capture_retention.cc. All require poll_mutex_.
+    Status retain();
+    void raise_wal_floor();
+    Status drop_damage(Lsn needed);
+    bool make_wal_durable();
+    Lsn needed_by_copies() const;
 
     const SqliteApi& api_;
     CaptureLoopOptions options_;

@@ -451,6 +451,7 @@ struct ControlBlock {
     // Replica, boot clock: its last heartbeat, if that said that the primary is open. Otherwise 0.
     std::atomic<int64_t> heard_open_ns;
     ControlUncaptured uncaptured;
+    std::atomic<uint64_t> failed_wals[32];  // their salts; see failed_wal_sync.h
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

@@ -111,8 +111,26 @@ def kill_all_and_remove_wal(lab):
 
 
 @case
+def a_backlog_of_refused_commits_leaves_no_confirmed_one_in_the_wal_alone(lab):
+    commit_on_small_log(lab, 'INSERT INTO t VALUES(1)'), (confirmed := lab.must('status', A)['log']['end']), refuse_commits(lab)
+    eventually(lambda: lab.must('status', A)['log']['first'] > confirmed), kill_all_and_remove_wal(lab)
+    assert values(A) == [1]
+
+
+@case
 def a_removed_wal_is_noticed_after_a_replay(lab):
     commit_on_small_log(lab, 'INSERT INTO t VALUES(1)'), lab.cut_power('a'), lab.program(A, 'SELECT * FROM t'), start(lab, 'a')
     shows(A, 1), kill_all_and_remove_wal(lab)
     assert lab.spawn_on('a', [lab.build + '/tanistd', '--db', A], 'a.log').wait(10) != 0
     assert 'has lost commits with its -wal' in open('a.log').read()
+
+
+@case
+def a_backlog_stays_in_the_log_after_a_failed_sync_of_the_wal(lab):
+    lab.own_thin_machine('a'), create(A), lab.must('init', A), start(lab, 'a', *SMALL_LOG)
+    (reader := lab.connect(A)).executescript("PRAGMA tanist_ack=async; INSERT INTO t VALUES(0); BEGIN; SELECT * FROM t")
+    with lab.failing_writes('a'):
+        lab.program(A, 'PRAGMA synchronous=NORMAL;' + 'INSERT INTO ballast VALUES(zeroblob(100000));' * 30)
+        eventually(lambda: 'a sync of the WAL has failed' in str(lab.tanist('status', A)))
+    lab.kill('a'), start(lab, 'a', *SMALL_LOG), eventually(lambda: 'a sync of the WAL has failed' in str(lab.must('status', A)))
+    reader.commit(), eventually(lambda: not failure(reader, 'INSERT INTO t VALUES(1)') and lab.must('status', A)['log']['bytes'] < 2 << 20)

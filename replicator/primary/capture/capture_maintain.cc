@@ -5,6 +5,7 @@
 #include "replicator/os/random.h"
 #include "replicator/primary/capture/capture_state.h"
 #include "replicator/primary/capture/engine_writes.h"
+#include "replicator/shm/failed_wal_sync.h"
 
 namespace tanist {
 
@@ -24,8 +25,29 @@ uint64_t Capturer::State::wal_bytes() const {
     return wal_frame_offset(known.wal.frame + 1, known.page_bytes);
 }
 
+// True if any process has failed to sync the present WAL. Records this engine's failures first.
+bool Capturer::State::has_lost_write() {
+    const WalSalt salt = read_wal_index_header(index).value_or(WalIndexHeader{}).salt;
+    const uint64_t wal = salt != WalSalt{} ? wal_generation(salt.salt1, salt.salt2)
+                                           : wal_generation(known.wal.salt1, known.wal.salt2);
+    // A checkpoint syncs both files. Each descriptor of the WAL learns of the WAL's error.
+    if (checkpoints.take_failed_sync()) static_cast<void>(handle.sync_wal());
+    if (handle.take_failed_sync()) record_failed_sync(control, wal);
+    return has_failed_sync(control, wal);
+}
+
+// Without the records, nothing would notice a removed -wal. So the file gets the commits, too.
+bool Capturer::make_wal_durable() {
+    State& state = *state_;
+    if (!state.has_lost_write() && state.handle.sync_wal() && state.pin.held())
+        static_cast<void>(state.try_write_back());
+    return !state.has_lost_write();
+}
+
 Status Capturer::State::maintain_wal() {
     const Instant now = boot_now();
+    // Only the kernel's cache may have some frames, so the sooner they are written back the better.
+    must_restart = has_lost_write() && known.wal.frame != 0;
     see_file();
     TANIST_TRY(resolve_abandoned(now));
     record_pace(now);
@@ -35,7 +57,7 @@ Status Capturer::State::maintain_wal() {
     }
     record_wal_file(now);
     const bool long_wal = known.wal.frame >= kHoldFrames || wal_bytes() > options.wal_bytes_max ||
-                          wal_file_is_too_long;
+                          wal_file_is_too_long || must_restart;
     if (!long_wal || prepared || log_is_full) checkpoint_lock.release();
     if (pin.held() && !prepared) TANIST_TRY(make_way_for_checkpoint(now));
     const bool unmarked = !is_marked(known.wal.change);

@@ -158,7 +158,7 @@ Result<bool> Capturer::State::restart_is_due(Instant now) {
         // Seen only during SQLite's WAL-reset bug, or for a moment at another program's restart.
         return false;
     }
-    if (wal_bytes() > options.wal_bytes_max) return true;
+    if (wal_bytes() > options.wal_bytes_max || must_restart) return true;
     const uint32_t left = max_frame - info.backfilled;
     // A busy writer soon restarts the WAL, which makes the cut cheap. An idle one never does.
     if (wal_file_is_too_long && (writer_is_idle || max_frame < kHoldFrames)) return true;
@@ -283,6 +283,16 @@ Result<bool> Capturer::State::write_back(uint32_t target) {
     const uint32_t after = read_checkpoint_info(index).backfilled;
     if (after > before) write_back_took = boot_now() - begun;  // otherwise nothing was synced
     return after >= target;
+}
+
+// Requires: the pin. Leaves the frames that readers need, and gives way to another checkpoint.
+Status Capturer::State::try_write_back() {
+    if (!TANIST_TRY(wal_file_is_known())) return ok_status();
+    const bool was_held = checkpoint_lock.held();
+    if (!was_held && !TANIST_TRY(checkpoint_lock.take(kLockCheckpoint, 1))) return ok_status();
+    const Result<bool> done = write_back(known.wal.frame);
+    if (!was_held) checkpoint_lock.release();
+    return done ? ok_status() : done.error();
 }
 
 // Takes READ1 to READ4 first, then READ0, so that no transaction can begin, and only then WRITE. So

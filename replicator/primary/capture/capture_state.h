@@ -156,6 +156,8 @@ struct Capturer::State {
     Status mark_now(WalIndexHeader header);
     void release_wal_when_log_is_full();
     uint64_t wal_bytes() const;
+    bool has_lost_write();
+    Status try_write_back();
     Result<CleanStop> record_stop();
     Result<std::optional<CleanStop>> close_cleanly(bool program_closes);
 
@@ -267,6 +269,7 @@ struct Capturer::State {
     uint32_t waited_commits = control->gather.commits.load();  // as last seen
     Instant waiters_seen_at;  // when a commit last waited for a confirmation
     Instant checkpoint_held_since;
+    bool must_restart = false;  // a sync of this WAL has failed
     bool wal_file_is_too_long = false;
     bool writer_is_idle = false;  // no commit between the last two polls of the file
     uint32_t change_at_file_poll = 0;

@@ -83,6 +83,9 @@ class Capturer {
     // Takes the pin if it is not held. Restarts a WAL that is long and checkpointed, or exceeds
     // wal_bytes_max.
     Status maintain_wal();
+    // Call before the log drops records of the present WAL. Syncs the WAL, and writes it back as
+    // far as readers allow. False: a sync of this WAL has failed, so its records must stay.
+    bool make_wal_durable();
     // Appends another EPOCH record of this epoch. False: not now, a commit is held back.
     Result<bool> append_epoch_record();
     // Takes back a commit that is in the log and was left invisible. Requires: the caller holds

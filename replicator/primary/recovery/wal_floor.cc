@@ -35,7 +35,6 @@ void WalFloor::saw(const CapturedPoint& captured) {
     if (known_ && !same) {
         previous_ = present_;
         present_ = seen_;
-        trusts_sync_ = true;
     }
     known_ = true;
     salt1_ = captured.salt1;

@@ -23,9 +23,6 @@ class WalFloor {
     void saw(const CapturedPoint& captured);
     // Database and log are durable up to this settled record.
     void synced(Lsn lsn) { synced_ = lsn; }
-    // The kernel reports a lost write only once. So no later sync of the present WAL counts.
-    void sync_failed() { trusts_sync_ = false; }
-    bool trusts_sync() const { return trusts_sync_; }
     // The oldest record to keep, also beyond log_bytes_max. Zero: all.
     Lsn needed() const { return std::max(previous_, synced_); }
 
@@ -37,7 +34,6 @@ class WalFloor {
     Lsn present_;   // the present WAL began here or later
     Lsn previous_;  // the WAL before it began here or later
     Lsn synced_;
-    bool trusts_sync_ = true;
 };
 
 }  // namespace tanist

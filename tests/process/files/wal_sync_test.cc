@@ -178,6 +178,36 @@ TEST_CASE("wal_sync: a commit whose WAL cannot be synced is committed here and n
     CHECK(sqlite3_extended_errcode(app.db()) == (SQLITE_IOERR | 85 << 8));
     CHECK(app.ask("PRAGMA tanist_status").find("cannot be synced") != std::string::npos);
     CHECK(cluster.stock("SELECT count(*) FROM t") == "1");
-    // The system tells of lost bytes once; they are still missing from this WAL.
-    CHECK(app.run("INSERT INTO t VALUES(2)") == SQLITE_IOERR);
+}
+
+namespace {
+
+// The connection that meets the failure is closed. A reader keeps the WAL from restarting.
+struct FailedSync {
+    FailedSync() {
+        App app(cluster.uri(kWaits));
+        REQUIRE_MESSAGE(app.run("CREATE TABLE t(x)") == SQLITE_OK, cluster.why(app));
+        REQUIRE(reader.run("BEGIN; SELECT * FROM t") == SQLITE_OK);
+        wal_syncs.fail();
+        CHECK(app.run("INSERT INTO t VALUES(1)") == SQLITE_IOERR);
+        wal_syncs.succeed();
+        CHECK(app.run("INSERT INTO t VALUES(2)") == SQLITE_IOERR);
+    }
+    SyncCluster cluster;
+    App reader{cluster.uri("")};
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(FailedSync, "wal_sync: a failed sync counts for a new connection, too") {
+    App app(cluster.uri(kWaits));
+    CHECK(app.run("INSERT INTO t VALUES(3)") == SQLITE_IOERR);
+    CHECK(app.ask("PRAGMA tanist_status").find("cannot be synced") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(FailedSync, "wal_sync: after a failed sync the engine restarts the WAL") {
+    REQUIRE(reader.run("COMMIT") == SQLITE_OK);
+    App app(cluster.uri(kWaits));
+    CHECK(eventually([&] { return app.run("INSERT INTO t VALUES(3)") == SQLITE_OK; }));
+    CHECK(std::stoi(cluster.stock("SELECT count(*) FROM t")) < 900);  // so the WAL was not long
 }

@@ -78,14 +78,3 @@ TEST_CASE("wal_floor: of a log that knows one WAL only, all is kept") {
     floor.saw(primary.captured(1));
     CHECK(floor.needed() == Lsn(1));
 }
-
-TEST_CASE("wal_floor: after a failed sync, only a sync of the next WAL counts") {
-    Primary primary;
-    WalFloor floor(*primary.log);
-    floor.saw(primary.captured(1));
-    floor.sync_failed();
-    floor.saw(primary.captured(1));
-    CHECK(!floor.trusts_sync());
-    floor.saw(primary.captured(2));
-    CHECK(floor.trusts_sync());
-}

@@ -1,0 +1,28 @@
+// Remembers the WALs whose sync has failed. Linux reports a lost write only once, and to no
+// descriptor that is opened later. A recovery stops at that write, so no later sync makes the WAL
+// durable. That lasts until the WAL restarts with other salts. Any thread of any process may call.
+//
+// The files of a group share 32 entries, so a failure of one file may displace that of another.
+#pragma once
+
+#include <iterator>
+
+#include "replicator/shm/control_block.h"
+
+namespace tanist {
+
+// Names one WAL from its header to its next restart.
+constexpr uint64_t wal_generation(uint32_t salt1, uint32_t salt2) {
+    return uint64_t{salt1} << 32 | salt2;
+}
+
+inline void record_failed_sync(const Control& control, uint64_t generation) {
+    control->failed_wals[generation % std::size(control->failed_wals)].store(generation);
+}
+
+inline bool has_failed_sync(const Control& control, uint64_t generation) {
+    return generation != 0 &&
+           control->failed_wals[generation % std::size(control->failed_wals)].load() == generation;
+}
+
+}  // namespace tanist
