@@ -70,7 +70,7 @@ Status Packer::catch_up(const std::string& name) {
 Status Packer::refresh(const std::string& name, Work& work) {
     if (!watch_.patterns().match(name)) return Error{Errc::not_found, name};
     if (const Status here = check_directory(directory_part(name)); !here) {
-        scan_due_ = std::min(scan_due_, boot_now() + kRecoverAfter);
+        if (work.failing_since.ns == 0) scan_due_ = std::min(scan_due_, boot_now() + kRecoverAfter);
         return here;
     }
     Status belongs = check_name(name);

@@ -136,6 +136,9 @@ Status Packer::take_backlog() {
     for (size_t polls = 0; polls < kBacklogPolls && jobs < kBacklogJobs && !backlog_.empty();
          ++polls, backlog_.pop_front()) {
         const std::string& name = backlog_.front();
+        // A scan is no change, so the grace time of an absent file goes on.
+        if (const auto work = work_.find(name); work != work_.end() && work->second.changed)
+            continue;
         const KnownFile known = ledger_.get(name);
         const auto packed = pack_->find(name);
         if (pack_->failed()) return packed.error();
