@@ -276,8 +276,10 @@ Status Packer::pack_what_is_due() {
     const Instant now = boot_now();
     std::vector<std::pair<Instant, std::string>> due;
     jobs_ = in_background_ = 0;
+    bool is_for_awaited = false;  // every second long step is for a file whose commit waits
     for (const auto& [name, work] : work_) {
         if (work.due <= now) due.emplace_back(work.due, name);
+        is_for_awaited |= awaited_goes_first_ && work.due <= now && work.has_awaited_job();
         jobs_ += work.job.has_value();
         in_background_ += work.view.writes_back() || work.view.recovers();
     }
@@ -288,7 +290,11 @@ Status Packer::pack_what_is_due() {
     bool stepped = false;
     for (const auto& [since, name] : due) {
         Work& work = work_.at(name);
-        if (work.job && (!has_room || std::exchange(stepped, true))) continue;
+        if (work.job) {
+            if (!has_room || stepped || (is_for_awaited && !work.has_awaited_job())) continue;
+            stepped = true;
+            awaited_goes_first_ = !is_for_awaited;
+        }
         TANIST_TRY(advance_or_retry(name, work));
         if (boot_now() - now > kRoundLongest) break;
     }

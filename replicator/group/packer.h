@@ -62,6 +62,7 @@ class Packer {
     // A file that has changed, or to which the packer has a connection.
     struct Work {
         Work(const SqliteApi& api, std::string path) : view(api, std::move(path)) {}
+        bool has_awaited_job() const { return job && !(covered.empty() && asked.empty()); }
         FileView view;
         std::optional<PackJob> job;
         Suspects suspects;      // of the last long job, until a job has ended
@@ -160,6 +161,7 @@ class Packer {
     Instant delete_due_;
     Instant not_before_;  // the pack has failed
     StepWindow long_steps_;
+    bool awaited_goes_first_ = true;  // alternates with each long step
     size_t jobs_ = 0;
     size_t in_background_ = 0;
     Gate gate_ = Gate::closed;

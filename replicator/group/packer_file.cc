@@ -18,7 +18,7 @@ constexpr Nanos kConnectAfter = 1s;
 constexpr Nanos kKeepFor = 300ms;
 constexpr Nanos kReportAfter = 1s;
 constexpr int kBrokenReadsMax = 3;
-constexpr size_t kLongJobsMax = 32;
+constexpr size_t kLongJobsMax = 32;  // and as many again for files whose commits wait
 constexpr size_t kInBackgroundMax = 2;  // checkpoints and recoveries
 
 // The longer something has lasted, the less it matters when its end is seen.
@@ -126,7 +126,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     // A long change is followed by a checkpoint and a new WAL, which no longer names its pages.
     if (job->is_long() && view.check())
         work.suspects = {job->file().tag, view.place(), job->suspects()};
-    if (job->is_long() && ++jobs_ > kLongJobsMax) {
+    if (job->is_long() && ++jobs_ > (work.asked.empty() ? 1 : 2) * kLongJobsMax) {
         view.close();
         work.due = boot_now() + kRecoverAfter;
         return ok_status();
