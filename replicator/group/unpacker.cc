@@ -235,13 +235,14 @@ Status Unpacker::update_files(uint64_t bytes_max) {
         TANIST_TRY(reopen_failed_pack());
         if (!does_all && boot_now() - now > kUnpackLongest) break;
     }
-    while (!backlog_.empty()) {
+    // The files just written return to the backlog, so it needs time of its own in a busy round.
+    for (const Instant end = boot_now() + kChoreLongest; !backlog_.empty();) {
         const std::string name = std::move(backlog_.extract(backlog_.begin()).value());
         Behind& behind = touch(name);
         behind.shown = std::min(behind.shown, backlog_shows_.value_or(seen_));
         if (!behind.is_long) updated(name, copy_of(name).update(*pack_, bytes_max));
         TANIST_TRY(reopen_failed_pack());
-        if (!does_all && boot_now() - now > kChoreLongest) break;
+        if (!does_all && boot_now() >= end) break;
     }
     if (backlog_.empty()) backlog_shows_.reset();
     for (const Instant end = boot_now() + kChoreLongest;
