@@ -5,6 +5,8 @@
 #include <system_error>
 #include <thread>
 
+#include "replicator/base/result.h"
+
 namespace tanist {
 
 // If the system gives no thread, `work` does not run and the future is not valid. The future's
@@ -16,6 +18,10 @@ std::future<std::invoke_result_t<Work>> run_in_background(Work work) {
     } catch (const std::system_error&) {
         return {};
     }
+}
+
+inline Error needs_thread(const std::string& name) {
+    return {Errc::io, name + " needs a thread, and the system gives none; raise its limit"};
 }
 
 // Runs the destructor of `thing` on a thread that nobody waits for, or else here.

@@ -278,8 +278,7 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
         return found ? alone.error() : Result<bool>(true);
     if (found) TANIST_TRY(check_unknown_file());
     if (found) return repair(pack, *found, bytes_max);
-    TANIST_TRY(remove(pack));
-    return true;
+    return remove(pack, bytes_max);
 }
 
 // The close of a view would drop the locks of the connection.
@@ -517,9 +516,11 @@ Status FileCopy::create(Pack& pack, const PackedFile& packed) {
 }
 
 // A file that is no database, or unknown and unreadable, never came from the pack, and stays.
-Status FileCopy::remove(Pack& pack) {
+Result<bool> FileCopy::remove(Pack& pack, uint64_t bytes_max) {
     FileView view(api_, path_);
     const Result<bool> marked = refresh(view);
+    // The file is synced first, and is copied if it lies on another file system.
+    if (marked && view.bytes() > bytes_max) return false;
     view.close();
     if (marked) {
         // A user's copy of a database has the mark, too.
@@ -531,7 +532,8 @@ Status FileCopy::remove(Pack& pack) {
         return marked.error();
     }
     known_ = {};
-    return remove_path(unfinished_path(path_));
+    TANIST_TRY(remove_path(unfinished_path(path_)));
+    return true;
 }
 
 Status FileCopy::set_aside(const std::string& folder) {

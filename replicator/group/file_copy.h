@@ -67,7 +67,7 @@ class FileCopy {
     Status record_wal();
     Status record_closed(const PackedFile& packed);
     Status create(Pack& pack, const PackedFile& packed);
-    Status remove(Pack& pack);
+    Result<bool> remove(Pack& pack, uint64_t bytes_max);
     Status set_aside(const std::string& folder);
     bool is_untouched() const;
 

@@ -15,6 +15,7 @@ constexpr Nanos kCloseAfter = 2s;
 constexpr Nanos kChoreLongest = 5ms;
 constexpr Nanos kUnpackLongest = 20ms;
 constexpr Nanos kRescanEvery = 60s;
+constexpr size_t kLongWorkMax = 2;  // so that one huge file holds up no other large change
 constexpr Nanos kLongWorkPoll = 5ms;
 constexpr Nanos kLockedFilePatience = 1s;
 // Making a file system durable may take seconds, for the data of other programs.
@@ -34,14 +35,14 @@ Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control,
 }
 
 Unpacker::~Unpacker() {
-    end_long_work();
+    end_long_work(Wait::yes);
     while (!open_.empty()) close(std::string(open_.begin()->first));
     ledger_.save();
 }
 
 Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers) {
     for_readers_ = for_readers;
-    if (!is_running(long_work_)) end_long_work();
+    end_long_work(Wait::no);
     round(applied, follows_ ? limits::kLargeFileBytes : UINT64_MAX);
     if (boot_now() >= close_due_) {
         close_idle();
@@ -123,7 +124,7 @@ void Unpacker::save_differing() {
 }
 
 Status Unpacker::finish(Lsn applied) {
-    end_long_work();
+    end_long_work(Wait::yes);
     for (auto& [name, behind] : behind_) behind.due = {};
     round(applied, UINT64_MAX);
     const Instant give_up = boot_now() + kLockedFilePatience;
@@ -229,7 +230,7 @@ Status Unpacker::update_files(uint64_t bytes_max) {
             FileCopy& copy = copy_of(name);
             if (open_.size() > open_most) copy.avoid_connection();
             updated(name, copy.update(*pack_, bytes_max));
-        } else if (!long_work_.valid()) {
+        } else if (long_work_.size() < kLongWorkMax && !long_work_.contains(name)) {
             begin_long_work(name);
         }
         TANIST_TRY(reopen_failed_pack());
@@ -355,24 +356,26 @@ void Unpacker::updated(const std::string& name, const Result<bool>& outcome) {
 }
 
 void Unpacker::begin_long_work(const std::string& name) {
-    long_name_ = name;
-    long_began_ = seen_;
-    long_work_ = run_in_background([this, &copy = copy_of(name)]() -> Result<bool> {
+    auto outcome = run_in_background([this, &copy = copy_of(name)]() -> Result<bool> {
         const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
         TANIST_TRY(pack->begin_read());
         return copy.update(*pack, UINT64_MAX);
     });
-    if (long_work_.valid()) return;
-    updated(std::exchange(long_name_, ""),
-            Error{Errc::io, name + " needs a thread, and the system gives none; raise its limit"});
+    if (!outcome.valid()) return updated(name, needs_thread(name));
+    long_work_[name] = {seen_, std::move(outcome)};
 }
 
-void Unpacker::end_long_work() {
-    if (!long_work_.valid()) return;
-    const std::string name = std::exchange(long_name_, "");
-    const Result<bool> outcome = long_work_.get();
-    updated(name, outcome);
-    if (outcome) touch(name).shown = long_began_;  // the pack may have gone on
+void Unpacker::end_long_work(Wait wait) {
+    for (auto next = long_work_.begin(); next != long_work_.end();) {
+        if (wait == Wait::no && is_running(next->second.outcome)) {
+            ++next;
+            continue;
+        }
+        const auto ended = long_work_.extract(next++);
+        const Result<bool> outcome = ended.mapped().outcome.get();
+        updated(ended.key(), outcome);
+        if (outcome) touch(ended.key()).shown = ended.mapped().began;  // the pack may have gone on
+    }
 }
 
 void Unpacker::close(const std::string& name) {

@@ -1,6 +1,6 @@
 // On a group's replica the pack is the truth, and the unpacker makes the files equal to it. The
-// apply thread calls it after each commit to the pack. Long work on one file goes to a second
-// thread, so that it delays no other file. A file stays open only while it changes.
+// apply thread calls it after each commit to the pack. Long work on a file goes to one of two
+// other threads, so that it delays no other file. A file stays open only while it changes.
 #pragma once
 
 #include <future>
@@ -43,6 +43,12 @@ class Unpacker {
         Instant used;
     };
 
+    struct LongWork {
+        Lsn began;
+        std::future<Result<bool>> outcome;
+    };
+    enum class Wait { no, yes };
+
     void round(Lsn applied, uint64_t bytes_max);
     Status unpack(Lsn applied, uint64_t bytes_max);
     Status update_files(uint64_t bytes_max);
@@ -58,7 +64,7 @@ class Unpacker {
     FileCopy& copy_of(const std::string& name);
     void updated(const std::string& name, const Result<bool>& outcome);
     void begin_long_work(const std::string& name);
-    void end_long_work();
+    void end_long_work(Wait wait);
     void close(const std::string& name);
     void close_idle();
 
@@ -93,9 +99,7 @@ class Unpacker {
     Instant scan_due_;
     Instant close_due_;
     Instant delete_due_;
-    std::string long_name_;  // its FileCopy belongs to the second thread; "": none
-    Lsn long_began_;
-    std::future<Result<bool>> long_work_;
+    std::map<std::string, LongWork> long_work_;  // each one's FileCopy belongs to its thread
 };
 
 }  // namespace tanist

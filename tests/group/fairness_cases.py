@@ -20,3 +20,35 @@ def a_waiting_commit_of_several_steps_passes_many_large_files(lab):
     [os.rename(f'new/{number}.db', f'a/{number}.db') for number in range(40)], eventually(lambda: logged(lab, 'a') > 2)
     lab.waiting('a/s.db').execute('INSERT INTO ballast VALUES(randomblob(3000000))')
     assert logged(lab, 'a') < 30
+
+
+def pauses_in_sync_of(lab, name):
+    """New daemons hang in each sync of that file while the link `hang` exists."""
+    os.symlink(name, 'hang')
+    return lab.failing_disk(SYNCS_HANG='hang')
+
+
+@case
+def a_large_file_that_is_no_database_gives_a_replica_no_endless_work(lab):
+    create('a/x.db'), lab.cluster(), lab.stop('b'), pathlib.Path('b/junk.db').write_bytes(os.urandom(6 << 20)), lab.start('b')
+    insert(lab.waiting('a/x.db', 'applied:1'), 1), eventually(lambda: lab.databases('b')['pending'] == 0)
+
+
+def hang_on_large_file(lab):
+    """The replica's thread for long work hangs in the sync of the deleted y.db."""
+    create('a/x.db'), create('a/y.db', megabytes=6)
+    with pauses_in_sync_of(lab, 'b/y.db'):
+        lab.cluster()
+    os.remove('a/y.db'), eventually(lambda: os.path.exists('hang.seen'))
+
+
+@case
+def a_replica_applies_commits_while_it_sets_a_large_database_aside(lab):
+    hang_on_large_file(lab), insert(lab.waiting('a/x.db', 'applied:1'), 1)
+    os.remove('hang'), become_equal('a', 'b')
+
+
+@case
+def a_replica_applies_a_large_commit_beside_long_work_on_another_file(lab):
+    hang_on_large_file(lab), lab.waiting('a/x.db', 'applied:1').execute('INSERT INTO ballast VALUES(randomblob(6000000))')
+    os.remove('hang'), become_equal('a', 'b')
