@@ -78,6 +78,7 @@ class Packer {
         Instant damaged_until;  // `failure` is believed until then
         Error failure;
         int broken_reads = 0;                  // jobs that were dropped since
+        bool is_found_by_scan = false;         // so it may have come long before `pending_since`
         bool releases = false;                 // see PackRequest
         bool began_write_back = false;         // since the last commit
         bool is_written_back = false;          // that had ended before the last look
@@ -123,6 +124,7 @@ class Packer {
     Status begin_job(const std::string& name, Work& work);
     Status finish_job(const std::string& name, Work& work);
     void drop_job(Work& work);
+    const std::string* find_unfinished_copy(const Work& deleted) const;
     Status forget(const std::string& name, Work& work);
     void retry(const std::string& name, Work& work, const Error& error);
     Status set_mark(const std::string& name, FileView& view, bool marked);

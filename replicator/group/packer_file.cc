@@ -213,6 +213,17 @@ void Packer::drop_job(Work& work) {
     work.unfinished = {};
 }
 
+// A deleted file may have been copied first. Its commits must not leave the pack before they
+// return. Returns the name of an unfinished new file that may be older than the deletion.
+const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
+    for (const auto& [name, work] : work_) {
+        const bool is_new = work.job ? work.job->is_new() : work.unfinished.id != 0;
+        const bool came_before = work.pending_since < deleted.changed_at + kAbsentFor;
+        if (is_new && (came_before || work.is_found_by_scan)) return &name;
+    }
+    return nullptr;
+}
+
 Status Packer::forget(const std::string& name, Work& work) {
     drop_job(work);
     const auto packed = TANIST_TRY(pack_->find(name));
@@ -220,12 +231,13 @@ Status Packer::forget(const std::string& name, Work& work) {
         if (watch_.patterns().match(name) && path_exists(layout_.path_of(name)))
             return corrupt(layout_.path_of(name) + " is empty; restore or remove it");
         if (watch_.patterns().match(name)) TANIST_TRY(check_directory(directory_part(name)));
-        // It may have been copied first. Its commits must not leave the pack before they return.
-        const auto may_be_it = [&](const auto& one) {
-            return one.second.job ? one.second.job->is_new() : one.second.unfinished.id != 0;
-        };
+        const std::string* copy = find_unfinished_copy(work);
+        if (copy != nullptr && ledger_.problems().contains(*copy)) {
+            return Error{Errc::busy, name + " is deleted, and stays on the replicas because " +
+                                         *copy + " may be its copy; mend or remove that file"};
+        }
         if ((!draining_ && boot_now() - work.changed_at < kAbsentFor) || !backlog_.empty() ||
-            std::ranges::any_of(work_, may_be_it)) {
+            copy != nullptr) {
             work.due = boot_now() + (draining_ ? 1ms : kAbsentFor);
             return ok_status();
         }

@@ -14,6 +14,37 @@ def a_missing_directory_holds_no_other_deletion_back(lab):
     assert len(glob.glob('b/eu/*.db')) == 20
 
 
+def problem_of(lab, name):
+    return ''.join(one['problem'] for one in lab.databases('a')['problems'] if one['name'] == name)
+
+
+@contextlib.contextmanager
+def locked_in_its_transfer(lab, path):
+    before = logged(lab, 'a')
+    create('large', megabytes=30, journal='delete'), os.rename('large', path), eventually(lambda: logged(lab, 'a') > before)
+    with stock(path) as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1); BEGIN; INSERT INTO t VALUES(2)')
+        yield
+
+
+@case
+def a_deletion_that_waits_for_a_locked_new_file_says_so(lab):
+    narrow_group(lab)
+    with locked_in_its_transfer(lab, 'a/x.db'):
+        os.remove('a/s.db'), eventually(lambda: 'x.db may be its copy' in problem_of(lab, 's.db'))
+    os.remove('a/x.db'), become_equal('a', 'b'), eventually(lambda: not lab.databases('a')['with_problem'])
+
+
+@case
+def a_deletion_does_not_wait_for_files_that_come_later(lab):
+    narrow_group(lab), create('later', megabytes=200)
+    with locked_in_its_transfer(lab, 'a/x.db'):
+        os.remove('a/s.db'), eventually(lambda: problem_of(lab, 's.db')), os.rename('later', 'a/later.db')
+        eventually(lambda: lab.databases('a')['pending'] == 3)
+    os.remove('a/x.db'), eventually(lambda: not os.path.exists('b/s.db'))
+    assert not os.path.exists('b/later.db')
+
+
 @case
 def a_waiting_commit_of_several_steps_passes_many_large_files(lab):
     narrow_group(lab, rate=8e6), os.mkdir('new'), [create(f'new/{number}.db', megabytes=8) for number in range(40)]
