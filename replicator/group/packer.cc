@@ -160,7 +160,8 @@ Nanos Packer::until_due() const {
     const Instant long_step_due = long_steps_.has_room(now) ? now : now + 1ms;
     if (folded_) due = std::min(due, round_at_ + kRoundLongest);
     if (!untidy_.empty()) due = std::min(due, long_step_due);
-    for (const auto& [name, work] : work_) due = std::min(due, work.job ? long_step_due : work.due);
+    for (const auto& [name, work] : work_)
+        due = std::min(due, work.job ? std::max(long_step_due, work.due) : work.due);
     return std::max(due, not_before_) - now;
 }
 
@@ -281,7 +282,7 @@ Status Packer::pack_what_is_due() {
         if (work.due <= now) due.emplace_back(work.due, name);
         is_for_awaited |= awaited_goes_first_ && work.due <= now && work.has_awaited_job();
         jobs_ += work.job.has_value();
-        in_background_ += work.view.writes_back() || work.view.recovers();
+        in_background_ += work.view.writes_back() || work.view.recovers() || work.saving.valid();
     }
     std::ranges::sort(due);
     round_files_ = due.size();

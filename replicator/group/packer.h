@@ -2,8 +2,8 @@
 // works in rounds. A round takes one step for each file that has changed, in one transaction of the
 // pack. A file that does not change costs an entry in the ledger and nothing else.
 //
-// The packer has one thread, and at most three more for checkpoints and recoveries. Any other
-// thread may call the public functions.
+// The packer has one thread, and at most three more for checkpoints, recoveries and saves. Any
+// other thread may call the public functions.
 #pragma once
 
 #include <deque>
@@ -73,6 +73,7 @@ class Packer {
         Instant changed_at;
         Instant pending_since;  // zero: the pack has every change that was reported
         int64_t saved_tag = 0;  // see save_lost()
+        std::future<Result<int64_t>> saving;
         Instant committed_at;
         Instant failing_since;  // zero: the last try succeeded
         Instant damaged_until;  // `failure` is believed until then
@@ -117,7 +118,7 @@ class Packer {
     Status find_renames();
     // packer_file.cc
     Status catch_up(const std::string& name);
-    Status save_lost(const std::string& name, Work& work, const PackedFile& packed);
+    Result<bool> save_lost(const std::string& name, Work& work);
     Status advance_or_retry(const std::string& name, Work& work);
     Status advance(const std::string& name, Work& work);
     Status refresh(const std::string& name, Work& work);

@@ -4,6 +4,7 @@
 #include "replicator/group/file_copy.h"
 #include "replicator/group/packer.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/bypass.h"
 
@@ -17,14 +18,36 @@ constexpr Nanos kRecoverAfter = 200ms;
 constexpr Nanos kConnectAfter = 1s;
 constexpr Nanos kKeepFor = 300ms;
 constexpr Nanos kReportAfter = 1s;
+constexpr Nanos kSavePoll = 10ms;
+constexpr uint64_t kSpareBytesMax = 256u << 20;
 constexpr int kBrokenReadsMax = 3;
-constexpr size_t kLongJobsMax = 32;  // and as many again for files whose commits wait
-constexpr size_t kInBackgroundMax = 2;  // checkpoints and recoveries
+constexpr size_t kLongJobsMax = 32;     // and as many again for files whose commits wait
+constexpr size_t kInBackgroundMax = 2;  // checkpoints, recoveries and saves
 
 // The longer something has lasted, the less it matters when its end is seen.
 Instant next_poll(Instant since) {
     const Instant now = boot_now();
     return now + std::clamp<Nanos>((now - since) / 8, 2ms, 1s);
+}
+
+// Runs beside the rounds, so it sees only their commits. Returns the tag of the saved state; 0:
+// the pack's commits lack the state `tag` under this name.
+Result<int64_t> save(const SqliteApi& api, const Layout& layout, const std::string& name,
+                     int64_t tag, const std::string& path) {
+    const auto pack = TANIST_TRY(Pack::open(api, layout.db));
+    TANIST_TRY(pack->begin_read());
+    const std::optional<PackedFile> packed = TANIST_TRY(pack->find(name));
+    if (!packed || packed->tag != tag) return int64_t{0};
+    // The other databases commit on this disk meanwhile, and the pack's WAL cannot restart.
+    const uint64_t bytes = uint64_t{packed->pages} * packed->page_bytes;
+    const uint64_t needed = bytes + std::min(bytes, kSpareBytesMax);
+    if (const Result<uint64_t> room = free_bytes(layout.directory); room && *room < needed) {
+        return Error{Errc::no_space, name + " has lost commits; saving them needs " +
+                                         size_text(needed) + ", and " + size_text(*room) +
+                                         " are free; make room on the disk of " + layout.directory};
+    }
+    TANIST_TRY(extract(*pack, *packed, {.path = path, .synced = true}));
+    return tag;
 }
 
 }  // namespace
@@ -38,7 +61,10 @@ Status Packer::advance(const std::string& name, Work& work) {
         TANIST_TRY(begin_job(name, work));
         if (!work.job || work.job->is_long()) return ok_status();
     }
-    if (work.job->is_damaged()) TANIST_TRY(save_lost(name, work, work.job->file()));
+    if (!TANIST_TRY(save_lost(name, work))) {
+        work.due = boot_now() + kSavePoll;
+        return ok_status();
+    }
     const bool done = TANIST_TRY(work.job->step(*pack_, work.view));
     work.due = boot_now();
     return done ? finish_job(name, work) : ok_status();
@@ -105,17 +131,26 @@ Status Packer::refresh(const std::string& name, Work& work) {
 }
 
 // The file is the truth, so the replicas will go back, too. Some of the commits may be confirmed.
-Status Packer::save_lost(const std::string& name, Work& work, const PackedFile& packed) {
-    if (work.saved_tag == packed.tag) return ok_status();
-    const std::string path = TANIST_TRY(dated_path(layout_.diverged_files(), name));
-    TANIST_TRY(extract(*pack_, packed, {.path = path, .synced = true}));
-    work.saved_tag = packed.tag;
+// So a damaged file's job waits until the packed state is saved. False: it must wait.
+Result<bool> Packer::save_lost(const std::string& name, Work& work) {
+    const PackedFile& packed = work.job->file();
+    if (!work.saving.valid()) {
+        if (!work.job->is_damaged() || work.saved_tag == packed.tag) return true;
+        if (++in_background_ > kInBackgroundMax) return false;
+        const std::string path = TANIST_TRY(dated_path(layout_.diverged_files(), name));
+        work.saving = run_in_background(
+            [this, name, tag = packed.tag, path] { return save(api_, layout_, name, tag, path); });
+        if (!work.saving.valid()) return needs_thread(name);
+    }
+    if (is_running(work.saving)) return false;
+    work.saved_tag = TANIST_TRY(work.saving.get());
+    if (work.saved_tag != packed.tag) return false;
     const std::string sentence = name +
                                  " has lost commits with its WAL, or was damaged; for its state "
                                  "before, see: tanist diverged list";
     note(NoteLevel::error, "a database went back", {{"reason", sentence}});
     control_.set_notice(sentence);
-    return ok_status();
+    return true;
 }
 
 Status Packer::begin_job(const std::string& name, Work& work) {
@@ -226,6 +261,10 @@ const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
 
 Status Packer::forget(const std::string& name, Work& work) {
     drop_job(work);
+    if (is_running(work.saving)) {  // its destructor would wait
+        work.due = boot_now() + kSavePoll;
+        return ok_status();
+    }
     const auto packed = TANIST_TRY(pack_->find(name));
     if (packed) {
         if (watch_.patterns().match(name) && path_exists(layout_.path_of(name)))

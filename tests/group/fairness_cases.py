@@ -59,6 +59,37 @@ def pauses_in_sync_of(lab, name):
     return lab.failing_disk(SYNCS_HANG='hang')
 
 
+def hang_in_save(lab):
+    """y.db is renamed while it is open, so z.db lacks the last commit."""
+    create('a/x.db'), create('a/y.db', 1, megabytes=6)
+    with pauses_in_sync_of(lab, 'z.db-tanist-new'):
+        lab.cluster()
+    insert(db := lab.waiting('a/y.db'), 3), os.rename('a/y.db', 'a/z.db'), db.close(), eventually(lambda: os.path.exists('hang.seen'))
+
+
+@case
+def commits_go_on_while_a_large_damaged_database_is_saved(lab):
+    hang_in_save(lab), insert(lab.waiting('a/x.db'), 2), shows('b/z.db', 1, 3)
+    os.remove('hang'), shows('b/z.db', 1)
+    assert lab.saved('a') == [[1, 3]]
+
+
+@case
+def a_damaged_database_that_cannot_be_saved_does_not_fill_the_disk(lab):
+    lab.small_disk('a'), create('a/x.db'), create('a/y.db', 1, megabytes=16), lab.cluster('ab', '--log-bytes-max', '4MiB')
+    insert(db := lab.waiting('a/y.db'), 3), pathlib.Path('a/filler').write_bytes(bytes(shutil.disk_usage('a').free - (12 << 20)))
+    os.rename('a/y.db', 'a/z.db'), db.close(), eventually(lambda: 'MB are free' in problem_of(lab, 'z.db'))
+    insert(lab.waiting('a/x.db'), 2), os.remove('a/filler'), shows('b/z.db', 1)
+    assert lab.saved('a') == [[1, 3]]
+
+
+@case
+def commits_go_on_if_a_damaged_database_is_renamed_during_its_save(lab):
+    hang_in_save(lab), os.rename('a/z.db', 'a/w.db'), eventually(lambda: lab.databases('a')['renamed'] == 2)
+    insert(lab.waiting('a/x.db'), 2), os.remove('hang'), shows('b/w.db', 1)
+    assert [1, 3] in lab.saved('a')
+
+
 @case
 def a_large_file_that_is_no_database_gives_a_replica_no_endless_work(lab):
     create('a/x.db'), lab.cluster(), lab.stop('b'), pathlib.Path('b/junk.db').write_bytes(os.urandom(6 << 20)), lab.start('b')
