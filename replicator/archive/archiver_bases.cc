@@ -35,7 +35,10 @@ void Archiver::run_bases() {
     const Nanos interval = survey_interval(options_.settings);
     Nanos retry = kBaseRetryFirst;
     Lock lock(mutex_);
-    changed_.wait(lock, [&] { return stopping_ || breaks_ > 0 || !options_.primary; });
+    // If the store is full, only retention lets the first log file in.
+    const auto is_stuck = [&] { return written_ != 0 && !log_failure_.empty(); };
+    changed_.wait(lock,
+                  [&] { return stopping_ || breaks_ > 0 || is_stuck() || !options_.primary; });
     while (!stopping_) {
         const uint64_t breaks = breaks_;
         lock.unlock();
@@ -56,13 +59,16 @@ Status Archiver::maintain_bases() {
     Nanos patience = patience_for_replicas();
     const bool offered = !found.catalog.offers.empty();
     if (offered) base_is_due_ = true;
+    Result<bool> accepted = true;
     for (const ArchivedFile& offer : found.catalog.offers) {
-        if (!TANIST_TRY(judge_offer(found.catalog, offer))) patience = Nanos(0);
+        if (accepted) accepted = judge_offer(found.catalog, offer);
+        if (accepted && !*accepted) patience = Nanos(0);
     }
     if (offered) found = TANIST_TRY(survey_and_publish());
-    // Retention runs before the base is made, because the store may be full.
+    // Retention runs after a failed offer and before the base, because the store may be full.
     const Status retained =
         maintain_histories(found, offered || ++surveys_ >= kSurveysPerRetention);
+    if (!accepted) return accepted.error();
     const auto verdict = schedule_.step(found, patience, utc_now(), boot_now());
     base_is_due_ = verdict != BaseSchedule::Verdict::not_due;
     if (!base_is_due_ || (verdict != BaseSchedule::Verdict::make && patience > Nanos(0)))

@@ -116,3 +116,17 @@ def a_failing_archive_names_the_correction_that_is_not_in_force(lab):
     (settings := pathlib.Path('a/x.db-tanist/tanist.toml')).write_text(f'archive = "{lab.folder}/no/archive"\n')
     lab.serve('a', '--db', 'a/x.db'), has_problem(lab, 'a', 'archiving fails')
     settings.write_text(f'archive = "{lab.folder}/archive"\n'), has_problem(lab, 'a', 'restart process')
+
+
+def bases(archive='archive'):
+    return glob.glob(archive + '/*/base/*')
+
+
+@case
+def a_shorter_keep_frees_a_full_store(lab):
+    lab.small_disk('s'), create('a/x.db', megabytes=1), os.symlink('s', 'archive'), lab.must('init', 'a/x.db')
+    start(lab, 'a', '--base-every', '200ms'), eventually(lambda: commit(lab, 'a', 1) and len(bases()) >= 4), lab.stop('a')
+    with full_disk('s'):
+        run('a/x.db', 'INSERT INTO t VALUES(2)'), start(lab, 'a', '--keep', '1s'), eventually(lambda: len(bases()) < 4)
+        lab.wait_archived('a/x.db')
+    assert restored(lab)[-1] == 2
