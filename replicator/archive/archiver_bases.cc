@@ -136,6 +136,9 @@ Result<Survey> Archiver::survey_and_publish() {
     }
     if (!found || !options_.primary) return found;
     const ArchivedFile* tip = found->catalog.tip();
+    // A store that is emptied under load has new log files by now, but no origin.
+    const Result<Origin> origin = history_.read_origin();
+    if (!origin && origin.error().code != Errc::corrupt) return origin.error();
     const Epoch epoch(control_->epoch.load());
     const bool copy_has_tip = tip != nullptr && is_of_copy(*tip);
     const bool copy_writes =
@@ -151,7 +154,7 @@ Result<Survey> Archiver::survey_and_publish() {
                          ", so a restore ignores this node; if this node is the rightful primary, "
                          "give it another archive"};
     }
-    if (tip == nullptr || tip->sequence < written) {
+    if (tip == nullptr || tip->sequence < written || !origin) {
         resume_due_ = true;
         return corrupt(history_.where() + " has lost files that were written to it");
     }

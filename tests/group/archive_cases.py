@@ -130,3 +130,9 @@ def a_shorter_keep_frees_a_full_store(lab):
         run('a/x.db', 'INSERT INTO t VALUES(2)'), start(lab, 'a', '--keep', '1s'), eventually(lambda: len(bases()) < 4)
         lab.wait_archived('a/x.db')
     assert restored(lab)[-1] == 2
+
+
+@case
+def a_store_that_is_emptied_under_load_gets_its_origin_back(lab):
+    set_up(lab), (db := lab.connect('a/x.db')), eventually(lambda: insert(db, 1) or len(glob.glob('archive/*/log/*')) > 3)
+    os.remove(*glob.glob('archive/*/origin')), eventually(lambda: insert(db, 1) or glob.glob('archive/*/origin'))
