@@ -170,12 +170,22 @@ Result<Survey> Archiver::survey_and_publish() {
     return found;
 }
 
+// No restore can use pages that were read on both sides of a gap, so a gap ends the work.
 Pause Archiver::yielding_to_commits() {
-    return [this, seen = control_.captured().position](Nanos worked) mutable {
+    return [this, seen = control_.captured().position,
+            before = count_gaps()](Nanos worked) mutable -> Status {
+        if (options_.primary && count_gaps() != before)
+            return Error{Errc::busy, "the history has a gap, so the base begins again"};
         const Position now = control_.captured().position;
         const bool busy = std::exchange(seen, now) != now;
         return pause(busy ? std::min(worked * kRestPerWork, kRestMax) : Nanos(0));
     };
+}
+
+// Only a change of this number has a meaning.
+uint64_t Archiver::count_gaps() const {
+    const Lock lock(mutex_);
+    return control_->gaps.load() + lost_;
 }
 
 // A base may take hours, so a short outage of the store must not make it begin again.

@@ -136,3 +136,13 @@ def a_shorter_keep_frees_a_full_store(lab):
 def a_store_that_is_emptied_under_load_gets_its_origin_back(lab):
     set_up(lab), (db := lab.connect('a/x.db')), eventually(lambda: insert(db, 1) or len(glob.glob('archive/*/log/*')) > 3)
     os.remove(*glob.glob('archive/*/origin')), eventually(lambda: insert(db, 1) or glob.glob('archive/*/origin'))
+
+
+@case
+def a_base_begins_again_at_a_gap(lab):
+    create('a/x.db', megabytes=100), create('other', 7, megabytes=100), lab.must('init', 'a/x.db'), start(lab, 'a')
+    with stock('a/x.db') as db:
+        eventually(lambda: insert(db, 1) or glob.glob('archive/*/part/*'))
+    eventually(lambda: not os.path.exists('a/x.db-wal')), os.rename('other', 'a/x.db')
+    eventually(lambda: lab.must('status', 'a/x.db')['rebases'] > 1), lab.wait_archived('a/x.db')
+    assert restored(lab) == [7] and len(bases()) == 1
