@@ -80,8 +80,8 @@ void print_patterns(const Layout& layout) {
 
 Result<Json> verify_files(const Layout& layout, const Options& options) {
     // A large commit takes longer than the comparison waits. The comparison reports each failure.
-    if (options.only.empty() && engine_lives(layout.ship_lock()))
-        static_cast<void>(await_packer(linked_sqlite(), layout));
+    if (engine_lives(layout.ship_lock()))
+        static_cast<void>(await_packer(linked_sqlite(), layout, options.only));
     FilesCompared files = TANIST_TRY(compare_files(linked_sqlite(), layout, options.only));
     for (const std::string& name : options.check ? files.names : std::vector<std::string>()) {
         const Result<std::string> damage = find_damage(linked_sqlite(), layout.path_of(name));
@@ -159,7 +159,7 @@ Exit list_saved_databases(const Options& options) {
 
 Status refuse_stale_pack(const Layout& layout) {
     constexpr size_t kNamedMax = 10;
-    const auto late = TANIST_TRY(await_packer(linked_sqlite(), layout));
+    const auto late = TANIST_TRY(await_packer(linked_sqlite(), layout, ""));
     if (late.empty()) return ok_status();
     std::string names;
     size_t named = 0;

@@ -446,19 +446,21 @@ Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
     return result;
 }
 
-Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api,
-                                                        const Layout& layout) {
+Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, const Layout& layout,
+                                                        const std::string& only) {
     std::map<std::string, std::string> late;
     if (TANIST_TRY(is_there(layout.follows()))) return late;
     if (!path_exists(layout.directory) && is_marked_pack(api, layout)) return late;
     const Result<Control> control = Control::open(layout.control(), false, false);
     if (!control || !packer_runs(layout, *control)) {
-        const FilesCompared files = TANIST_TRY(compare_files(api, layout, ""));
+        const FilesCompared files = TANIST_TRY(compare_files(api, layout, only));
         for (const auto& [name, why] : files.differing)
             late[name] = "no primary's daemon runs here";
         return late;
     }
-    const std::vector<std::string> names = TANIST_TRY(list_files(layout));
+    const auto is_other = [&](const std::string& name) { return !only.empty() && name != only; };
+    std::vector<std::string> names = TANIST_TRY(list_files(layout));
+    std::erase_if(names, is_other);
     const Instant began = boot_now();
     WakePipe pipe;
     for (size_t first = 0; first < names.size(); first += kQuestionsAtOnce) {
@@ -475,7 +477,8 @@ Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api,
         }
     }
     const auto pack = TANIST_TRY(open_to_read(api, layout.db));
-    const std::vector<std::string> packed = TANIST_TRY(pack->names());
+    std::vector<std::string> packed = TANIST_TRY(pack->names());
+    std::erase_if(packed, is_other);
     for (const std::string& name : packed) {
         const Status settled = await_removal(layout, *control, *pack, name, began);
         if (!settled) late[name] = settled.error().message;

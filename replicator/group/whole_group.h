@@ -66,8 +66,10 @@ Result<FilesCompared> compare_files(const SqliteApi& api, const Layout& layout,
                                     const std::string& only);
 
 // Waits until the pack has the commits that the files have now. Returns the names of those for
-// which it has not, with the reason. On a replica the pack is never behind.
-Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, const Layout& layout);
+// which it has not, with the reason. On a replica the pack is never behind. `only`: one name, or
+// "".
+Result<std::map<std::string, std::string>> await_packer(const SqliteApi& api, const Layout& layout,
+                                                        const std::string& only);
 
 // Moves a database between two groups whose primaries run on this machine. When the new group's
 // replicas have the new file, the old one becomes an empty database that takes no writes. After an

@@ -100,3 +100,9 @@ def a_long_transfer_does_not_wait_for_the_link_unless_commits_do(lab):
     narrow_group(lab, 'async', rate=3e5), create('large', megabytes=12), os.rename('large', A)
     eventually(lambda: lab.databases('a')['count'] == 2)
     assert logged(lab, 'b') < 8
+
+
+@case
+def verify_of_one_database_waits_for_its_long_commit(lab):
+    narrow_group(lab), lab.waiting('a/s.db', 'async').execute('INSERT INTO ballast VALUES(randomblob(14000000))')
+    assert lab.tanist('verify', 'a/s.db')['files']['differing'] == {}
