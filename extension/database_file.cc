@@ -236,10 +236,8 @@ bool DatabaseFile::role_allows_write() const {
 
 bool DatabaseFile::follows_pack() const {
     if (!in_group() || (control && control->group.files_lead.load() != 0)) return false;
-    if (path_exists(layout.follows())) return true;
     const ActingAsOwner owner(layout.db);
-    const Result<NameSet> behind = read_names(layout.behind());
-    return !behind || behind->contains(name_in_group);
+    return tanist::follows_pack(layout, name_in_group);
 }
 
 bool DatabaseFile::group_pauses() const {

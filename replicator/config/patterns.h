@@ -26,6 +26,9 @@ inline std::string directory_part(const std::string& name) {  // "" or "tenants/
 // A durable set of names, one a line. An empty set has no file.
 using NameSet = std::set<std::string>;
 Result<NameSet> read_names(const std::string& path);
+// True while the group's pack is the truth for this database: on a replica, and on a new primary
+// until the file has caught up. Also true if that cannot be read.
+bool follows_pack(const Layout& group, const std::string& name);
 Status write_names(const std::string& path, const NameSet& names);
 
 class Patterns {

@@ -134,6 +134,12 @@ bool is_marked_apart(const std::string& path, const Layout& file) {
 
 }  // namespace
 
+bool follows_pack(const Layout& group, const std::string& name) {
+    if (path_exists(group.follows())) return true;
+    const Result<NameSet> behind = read_names(group.behind());
+    return !behind || behind->contains(name);
+}
+
 Result<NameSet> read_names(const std::string& path) {
     const Bytes text = TANIST_TRY(read_if_there(path, kNamesBytesMax));
     const std::vector<std::string> lines = split_lines({text.begin(), text.end()});

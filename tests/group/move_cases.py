@@ -250,3 +250,13 @@ def an_archived_database_does_not_move_to_a_group_whose_archive_fails(lab):
     create('a/x.db', 1), pathlib.Path('file').touch()
     lab.cluster('a', archive=lab.folder + '/old'), lab.cluster('c', archive=lab.folder + '/file/new')
     assert 'nothing was moved' in str(lab.tanist('move', 'a/x.db', '--to', 'c')) and values('a/x.db') == [1]
+
+
+@case
+def a_move_goes_on_beside_a_database_that_a_promotion_has_left_behind(lab):
+    create('a/late.db'), two_groups(lab)
+    with lab.write_lock('b/late.db'):
+        insert(lab.waiting('a/late.db'), 1), lab.fail_over(), lab.start('a')
+        eventually(lambda: not failure(lab.connect('b/x.db'), 'INSERT INTO t VALUES(2)')), shows('a/x.db', 1, 2)
+        lab.must('move', 'b/x.db', '--to', 'c'), shows('d/x.db', 1, 2)
+        assert 'error' in lab.tanist('move', 'b/late.db', '--to', 'c')
