@@ -43,6 +43,9 @@ Status Packer::scan() {
     control_->group.name_changes.fetch_add(1);
     if (is_routine && !folded_) folded_ = 0;
     for (const auto& [name, known] : ledger_.files()) more.insert(name);
+    for (const auto& [name, sentence] : ledger_.problems()) {
+        if (!name.starts_with('.')) more.insert(name);  // its file may be gone
+    }
     for (const std::string& name : behind_) touch(name);
     for (const std::string& name : backlog_) more.erase(name);
     backlog_.insert(backlog_.end(), more.begin(), more.end());

@@ -94,3 +94,9 @@ def a_degrade_of_applied_leaves_durable_in_force(lab):
 def a_fence_of_a_stopped_voter_is_known_not_to_have_happened(lab):
     elect(lab, 'abw', 'async'), lab.kill(*'abw')
     assert '--listen' in lab.tanist('fence', 'a')['error']['message']
+
+
+@case
+def the_problem_of_a_file_ends_if_it_is_removed_behind_a_fence(lab):
+    create('a/x.db'), lab.cluster(), pathlib.Path('a/junk.db').write_text('no database' * 100), eventually(lambda: lab.databases('a')['with_problem'])
+    lab.must('fence', 'a'), os.remove('a/junk.db'), lab.must('unfence', 'a'), eventually(lambda: not lab.databases('a')['with_problem'])
