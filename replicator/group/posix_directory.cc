@@ -162,6 +162,12 @@ Status DirectoryWatch::list(const std::string& directory, const std::string& suf
     const uint32_t events = IN_CREATE | IN_DELETE | IN_MOVE | IN_CLOSE_WRITE | IN_ATTRIB |
                             IN_MOVE_SELF | (commits_ ? IN_MODIFY : 0);
     const int watch = ::inotify_add_watch(fd_, path.c_str(), events);
+    // A watch follows its directory to another name. Its events would pass for those of this path.
+    std::erase_if(watched_, [&](const auto& one) {
+        const bool has_left = one.second == directory && one.first != watch;
+        if (has_left) ::inotify_rm_watch(fd_, one.first);
+        return has_left;
+    });
     if (watch >= 0) watched_[watch] = directory;
     const std::vector<std::string> found = TANIST_TRY(list_directory(path));
     for (const std::string& file : found) {
@@ -184,7 +190,7 @@ bool DirectoryWatch::take(std::vector<Change>& changes) {
             const auto& event = *reinterpret_cast<const inotify_event*>(at);
             at += sizeof event + event.len;
             if ((event.mask & (IN_Q_OVERFLOW | IN_IGNORED | IN_MOVE_SELF)) != 0) complete = false;
-            if (event.len == 0 || event.name[0] == '.') continue;
+            if (event.len == 0 || event.name[0] == '.' || !watched_.contains(event.wd)) continue;
             std::string name = watched_[event.wd] + event.name;
             if (is_journal(name) && (event.mask & (IN_CREATE | IN_MOVED_TO)) != 0)
                 journals_.insert(name);

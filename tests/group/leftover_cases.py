@@ -100,3 +100,13 @@ def a_fence_of_a_stopped_voter_is_known_not_to_have_happened(lab):
 def the_problem_of_a_file_ends_if_it_is_removed_behind_a_fence(lab):
     create('a/x.db'), lab.cluster(), pathlib.Path('a/junk.db').write_text('no database' * 100), eventually(lambda: lab.databases('a')['with_problem'])
     lab.must('fence', 'a'), os.remove('a/junk.db'), lab.must('unfence', 'a'), eventually(lambda: not lab.databases('a')['with_problem'])
+
+
+@case
+def a_directory_that_was_moved_aside_is_no_longer_watched(lab):
+    def watches():
+        return sum(open(path).read().count(f' ino:{os.stat("a/old").st_ino:x} ') for path in glob.glob(f'/proc/{lab.nodes["a"].pid}/fdinfo/*')
+                   if 'inotify' in os.path.realpath(path.replace('fdinfo', 'fd')))
+    os.mkdir('a/eu'), create('a/eu/x.db', 1), lab.must('init', 'a', '--pattern', 'eu/*.db'), lab.cluster()
+    os.rename('a/eu', 'a/old'), os.mkdir('a/eu'), create('a/eu/x.db', 2), pathlib.Path('a/eu/.group-accept').touch()
+    shows('b/eu/x.db', 2), eventually(lambda: watches() == 0)
