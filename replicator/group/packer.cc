@@ -313,10 +313,12 @@ Status Packer::pack_what_is_due() {
     return ok_status();
 }
 
-// A failed pack takes the whole round back. So a file whose pages are damaged there is seldom
-// tried.
+// A failed pack takes the whole round back, and drops every job. So a file whose pages are damaged
+// there is seldom tried, and never beside another file's job.
 Status Packer::advance_or_retry(const std::string& name, Work& work) {
-    const Status advanced = boot_now() < work.damaged_until ? work.failure : advance(name, work);
+    const bool waits_for_jobs = work.damaged_until.ns != 0 && !work.job && jobs_ != 0;
+    const bool is_believed = boot_now() < work.damaged_until || waits_for_jobs;
+    const Status advanced = is_believed ? work.failure : advance(name, work);
     if (advanced) return advanced;
     if (!pack_->failed()) {
         retry(name, work, advanced.error());

@@ -222,7 +222,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     }
     if (!draining_ && ledger_.get(name).marked == is_writable())
         TANIST_TRY(set_mark(name, view, !is_writable()));
-    work.failing_since = {};
+    work.failing_since = work.damaged_until = {};
     work.broken_reads = 0;
     work.overwritten &= work.changed;
     work.pending_since = work.changed ? view.place().seen : Instant();

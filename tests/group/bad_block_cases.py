@@ -3,6 +3,7 @@ import functools
 import http.client
 
 from groups import *
+from network_cases import relay
 from sync_cases import A, B, set_up, start
 from voter_cases import elect
 from witness_cases import takes_writes
@@ -181,3 +182,10 @@ def a_backup_replaces_a_file_of_the_primary_with_a_bad_block(lab):
     lab.processes[-1].kill(), spoil(A, 409600), os.utime(A), lab.kill('a')
     subprocess.run('mv a/x.db* .', shell=True), lab.must('backup', B, 'copy'), os.rename('copy', A), lab.start('a')
     insert(lab.waiting(A, 'applied:1'), 3), shows(B, 1, 2, 3)
+
+
+@case
+@with_bad_blocks
+def a_bad_block_in_the_pack_of_a_primary_does_not_restart_the_transfer_of_another_database(lab):
+    spoil_pack(lab, 'a'), lab.kill('a'), lab.set('a', ack='durable:1'), relay(lab, 'b', bytes_a_second=1e6), lab.start('a')
+    says(lab, 'a', 'run tanist init'), create('large', 3, megabytes=14), os.rename('large', 'a/z.db'), shows('b/z.db', 3)
