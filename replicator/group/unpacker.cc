@@ -146,11 +146,13 @@ Status Unpacker::hand_over() {
     NameSet unsynced;
     NameSet failed;
     for (const std::string& directory : watch_->patterns().directories()) {
-        if (!(singly ? sync_directory : sync_file_system)(layout_.path_of(directory)))
-            unsynced.insert(directory);
+        if ((singly ? sync_directory : sync_file_system)(layout_.path_of(directory))) continue;
+        unsynced.insert(directory);
+        // A file system reports a lost write of any of its files, and only once.
+        if (!singly) control_->file_system_failed.store(1);
     }
     for (const auto& [name, known] : ledger_.files()) {
-        if (unsynced.contains(directory_part(name)) ||
+        if (control_->file_system_failed.load() != 0 || unsynced.contains(directory_part(name)) ||
             (singly && !sync_database(layout_.path_of(name))))
             failed.insert(name);
     }
@@ -159,6 +161,7 @@ Status Unpacker::hand_over() {
     TANIST_TRY(write_names(layout_.behind(), behind));
     TANIST_TRY(write_names(layout_.directories(), {}));  // they are of an earlier time as primary
     TANIST_TRY(remove_path(layout_.follows()));
+    control_->file_system_failed.store(0);
     return sync_directory(layout_.directory);
 }
 

@@ -223,7 +223,10 @@ def survives_promotion_after_lost_write(lab, others):
     lab.own_thin_machine('thin'), os.mkdir('b', 0o700), lab.mount('b/s', '--bind', 'thin'), os.mkdir('a/s')
     for number in range(others):
         create(f'a/s/{number}.db')
-    lab.must('init', 'a', '--pattern', 's/*.db')
+    lab.must('init', 'a', '--pattern', 's/*.db'), promote_after_lost_write(lab)
+
+
+def promote_after_lost_write(lab):
     lab.cluster()
     become_equal('a', 'b')
     with lab.failing_writes('thin'):
@@ -267,3 +270,12 @@ def a_restored_file_is_read_only_before_it_is_a_replica(lab):
     os.waitpid(first.pid, os.WUNTRACED), first.kill(), first.wait()
     lab.daemon('b/x.db', *options)
     assert is_read_only('b/x.db')
+
+
+@case
+def a_promotion_writes_again_what_the_disk_has_not_taken_of_a_second_directory(lab):
+    lab.own_thin_machine('thin'), os.mkdir('b', 0o700)
+    for name in 'rs':
+        os.mkdir('a/' + name), os.mkdir('thin/' + name, 0o700), lab.mount('b/' + name, '--bind', 'thin/' + name)
+    [create(f'a/r/{number}.db') for number in range(201)], lab.must('init', 'a', '--pattern', 'r/*.db', '--pattern', 's/*.db')
+    promote_after_lost_write(lab)
