@@ -73,7 +73,7 @@ Nanos Unpacker::until_due() const {
     for (const auto& [name, behind] : behind_)
         due =
             std::min(due, behind.is_long ? std::max(behind.due, now + kLongWorkPoll) : behind.due);
-    if (!backlog_.empty() || !uncompared_.empty()) due = now;
+    if (!backlog_.empty() || !next_backlog_.empty() || !uncompared_.empty()) due = now;
     return pack_ ? due - now : 1s;
 }
 
@@ -239,20 +239,28 @@ Status Unpacker::update_files(uint64_t bytes_max) {
         TANIST_TRY(reopen_failed_pack());
         if (!does_all && boot_now() - now > kUnpackLongest) break;
     }
-    // The files just written return to the backlog, so it needs time of its own in a busy round.
-    for (const Instant end = boot_now() + kChoreLongest; !backlog_.empty();) {
+    TANIST_TRY(check_backlog(bytes_max));
+    for (const Instant end = boot_now() + kChoreLongest;
+         !does_all && !uncompared_.empty() && boot_now() < end;)
+        TANIST_TRY(compare_step());
+    return ok_status();
+}
+
+// Names return to the backlog with each write and each scan. They wait for the next pass, and a
+// busy round gives the pass time of its own. So the last name gets its turn.
+Status Unpacker::check_backlog(uint64_t bytes_max) {
+    for (const Instant end = boot_now() + kChoreLongest;;) {
+        if (backlog_.empty()) {
+            backlog_shows_.reset();
+            backlog_.swap(next_backlog_);
+        }
+        if (backlog_.empty() || (bytes_max != UINT64_MAX && boot_now() >= end)) return ok_status();
         const std::string name = std::move(backlog_.extract(backlog_.begin()).value());
         Behind& behind = touch(name);
         behind.shown = std::min(behind.shown, backlog_shows_.value_or(seen_));
         if (!behind.is_long) updated(name, copy_of(name).update(*pack_, bytes_max));
         TANIST_TRY(reopen_failed_pack());
-        if (!does_all && boot_now() >= end) break;
     }
-    if (backlog_.empty()) backlog_shows_.reset();
-    for (const Instant end = boot_now() + kChoreLongest;
-         !does_all && !uncompared_.empty() && boot_now() < end;)
-        TANIST_TRY(compare_step());
-    return ok_status();
 }
 
 Unpacker::Behind& Unpacker::touch(const std::string& name) {
@@ -277,7 +285,7 @@ Status Unpacker::find_changes() {
         touch(change.name);
     }
     for (const DirectoryWatch::Change& change : local) {
-        if (check_name(change.name)) backlog_.insert(change.name);
+        if (check_name(change.name)) next_backlog_.insert(change.name);
     }
     return is_complete && boot_now() < scan_due_ ? ok_status() : scan(true);
 }
@@ -296,7 +304,7 @@ Status Unpacker::scan(bool is_routine) {
     }
     for (const auto& [name, known] : ledger_.files()) names->push_back(name);
     for (const std::string& name : *names) {
-        if (check_name(name)) backlog_.insert(name);
+        if (check_name(name)) (is_routine ? next_backlog_ : backlog_).insert(name);
     }
     if (!is_routine && !backlog_shows_) backlog_shows_ = seen_;
     last_change_ = *last;

@@ -52,6 +52,7 @@ class Unpacker {
     void round(Lsn applied, uint64_t bytes_max);
     Status unpack(Lsn applied, uint64_t bytes_max);
     Status update_files(uint64_t bytes_max);
+    Status check_backlog(uint64_t bytes_max);
     Status compare_step();
     void save_differing();
     Status open_pack();
@@ -80,7 +81,8 @@ class Unpacker {
     std::unordered_map<std::string, Open> open_;
     std::set<std::string> backlog_;     // to check when there is time
     std::optional<Lsn> backlog_shows_;  // nothing: they are believed to be up to date
-    NameSet uncompared_;                // see compare_all()
+    std::set<std::string> next_backlog_;
+    NameSet uncompared_;  // see compare_all()
     struct {
         std::string name;  // the present or the last one
         uint32_t pages = 0;
