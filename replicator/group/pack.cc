@@ -7,6 +7,7 @@
 #include "replicator/os/file.h"
 #include "replicator/os/priority.h"
 #include "replicator/os/random.h"
+#include "replicator/shm/failed_wal_sync.h"
 
 namespace tanist {
 namespace {
@@ -139,6 +140,12 @@ Status Pack::begin_write() {
 }
 
 Status Pack::commit() { return sql_.run("COMMIT"); }
+
+uint64_t Pack::wal_generation() {
+    const auto header = handle_->header();
+    const WalSalt salt = header && *header ? (*header)->salt : WalSalt{};
+    return tanist::wal_generation(salt.salt1, salt.salt2);
+}
 
 // After a failure the frames stay in the WAL, and the engine's restart reports the cause.
 void Pack::write_back_when_due() {

@@ -10,7 +10,7 @@
 // to many databases write a few pages of it instead of two each.
 //
 // A pack may come from another node or from an archive, so its schema, names and sizes are checked.
-// All functions but open(), begin_…(), sync() and write_back_when_due() require a transaction. One
+// All functions but open(), begin_…() and those for the WAL require a transaction. One
 // thread at a time.
 #pragma once
 
@@ -72,6 +72,7 @@ class Pack {
     Status begin_write();
     Status commit();
     Status sync() { return handle_->sync_wal(); }
+    uint64_t wal_generation();  // see shm/failed_wal_sync.h; 0: unknown
     // Begins a passive checkpoint on another thread if the WAL has grown. No commit waits for it.
     void write_back_when_due();
     // If this is true, close the pack. That rolls its transaction back.

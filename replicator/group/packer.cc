@@ -7,6 +7,7 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
+#include "replicator/shm/failed_wal_sync.h"
 #include "replicator/shm/rules_in_force.h"
 
 namespace tanist {
@@ -158,6 +159,7 @@ Nanos Packer::until_due() const {
     Instant due = scan_due_;
     if (!backlog_.empty() || !tickets_.empty()) due = now;
     const Instant long_step_due = long_steps_.has_room(now) ? now : now + 1ms;
+    if (ledger_.problems().contains(".group")) due = std::min(due, round_at_ + kAfterPackFailure);
     if (folded_) due = std::min(due, round_at_ + kRoundLongest);
     if (!untidy_.empty()) due = std::min(due, long_step_due);
     for (const auto& [name, work] : work_)
@@ -388,13 +390,16 @@ bool Packer::has_streaming_replica() const {
 void Packer::answer() {
     const std::vector<uint32_t> tickets = std::exchange(tickets_, {});
     const std::optional<Lsn> lsn = capture_(!tickets.empty());
-    // The kernel forgets what it could not write, so a later sync would prove nothing.
-    if (tickets.empty() || ledger_.problems().contains(".group")) return;
-    if (Status synced = pack_->sync(); !synced)
-        return ledger_.set_problem(
-            ".group",
-            std::move(synced).error().in("no commit is confirmed until tanistd is started again"));
-    if (lsn) answer_requests(control_, tickets, *lsn);
+    const uint64_t wal = pack_->wal_generation();
+    if (!tickets.empty() && !pack_->sync()) record_failed_sync(control_, wal);
+    if (has_failed_sync(control_, wal)) {
+        const std::string sentence = layout_.db +
+                                     "-wal cannot be synced, so no commit is confirmed until the "
+                                     "daemon has written it back; check its disk";
+        return ledger_.set_problem(".group", Error{Errc::io, sentence});
+    }
+    ledger_.set_problem(".group", ok_status());
+    if (lsn && !tickets.empty()) answer_requests(control_, tickets, *lsn);
 }
 
 Status Packer::flush(Nanos patience) {

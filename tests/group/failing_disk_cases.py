@@ -279,3 +279,14 @@ def a_promotion_writes_again_what_the_disk_has_not_taken_of_a_second_directory(l
         os.mkdir('a/' + name), os.mkdir('thin/' + name, 0o700), lab.mount('b/' + name, '--bind', 'thin/' + name)
     [create(f'a/r/{number}.db') for number in range(201)], lab.must('init', 'a', '--pattern', 'r/*.db', '--pattern', 's/*.db')
     promote_after_lost_write(lab)
+
+
+@case
+def a_restarted_daemon_knows_that_the_sync_of_its_pack_has_failed(lab):
+    with lab.failing_disk(SYNCS_FAIL='fail'):
+        create('a/x.db'), lab.cluster(), insert(lab.waiting('a/x.db'), 0), (db := lab.waiting('a/x.db', timeout='1s'))
+    (reader := stock('a/.group').thing).executescript('BEGIN; SELECT * FROM files')  # so the WAL cannot restart
+    os.symlink('.group-wal', 'fail')
+    assert failure(db, 'INSERT INTO t VALUES(1)') == UNCONFIRMED
+    lab.kill('a'), lab.start('a'), eventually(lambda: 'cannot be synced' in lab.problems('a'))
+    reader.close(), eventually(lambda: not failure(db, 'INSERT INTO t VALUES(1)') and not lab.problems('a'))

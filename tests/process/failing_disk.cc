@@ -5,6 +5,7 @@
 //   $TANIST_RENAMES_STOP is such a link, too. The process stops after a rename to such a path.
 //   With $TANIST_SYNCS_STOP it stops before an fdatasync of such a path.
 //   With $TANIST_SYNCS_HANG only that thread waits there, until the link is gone.
+//   With $TANIST_SYNCS_FAIL that fdatasync fails.
 //   $TANIST_LOG_SYNCS_HANG names a file. While it exists, no fdatasync of a log begins.
 //   $TANIST_BAD_BLOCK names a link to "INODE OFFSET". While it exists, no read of that byte works.
 #include <dlfcn.h>
@@ -65,6 +66,7 @@ Function* real(Function*, const char* name) {
 extern "C" int fdatasync(int fd) {
     if (is_ordered("TANIST_SYNCS_STOP", path_of(fd))) ::raise(SIGSTOP);
     while (is_ordered("TANIST_SYNCS_HANG", path_of(fd))) ::usleep(1000);
+    if (is_ordered("TANIST_SYNCS_FAIL", path_of(fd))) return fail();
     const bool is_log = path_of(fd).find("-tanist/log/") != std::string::npos;
     const char* hangs = std::getenv("TANIST_LOG_SYNCS_HANG");
     while (is_log && hangs != nullptr && ::access(hangs, F_OK) == 0) ::usleep(1000);
