@@ -80,6 +80,7 @@ class Archiver {
     Status assist_primary(const Survey& found);
     Result<bool> judge_offer(const Catalog& catalog, const ArchivedFile& offer);
     Pause yielding_to_commits();
+    bool log_fails() const;
     uint64_t count_gaps() const;
     Result<LogPoint> end_of_reading();
 

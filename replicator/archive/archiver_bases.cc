@@ -36,16 +36,21 @@ void Archiver::run_bases() {
     Nanos retry = kBaseRetryFirst;
     Lock lock(mutex_);
     // If the store is full, only retention lets the first log file in.
-    const auto is_stuck = [&] { return written_ != 0 && !log_failure_.empty(); };
+    const auto is_stuck = [&] {
+        return inherited_ != 0 && inherited_ != UINT64_MAX && !log_failure_.empty();
+    };
     changed_.wait(lock,
                   [&] { return stopping_ || breaks_ > 0 || is_stuck() || !options_.primary; });
     while (!stopping_) {
         const uint64_t breaks = breaks_;
         lock.unlock();
+        const uint64_t gaps = count_gaps();
         const Status done = maintain_bases();
+        // A replica is busy while it syncs, and the primary then makes the base. After a gap the
+        // next base begins at once.
+        const bool excused =
+            !done && done.error().code == Errc::busy && (!options_.primary || count_gaps() != gaps);
         lock.lock();
-        // A replica is busy while it syncs. The primary then makes the base.
-        const bool excused = !done && !options_.primary && done.error().code == Errc::busy;
         report(base_failure_, excused ? ok_status() : done);
         changed_.wait_for(lock, done ? interval : std::min(retry, interval),
                           [&] { return stopping_ || breaks_ != breaks; });
@@ -66,8 +71,8 @@ Status Archiver::maintain_bases() {
     }
     if (offered) found = TANIST_TRY(survey_and_publish());
     // Retention runs after a failed offer and before the base, because the store may be full.
-    const Status retained =
-        maintain_histories(found, offered || ++surveys_ >= kSurveysPerRetention);
+    const bool expires = offered || ++surveys_ >= kSurveysPerRetention || log_fails();
+    const Status retained = maintain_histories(found, expires);
     if (!accepted) return accepted.error();
     const auto verdict = schedule_.step(found, patience, utc_now(), boot_now());
     base_is_due_ = verdict != BaseSchedule::Verdict::not_due;
@@ -180,6 +185,11 @@ Pause Archiver::yielding_to_commits() {
         const bool busy = std::exchange(seen, now) != now;
         return pause(busy ? std::min(worked * kRestPerWork, kRestMax) : Nanos(0));
     };
+}
+
+bool Archiver::log_fails() const {
+    const Lock lock(mutex_);
+    return !log_failure_.empty();
 }
 
 // Only a change of this number has a meaning.

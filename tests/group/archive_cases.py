@@ -145,4 +145,4 @@ def a_base_begins_again_at_a_gap(lab):
         eventually(lambda: insert(db, 1) or glob.glob('archive/*/part/*'))
     eventually(lambda: not os.path.exists('a/x.db-wal')), os.rename('other', 'a/x.db')
     eventually(lambda: lab.must('status', 'a/x.db')['rebases'] > 1), lab.wait_archived('a/x.db')
-    assert restored(lab) == [7] and len(bases()) == 1
+    assert restored(lab) == [7] and len(bases()) == 1 and 'archiving fails' not in open('a.log').read()
