@@ -154,6 +154,7 @@ class Packer {
     NameSet behind_;                       // as in Layout::behind()
     NameSet directories_;                  // as in Layout::directories(): name, birth, subvolume
     std::vector<std::string> uncompared_;  // in this pass of compare_stamps()
+    std::set<int64_t> unsaved_tags_;       // packed states that their files have lost
     std::set<int64_t> untidy_;
     std::optional<int64_t> folded_;  // see Pack::fold(); each routine scan begins a pass
     Instant round_at_;

@@ -134,8 +134,10 @@ Status Packer::refresh(const std::string& name, Work& work) {
 // So a damaged file's job waits until the packed state is saved. False: it must wait.
 Result<bool> Packer::save_lost(const std::string& name, Work& work) {
     const PackedFile& packed = work.job->file();
+    // After a checkpoint no later job sees the damage, so it is remembered until it is saved.
+    if (work.job->is_damaged() && work.saved_tag != packed.tag) unsaved_tags_.insert(packed.tag);
     if (!work.saving.valid()) {
-        if (!work.job->is_damaged() || work.saved_tag == packed.tag) return true;
+        if (!unsaved_tags_.contains(packed.tag)) return true;
         if (++in_background_ > kInBackgroundMax) return false;
         const std::string path = TANIST_TRY(dated_path(layout_.diverged_files(), name));
         work.saving = run_in_background(
@@ -144,6 +146,7 @@ Result<bool> Packer::save_lost(const std::string& name, Work& work) {
     }
     if (is_running(work.saving)) return false;
     work.saved_tag = TANIST_TRY(work.saving.get());
+    unsaved_tags_.erase(work.saved_tag);
     if (work.saved_tag != packed.tag) return false;
     const std::string sentence = name +
                                  " has lost commits with its WAL, or was damaged; for its state "

@@ -79,7 +79,8 @@ def a_damaged_database_that_cannot_be_saved_does_not_fill_the_disk(lab):
     lab.small_disk('a'), create('a/x.db'), create('a/y.db', 1, megabytes=16), lab.cluster('ab', '--log-bytes-max', '4MiB')
     insert(db := lab.waiting('a/y.db'), 3), pathlib.Path('a/filler').write_bytes(bytes(shutil.disk_usage('a').free - (12 << 20)))
     os.rename('a/y.db', 'a/z.db'), db.close(), eventually(lambda: 'MB are free' in problem_of(lab, 'z.db'))
-    insert(lab.waiting('a/x.db'), 2), os.remove('a/filler'), shows('b/z.db', 1)
+    insert(lab.waiting('a/x.db'), 2), run('a/z.db', 'INSERT INTO t VALUES(4)')  # its close hides the loss
+    os.remove('a/filler'), shows('b/z.db', 1, 4)
     assert lab.saved('a') == [[1, 3]]
 
 
