@@ -252,12 +252,13 @@ void Packer::drop_job(Work& work) {
 }
 
 // A deleted file may have been copied first. Its commits must not leave the pack before they
-// return. Returns the name of an unfinished new file that may be older than the deletion.
+// return. Returns the name of an unfinished new file that may have been made before the deletion.
 const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
+    const Nanos ago = boot_now() - (deleted.changed_at + kAbsentFor);
     for (const auto& [name, work] : work_) {
-        const bool is_new = work.job ? work.job->is_new() : work.unfinished.id != 0;
-        const bool came_before = work.pending_since < deleted.changed_at + kAbsentFor;
-        if (is_new && (came_before || work.is_found_by_scan)) return &name;
+        if (work.job ? !work.job->is_new() : work.unfinished.id == 0) continue;
+        const Result<FileStamp> file = stamp_of(layout_.path_of(name));
+        if (!file || file->born_ns < unix_now_ns() - ago.count()) return &name;
     }
     return nullptr;
 }

@@ -148,8 +148,7 @@ Status Packer::take_backlog() {
         if (packed && *packed && (*packed)->tag == known.tag && !(known.marked && is_writable()) &&
             watch_.patterns().match(name) && is_at_rest(layout_.path_of(name), known.place))
             continue;
-        const bool is_unseen = !work_.contains(name);
-        touch(name).is_found_by_scan |= is_unseen;
+        touch(name);
         ++jobs;
     }
     return ok_status();

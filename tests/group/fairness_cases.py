@@ -37,12 +37,19 @@ def a_deletion_that_waits_for_a_locked_new_file_says_so(lab):
 
 @case
 def a_deletion_does_not_wait_for_files_that_come_later(lab):
-    narrow_group(lab), create('later', megabytes=200)
+    narrow_group(lab)
     with locked_in_its_transfer(lab, 'a/x.db'):
-        os.remove('a/s.db'), eventually(lambda: problem_of(lab, 's.db')), os.rename('later', 'a/later.db')
+        os.remove('a/s.db'), eventually(lambda: problem_of(lab, 's.db')), create('later', megabytes=100), os.rename('later', 'a/later.db')
         eventually(lambda: lab.databases('a')['pending'] == 3)
     os.remove('a/x.db'), eventually(lambda: not os.path.exists('b/s.db'))
     assert not os.path.exists('b/later.db')
+
+
+@case
+def a_deletion_waits_for_its_copy_although_that_is_renamed(lab):
+    narrow_group(lab), create('large', megabytes=10), os.rename('large', 'a/t.db'), eventually(lambda: logged(lab, 'a')), os.remove('a/s.db')
+    eventually(lambda: logged(lab, 'a') > 4), os.rename('a/t.db', 'a/u.db'), eventually(lambda: not os.path.exists('b/s.db'))
+    assert 'found name=u.db' in open('a.log').read().split('removed name=s.db')[0]
 
 
 @case
