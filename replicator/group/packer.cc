@@ -316,9 +316,9 @@ Status Packer::pack_what_is_due() {
 }
 
 // A failed pack takes the whole round back, and drops every job. So a file whose pages are damaged
-// there is seldom tried, and never beside another file's job.
+// there is seldom tried. If the damage lasts, that file waits for the other files' jobs.
 Status Packer::advance_or_retry(const std::string& name, Work& work) {
-    const bool waits_for_jobs = work.damaged_until.ns != 0 && !work.job && jobs_ != 0;
+    const bool waits_for_jobs = work.damaged_tries > 1 && !work.job && jobs_ != 0;
     const bool is_believed = boot_now() < work.damaged_until || waits_for_jobs;
     const Status advanced = is_believed ? work.failure : advance(name, work);
     if (advanced) return advanced;
@@ -327,6 +327,7 @@ Status Packer::advance_or_retry(const std::string& name, Work& work) {
         return ok_status();
     }
     if (is_damage(advanced.error())) {
+        ++work.damaged_tries;
         const Nanos failing = work.failing_since.ns == 0 ? 0ns : boot_now() - work.failing_since;
         work.damaged_until = boot_now() + std::clamp(failing, kAfterDamageLeast, kAfterDamageMost);
         const std::string remedy = behind_.contains(name)

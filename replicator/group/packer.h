@@ -79,7 +79,7 @@ class Packer {
         Instant damaged_until;  // `failure` is believed until then
         Error failure;
         int broken_reads = 0;                  // jobs that were dropped since
-        bool is_found_by_scan = false;         // so it may have come long before `pending_since`
+        int damaged_tries = 0;                 // that met damage in the pack since
         bool releases = false;                 // see PackRequest
         bool began_write_back = false;         // since the last commit
         bool is_written_back = false;          // that had ended before the last look

@@ -148,6 +148,7 @@ Result<bool> Packer::save_lost(const std::string& name, Work& work) {
     work.saved_tag = TANIST_TRY(work.saving.get());
     unsaved_tags_.erase(work.saved_tag);
     if (work.saved_tag != packed.tag) return false;
+    work.job->take_for_other();
     const std::string sentence = name +
                                  " has lost commits with its WAL, or was damaged; for its state "
                                  "before, see: tanist diverged list";
@@ -225,8 +226,8 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     }
     if (!draining_ && ledger_.get(name).marked == is_writable())
         TANIST_TRY(set_mark(name, view, !is_writable()));
-    work.failing_since = work.damaged_until = {};
-    work.broken_reads = 0;
+    work.failing_since = {};
+    work.broken_reads = work.damaged_tries = 0;
     work.overwritten &= work.changed;
     work.pending_since = work.changed ? view.place().seen : Instant();
     ledger_.set_problem(name, ok_status());
