@@ -157,6 +157,7 @@ Status Unpacker::hand_over() {
             failed.insert(name);
     }
     for (const std::string& name : failed) ledger_.distrust(name);
+    ledger_.save();
     behind.merge(failed);
     TANIST_TRY(write_names(layout_.behind(), behind));
     TANIST_TRY(write_names(layout_.directories(), {}));  // they are of an earlier time as primary
