@@ -143,12 +143,13 @@ Status Pack::commit() { return sql_.run("COMMIT"); }
 
 uint64_t Pack::wal_generation() {
     const auto header = handle_->header();
-    const WalSalt salt = header && *header ? (*header)->salt : WalSalt{};
+    const WalSalt salt =
+        header && *header && (*header)->max_frame != 0 ? (*header)->salt : WalSalt{};
     return tanist::wal_generation(salt.salt1, salt.salt2);
 }
 
 // After a failure the frames stay in the WAL, and the engine's restart reports the cause.
-void Pack::write_back_when_due() {
+void Pack::write_back_when_due(const Control& control) {
     if (is_running(write_back_)) return;
     const auto header = handle_->header();
     if (!header || !*header) return;
@@ -159,13 +160,16 @@ void Pack::write_back_when_due() {
     // A file that has replaced the pack must not get this WAL.
     if (const Result<FileStat> file = stat_path(handle_->path()); !file || file->id() != id_)
         return;
-    write_back_ = run_in_background([&api = api_, path = handle_->path()] {
-        name_thread("tanist-ckpt");
-        give_way(kShippingGivesWay);
-        // The second pass leaves only a few frames for the restart, which commits wait for.
-        const auto own = SqliteHandle::open(api, path, {.busy_timeout_ms = 0});
-        if (own && write_back_safely(api, **own)) static_cast<void>(write_back_safely(api, **own));
-    });
+    write_back_ =
+        run_in_background([&api = api_, &control, path = handle_->path(), wal = wal_generation()] {
+            name_thread("tanist-ckpt");
+            give_way(kShippingGivesWay);
+            // The second pass leaves only a few frames for the restart, which commits wait for.
+            const auto own = SqliteHandle::open(api, path, {.busy_timeout_ms = 0});
+            if (!own || (write_back_safely(api, **own) && write_back_safely(api, **own))) return;
+            // If the checkpoint's sync of the WAL has failed, this descriptor learns of it, too.
+            if (!(*own)->sync_wal()) record_failed_sync(control, wal);
+        });
 }
 
 Error Pack::damaged() const {

@@ -23,6 +23,7 @@
 
 #include "replicator/config/patterns.h"
 #include "replicator/group/background.h"
+#include "replicator/shm/control_block.h"
 #include "replicator/sqlite/sqlite_statements.h"
 
 namespace tanist {
@@ -72,9 +73,10 @@ class Pack {
     Status begin_write();
     Status commit();
     Status sync() { return handle_->sync_wal(); }
-    uint64_t wal_generation();  // see shm/failed_wal_sync.h; 0: unknown
+    uint64_t wal_generation();  // see shm/failed_wal_sync.h; 0: it is empty, or restarts
     // Begins a passive checkpoint on another thread if the WAL has grown. No commit waits for it.
-    void write_back_when_due();
+    // A failed sync of the WAL is recorded in `control`, which must outlive this object.
+    void write_back_when_due(const Control& control);
     // If this is true, close the pack. That rolls its transaction back.
     bool failed() const { return sql_.failed(); }
 

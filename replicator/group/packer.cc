@@ -224,11 +224,14 @@ void Packer::round() {
     // Behind a closed gate, only the files that programs without the extension create get marks.
     const bool packs = gate_ != Gate::closed || draining_;
     round_at_ = boot_now();
-    if (!packs) clear_work();
+    if (!packs) {
+        clear_work();
+        ledger_.set_problem(".group", ok_status());
+    }
     const Status done = packs ? pack_what_is_due() : mark_all();
     if (done && packs) {
         answer();
-        pack_->write_back_when_due();
+        pack_->write_back_when_due(control_);
     } else {
         pack_.reset();
         for (auto& [name, work] : work_) start_over(name);
@@ -392,7 +395,8 @@ void Packer::answer() {
     const std::vector<uint32_t> tickets = std::exchange(tickets_, {});
     const std::optional<Lsn> lsn = capture_(!tickets.empty());
     const uint64_t wal = pack_->wal_generation();
-    if (!tickets.empty() && !pack_->sync()) record_failed_sync(control_, wal);
+    const bool is_synced = tickets.empty() || pack_->sync();
+    if (!is_synced) record_failed_sync(control_, wal);
     if (has_failed_sync(control_, wal)) {
         const std::string sentence = layout_.db +
                                      "-wal cannot be synced, so no commit is confirmed until the "
@@ -400,7 +404,7 @@ void Packer::answer() {
         return ledger_.set_problem(".group", Error{Errc::io, sentence});
     }
     ledger_.set_problem(".group", ok_status());
-    if (lsn && !tickets.empty()) answer_requests(control_, tickets, *lsn);
+    if (lsn && is_synced && !tickets.empty()) answer_requests(control_, tickets, *lsn);
 }
 
 Status Packer::flush(Nanos patience) {

@@ -16,7 +16,9 @@ constexpr uint64_t wal_generation(uint32_t salt1, uint32_t salt2) {
     return uint64_t{salt1} << 32 | salt2;
 }
 
+// Both functions take 0 for an unknown or empty WAL, which has not failed.
 inline void record_failed_sync(const Control& control, uint64_t generation) {
+    if (generation == 0) return;
     control->failed_wals[generation % std::size(control->failed_wals)].store(generation);
 }
 
