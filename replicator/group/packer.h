@@ -118,6 +118,7 @@ class Packer {
     Status find_renames();
     // packer_file.cc
     Status catch_up(const std::string& name);
+    void remember_loss(const Work& work, const PackJob& job);
     Result<bool> save_lost(const std::string& name, Work& work);
     Status advance_or_retry(const std::string& name, Work& work);
     Status advance(const std::string& name, Work& work);

@@ -66,6 +66,7 @@ Status Packer::advance(const std::string& name, Work& work) {
         return ok_status();
     }
     const bool done = TANIST_TRY(work.job->step(*pack_, work.view));
+    remember_loss(work, *work.job);
     work.due = boot_now();
     return done ? finish_job(name, work) : ok_status();
 }
@@ -130,12 +131,15 @@ Status Packer::refresh(const std::string& name, Work& work) {
     return !pinned && pinned.error().code == Errc::busy && view.is_open() ? view.refresh() : pinned;
 }
 
+// After a checkpoint no later job sees the damage, so it is remembered until it is saved.
+void Packer::remember_loss(const Work& work, const PackJob& job) {
+    if (job.is_damaged() && work.saved_tag != job.file().tag) unsaved_tags_.insert(job.file().tag);
+}
+
 // The file is the truth, so the replicas will go back, too. Some of the commits may be confirmed.
 // So a damaged file's job waits until the packed state is saved. False: it must wait.
 Result<bool> Packer::save_lost(const std::string& name, Work& work) {
     const PackedFile& packed = work.job->file();
-    // After a checkpoint no later job sees the damage, so it is remembered until it is saved.
-    if (work.job->is_damaged() && work.saved_tag != packed.tag) unsaved_tags_.insert(packed.tag);
     if (!work.saving.valid()) {
         if (!unsaved_tags_.contains(packed.tag)) return true;
         if (++in_background_ > kInBackgroundMax) return false;
@@ -162,6 +166,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     const KnownFile known = ledger_.get(name);
     Result<PackJob> job = PackJob::begin(*pack_, view, name, known, work.suspects);
     if (!job) return job.error();
+    remember_loss(work, *job);
     // A long change is followed by a checkpoint and a new WAL, which no longer names its pages.
     if (job->is_long() && view.check())
         work.suspects = {job->file().tag, view.place(), job->suspects()};
@@ -174,6 +179,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         TANIST_TRY(view.refresh_steadily());
         job = PackJob::begin(*pack_, view, name, known, work.suspects);
         if (!job) return job.error();
+        remember_loss(work, *job);
     }
     // With journal_mode MEMORY or OFF, each commit looks like a cp.
     if (work.overwritten && (view.is_wal_mode() || !known.place.in_rollback_mode))

@@ -92,6 +92,16 @@ def a_damaged_database_that_cannot_be_saved_does_not_fill_the_disk(lab):
 
 
 @case
+def lost_commits_are_saved_although_their_file_waits_behind_many_large_ones(lab):
+    create('a/y.db', 1, megabytes=3), narrow_group(lab, rate=8e6), insert(db := lab.waiting('a/y.db'), 3)
+    os.mkdir('new'), [create(f'new/{number}.db', megabytes=3) for number in range(40)]
+    [os.rename(f'new/{number}.db', f'a/{number}.db') for number in range(40)], eventually(lambda: logged(lab, 'a') > 8)
+    os.rename('a/y.db', 'a/z.db'), db.close(), eventually(lambda: logged(lab, 'a') > 16)
+    run('a/z.db', 'INSERT INTO t VALUES(4)'), shows('b/z.db', 1, 4)  # its close hides the loss
+    assert lab.saved('a') == [[1, 3]]
+
+
+@case
 def commits_go_on_if_a_damaged_database_is_renamed_during_its_save(lab):
     hang_in_save(lab), os.rename('a/z.db', 'a/w.db'), eventually(lambda: lab.databases('a')['renamed'] == 2)
     insert(lab.waiting('a/x.db'), 2), os.remove('hang'), shows('b/w.db', 1)
