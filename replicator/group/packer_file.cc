@@ -261,11 +261,13 @@ void Packer::drop_job(Work& work) {
 // A deleted file may have been copied first. Its commits must not leave the pack before they
 // return. Returns the name of an unfinished new file that may have been made before the deletion.
 const std::string* Packer::find_unfinished_copy(const Work& deleted) const {
-    const Nanos ago = boot_now() - (deleted.changed_at + kAbsentFor);
+    const Instant deletion = deleted.changed_at + kAbsentFor;
     for (const auto& [name, work] : work_) {
         if (work.job ? !work.job->is_new() : work.unfinished.id == 0) continue;
+        // A step of the wall clock spoils the birth time, and a rename spoils `pending_since`.
+        if (work.pending_since < deletion) return &name;
         const Result<FileStamp> file = stamp_of(layout_.path_of(name));
-        if (!file || file->born_ns < unix_now_ns() - ago.count()) return &name;
+        if (!file || file->born_ns < unix_now_ns() - (boot_now() - deletion).count()) return &name;
     }
     return nullptr;
 }
