@@ -56,6 +56,7 @@ class Ledger {
     // Shows the counts, and saves what is due. After a failure a later call tries again.
     void publish(ControlGroup& shown);
     void save();
+    bool is_saved() const { return !files_changed_; }
 
   private:
     Status save_files() const;

@@ -158,6 +158,10 @@ Status Unpacker::hand_over() {
     }
     for (const std::string& name : failed) ledger_.distrust(name);
     ledger_.save();
+    if (!failed.empty() && !ledger_.is_saved()) {
+        control_->file_system_failed.store(1);  // or the next try would trust these files
+        return Error{Errc::io, layout_.ledger() + " cannot be written; repair that disk"};
+    }
     behind.merge(failed);
     TANIST_TRY(write_names(layout_.behind(), behind));
     TANIST_TRY(write_names(layout_.directories(), {}));  // they are of an earlier time as primary

@@ -452,7 +452,7 @@ struct ControlBlock {
     std::atomic<int64_t> heard_open_ns;
     ControlUncaptured uncaptured;
     std::atomic<uint64_t> failed_wals[32];  // their salts; see failed_wal_sync.h
-    // Of a group. 1: a syncfs has failed in a promotion that has not ended, so no file is trusted.
+    // Of a group. 1: a promotion that has not ended may have lost any write, so no file is trusted.
     std::atomic<uint32_t> file_system_failed;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
