@@ -10,8 +10,8 @@
 // to many databases write a few pages of it instead of two each.
 //
 // A pack may come from another node or from an archive, so its schema, names and sizes are checked.
-// All functions but open(), begin_…() and those for the WAL require a transaction. One
-// thread at a time.
+// All functions but open(), begin_…() and those for the WAL require a transaction.
+// One thread at a time.
 #pragma once
 
 #include <map>

@@ -287,7 +287,8 @@ Status Packer::pack_what_is_due() {
         if (work.due <= now) due.emplace_back(work.due, name);
         is_for_awaited |= awaited_goes_first_ && work.due <= now && work.has_awaited_job();
         jobs_ += work.job.has_value();
-        in_background_ += work.view.writes_back() || work.view.recovers() || work.saving.valid();
+        in_background_ +=
+            work.view.writes_back() || work.view.recovers() || is_running(work.saving);
     }
     std::ranges::sort(due);
     round_files_ = due.size();
