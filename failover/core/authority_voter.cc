@@ -110,6 +110,7 @@ bool AuthorityVoter::needs_vote() {
     if (follows && now_ < missed) {
         needed_until_ = kLongAgo;
         due_ = missed;
+        failed_writes_ = 0;  // no later write would end this count
     }
     const bool decides =
         ask_ && !judge(*ask_) && candidate_.would_win_with({key_, false, record_->policy, {}});

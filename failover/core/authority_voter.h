@@ -100,7 +100,7 @@ class AuthorityVoter : NodePart {
     std::optional<Request> request_;
     Instant sent_ = kLongAgo;
     uint64_t failures_ = 0;       // in a row
-    uint64_t failed_writes_ = 0;  // in a row; successful reads do not reset it
+    uint64_t failed_writes_ = 0;  // in a row; a living leader resets it, a read does not
     Instant due_{0};
 };
 

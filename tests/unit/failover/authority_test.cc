@@ -107,6 +107,18 @@ TEST_CASE(
     CHECK_FALSE(has_quorum(token, config));
 }
 
+TEST_CASE_FIXTURE(ClusterFixture, "authority: a replica forgets failed writes beside a leader") {
+    make(config_with_authority(2));
+    run(30s);
+    const int leader = primary();
+    authority_is_full = cut[leader] = true;
+    run(3 * config.timing.lease / 4);
+    CHECK_FALSE(node(1 - leader).view().authority->would_elect);
+    authority_is_full = cut[leader] = false;
+    run(30s);
+    CHECK(node(1 - leader).view().authority->would_elect);
+}
+
 TEST_CASE("authority: a group has at most one") {
     Config config = config_with_authority(2);
     CHECK(why_invalid(config) == "");

@@ -188,10 +188,12 @@ struct ClusterFixture {
     std::map<int, bool> cut;
     Instant now{1'000'000'000'000};
     uint64_t appended = 0;
+    std::optional<AuthorityRecord> authority_record;
+    bool authority_is_full = false;
 
     void make(const Config& with) {
         config = with;
-        for (size_t i = 0; i < config.members.size(); ++i) {
+        for (size_t i = 0; i < config.members.size() - (config.authority() != nullptr); ++i) {
             signers.push_back(std::make_unique<SimSigner>(static_cast<int>(i)));
             logs.emplace_back();
             gates.emplace_back();
@@ -229,8 +231,15 @@ struct ClusterFixture {
                 step(node, event::Drained{});
             } else if (auto* report = std::get_if<action::Report>(&action)) {
                 reports.push_back(report->what);
+            } else if (auto* ask = std::get_if<action::AskAuthority>(&action)) {
+                step(node, ask_authority(ask->write));
             }
         }
+    }
+    AuthorityAnswer ask_authority(const std::optional<AuthorityRecord>& write) {
+        if (!write) return {true, authority_record};
+        if (!authority_is_full) authority_record = write;
+        return {!authority_is_full, {}};
     }
     void send_to(int from, int to, const Message& message) {
         if (cut[from] || cut[to] || static_cast<size_t>(to) >= nodes.size()) return;
