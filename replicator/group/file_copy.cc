@@ -213,17 +213,19 @@ Status delete_removed(const Layout& layout, Nanos keep) {
     }
     const Result<uint64_t> free = free_bytes(layout.directory);
     const bool has_room = !free || *free >= bytes;
+    Status outcome = ok_status();
     for (const auto& [name, dated] : copies) {
         bool has_oldest = false;
         for (const std::string& file : dated) {
             if (is_younger_than(file, keep) &&
                 (has_room || !std::exchange(has_oldest, true) || file == *dated.rbegin()))
                 continue;
-            TANIST_TRY(remove_wal_of(layout.removed() + "/" + file));
-            TANIST_TRY(remove_path(layout.removed() + "/" + file));
+            Status deleted = remove_wal_of(layout.removed() + "/" + file);
+            if (deleted) deleted = remove_path(layout.removed() + "/" + file);
+            if (!deleted) outcome = deleted;
         }
     }
-    return ok_status();
+    return outcome;
 }
 
 // A file that stays only takes room, and the next start tries again.

@@ -27,9 +27,8 @@ Status sync_database(const std::string& path);
 // An unused path for the database `name` in `folder`, which is created. It begins with the time.
 Result<std::string> dated_path(const std::string& folder, const std::string& name);
 std::string flat_name(std::string name);  // as it ends such a path: % for each slash
-// Deletes the copies in Layout::removed() that are older than `keep`.
+// Deletes the copies in Layout::removed() that are older than `keep`. Returns the last failure.
 Status delete_removed(const Layout& layout, Nanos keep);
-constexpr Nanos kDeleteRemovedEvery = std::chrono::seconds(10);
 // Deletes the halves of saved copies that a kill has left. Requires: nobody writes such a copy.
 void delete_unfinished_copies(const Layout& layout);
 

@@ -29,10 +29,9 @@ constexpr size_t kClosedFilesHeld = 200;
 }  // namespace
 
 Packer::Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
-               const Patterns& configured, Nanos keep_removed, Control& control, Capture capture)
+               const Patterns& configured, Control& control, Capture capture)
     : api_(api),
       layout_(layout),
-      keep_removed_(keep_removed),
       control_(control),
       capture_(std::move(capture)),
       unused_pattern_(configured.first_missing_in(patterns)),
@@ -81,7 +80,7 @@ Status Packer::start(Gate gate) {
 
 Status Packer::take_files_over() {
     if (TANIST_TRY(is_there(layout_.follows()))) {
-        TANIST_TRY(Unpacker(api_, layout_, control_, Nanos::max()).hand_over());
+        TANIST_TRY(Unpacker(api_, layout_, control_).hand_over());
         ledger_ = Ledger(layout_);
     }
     const Result<NameSet> behind = read_names(layout_.behind());
@@ -126,10 +125,6 @@ void Packer::run() {
             if (boot_now() >= stamps_due_) {
                 compare_stamps();
                 ledger_.set_problem(".files", restore_own_files());
-            }
-            if (boot_now() >= delete_due_) {
-                delete_due_ = boot_now() + std::min(keep_removed_, kDeleteRemovedEvery);
-                ledger_.set_problem(".removed", delete_removed(layout_, keep_removed_));
             }
             listen();
             if (until_due() <= 0ns) round();

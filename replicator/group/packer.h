@@ -27,7 +27,7 @@ class Packer {
     // `control` must outlive this object. If one of the `configured` patterns is not among
     // `patterns`, the status shows a problem. If `patterns` has more, the status shows a notice.
     Packer(const SqliteApi& api, const Layout& layout, Patterns patterns,
-           const Patterns& configured, Nanos keep_removed, Control& control, Capture capture);
+           const Patterns& configured, Control& control, Capture capture);
     ~Packer();
 
     // A fence takes three steps, so that the commits from before it reach the replicas.
@@ -133,7 +133,6 @@ class Packer {
 
     const SqliteApi& api_;
     const Layout layout_;
-    const Nanos keep_removed_;  // for the copies from this node's time as a replica
     Control& control_;
     const Capture capture_;
     const std::string unused_pattern_;
@@ -163,7 +162,6 @@ class Packer {
     std::vector<uint32_t> tickets_;  // to answer after this round
     Instant scan_due_;
     Instant stamps_due_;
-    Instant delete_due_;
     Instant not_before_;  // the pack has failed
     StepWindow long_steps_;
     bool awaited_goes_first_ = true;  // alternates with each long step

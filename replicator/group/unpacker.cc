@@ -23,11 +23,10 @@ constexpr size_t kFilesSyncedSingly = 200;
 
 }  // namespace
 
-Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control, Nanos keep_removed)
+Unpacker::Unpacker(const SqliteApi& api, const Layout& layout, Control& control)
     : api_(api),
       layout_(layout),
       control_(control),
-      keep_removed_(keep_removed),
       open_max_(std::min(kOpenFilesMax, allow_many_descriptors() / 8)),
       ledger_(layout),
       follows_(stat_path(layout.follows()).ok()) {
@@ -48,10 +47,6 @@ Lsn Unpacker::catch_up(Lsn applied, LateFiles& late, Nanos for_readers) {
         close_idle();
         if (watch_ && !control_.was_removed())
             ledger_.set_problem(".files", watch_->patterns().restore(layout_));
-    }
-    if (boot_now() >= delete_due_) {
-        delete_due_ = boot_now() + std::min(keep_removed_, kDeleteRemovedEvery);
-        ledger_.set_problem(".removed", delete_removed(layout_, keep_removed_));
     }
     Lsn shown = backlog_shows_.value_or(seen_);
     late = {.others = shown, .names = {}};

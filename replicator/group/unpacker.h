@@ -13,7 +13,7 @@ namespace tanist {
 class Unpacker {
   public:
     // `control` must outlive this object.
-    Unpacker(const SqliteApi& api, const Layout& layout, Control& control, Nanos keep_removed);
+    Unpacker(const SqliteApi& api, const Layout& layout, Control& control);
     ~Unpacker();
 
     // The pack is at `applied`. Returns the LSN that all files have reached, and fills `late`. On a
@@ -72,7 +72,6 @@ class Unpacker {
     const SqliteApi& api_;
     const Layout layout_;
     Control& control_;
-    const Nanos keep_removed_;
     const size_t open_max_;
     Ledger ledger_;
     std::unique_ptr<Pack> pack_;  // null after an error
@@ -100,7 +99,6 @@ class Unpacker {
     Nanos for_readers_{0};
     Instant scan_due_;
     Instant close_due_;
-    Instant delete_due_;
     std::map<std::string, LongWork> long_work_;  // each one's FileCopy belongs to its thread
 };
 

@@ -283,16 +283,26 @@ std::string Node::new_place() const {
 
 void Node::wait_finished(int wake_fd) {
     std::string reason;
-    RateLimit sweeps{10s};
+    const Nanos keep = std::max(options_.settings.keep_removed, options_.settings.apply_delay);
+    RateLimit deletions{std::min<Nanos>(keep, 10s)};
     while (!wait_readable(wake_fd, 500ms)) {
         if (finished(&reason)) return;
         check_log_key();  // here, because the disk of a secret must not hold up an election
-        // A group's packer or unpacker does this. After an error the next call tries again.
-        const Settings& settings = options_.settings;
-        if (!layout_.is_group() && !options_.stands_in && sweeps.allows(boot_now()))
-            static_cast<void>(
-                delete_removed(layout_, std::max(settings.keep_removed, settings.apply_delay)));
+        // An engine that stands in may lack the service's settings.
+        if (!options_.stands_in && deletions.allows(boot_now())) delete_old_copies(keep);
     }
+}
+
+// The deletion of a large file takes long, and no commit waits for this thread.
+void Node::delete_old_copies(Nanos keep) {
+    const Status deleted = delete_removed(layout_, keep);
+    const std::string sentence =
+        deleted ? "" : deleted.error().message + "; delete that expired copy yourself";
+    const std::string former = std::exchange(failed_deletion_, sentence);
+    if (!deleted && sentence != former)
+        note(NoteLevel::warning, "an expired copy stays", {{"reason", sentence}});
+    const std::string shown = control_.notice();  // any other notice matters more
+    if (shown != sentence && (shown.empty() || shown == former)) control_.set_notice(sentence);
 }
 
 }  // namespace tanist

@@ -54,6 +54,7 @@ class Node final : RoleHost {
     Status open();
     Status open_log_key();
     void check_log_key();
+    void delete_old_copies(Nanos keep);
     Status bind();
     Status start_threads();
     void run();
@@ -101,6 +102,7 @@ class Node final : RoleHost {
     Mailbox<NodeOrder> orders_;
     std::atomic<bool> key_changed_{false};  // tells the network thread to load the new identity
     RateLimit unread_votes_{1min};          // of the network thread
+    std::string failed_deletion_;           // of the thread in wait_finished()
     const Site site_;
     AdminCommands commands_{layout_, peer_auth_, orders_};
     HookRunner hooks_{options_.settings.hooks};  // called by the node thread, or before it runs

@@ -105,8 +105,7 @@ Status ApplyLoop::open(std::string* sync_reason) {
 
 void ApplyLoop::open_files() {
     if (!shared_.layout.is_group()) return;
-    unpacker_ = std::make_unique<Unpacker>(shared_.api, shared_.layout, shared_.control,
-                                           shared_.settings.keep_removed);
+    unpacker_ = std::make_unique<Unpacker>(shared_.api, shared_.layout, shared_.control);
 }
 
 int64_t ApplyLoop::intent_written_ns() const {

@@ -132,3 +132,44 @@ def a_replica_applies_commits_while_it_sets_a_large_database_aside(lab):
 def a_replica_applies_a_large_commit_beside_long_work_on_another_file(lab):
     hang_on_large_file(lab), lab.waiting('a/x.db', 'applied:1').execute('INSERT INTO ballast VALUES(randomblob(6000000))')
     os.remove('hang'), become_equal('a', 'b')
+
+
+def services_keep_removed(lab, time):
+    create('a/x.db'), lab.must('init', 'a'), lab.add('a', 'b')
+    for node in 'ba':
+        pathlib.Path('service.toml').write_text(f'[group]\npath = "{lab.folder}/{node}"\nkeep_removed = "{time}"')
+        lab.serve(node, '--config', 'service.toml')
+    lab.streams('a')
+
+
+def expired_copy(node, name):
+    os.makedirs(folder := node + '/.group-tanist/removed', exist_ok=True)
+    return pathlib.Path(f'{folder}/1-{name}')
+
+
+@case
+def commits_go_on_while_both_nodes_delete_an_expired_copy(lab):
+    os.symlink('1-y.db', 'hang')
+    with lab.failing_disk(REMOVALS_HANG='hang'):
+        services_keep_removed(lab, '1s')
+    for node in 'ab':
+        (copy := expired_copy(node, 'y.db')).touch(), eventually(lambda: os.path.exists('hang.seen'))
+        insert(lab.waiting('a/x.db', 'applied:1'), 1)
+        os.remove('hang'), eventually(lambda: not copy.exists()), os.remove('hang.seen'), os.symlink('1-y.db', 'hang')
+
+
+@case
+def an_expired_copy_that_cannot_be_deleted_is_named_and_keeps_no_other(lab):
+    services_keep_removed(lab, '1s'), os.makedirs('obstacle/full')
+    os.rename('obstacle', obstacle := expired_copy('b', 'y.db')), (other := expired_copy('b', 'z.db')).touch()
+    eventually(lambda: not other.exists() and '1-y.db' in (lab.must('status', 'b')['notice'] or ''))
+    os.rename(obstacle, 'away'), eventually(lambda: not lab.must('status', 'b')['notice'])
+
+
+@case
+def an_engine_without_the_settings_of_its_service_deletes_no_copy(lab):
+    services_keep_removed(lab, '36500d'), lab.kill('a'), (copy := expired_copy('a', 'y.db')).touch()
+    with unittest.mock.patch.dict(os.environ, TANIST_DAEMON=lab.build + '/tanistd'):
+        lab.program('a/x.db', 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
+    eventually(lambda: not os.path.exists('b/x.db-wal')), lab.serve('a', '--config', 'service.toml')
+    assert copy.exists()
