@@ -18,6 +18,7 @@ namespace {
 // Without a sync a checkpoint is cheap, and thousands of long WALs are not. Each file adds up to
 // as many again, so that files with the same load do not all checkpoint at once.
 constexpr uint32_t kWriteBackFrames = 8;
+constexpr Nanos kWriteBackAgainAfter = std::chrono::seconds(1);
 constexpr const char* kUnfinished = "-tanist-new";
 constexpr uint64_t kWalKeptBytesMax = 4u << 20;
 constexpr size_t kExtractBytes = 1u << 20;
@@ -270,10 +271,11 @@ Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
         if (pages) {
             if (pages->size() > bytes_max / packed.page_bytes) return false;
             if (!TANIST_TRY(write_closed(pack, packed, *pages)))
-                TANIST_TRY(write(pack, packed, std::move(*pages)));
+                TANIST_TRY(write(pack, packed, std::move(*pages), bytes_max));
             return true;
         }
     }
+    if (wal_backlog_bytes() > bytes_max) return false;
     close();
     TANIST_TRY(make_parents(layout_.root(), name_));
     if (const Status alone = refuse_own_node(path_); !alone)
@@ -375,7 +377,7 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
     }
     if (outdates) TANIST_TRY(outdate_schemas(layout_, path_, view.has_other_users()));
     view.close();
-    TANIST_TRY(write(pack, packed, std::move(differing)));
+    TANIST_TRY(write(pack, packed, std::move(differing), bytes_max));
     if (outdates) TANIST_TRY(outdate_schemas(layout_, path_, false));
     return true;
 }
@@ -428,7 +430,7 @@ Status FileCopy::record_closed(const PackedFile& packed) {
     return ok_status();
 }
 
-Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages) {
+Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, uint64_t bytes_max) {
     if (!handle_) {
         TANIST_TRY(refuse_readers_of_lost_wal(path_));
         auto opened = connect_to(api_, path_);
@@ -447,7 +449,7 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages) {
     TANIST_TRY(record_wal());
     if (known_.place.wal.max_frame >=
         known_.place.backfilled + kWriteBackFrames + packed.id % kWriteBackFrames)
-        write_back();
+        write_back(bytes_max);
     return ok_status();
 }
 
@@ -464,18 +466,43 @@ Status FileCopy::record_wal() {
     return ok_status();
 }
 
-bool FileCopy::waits_for_readers(Nanos longest) {
+bool FileCopy::waits_for_readers(Nanos longest, uint64_t bytes_max) {
     return handle_ && WalWriter(*handle_, *handle_).waits_for_readers(restart_wait_, longest, [&] {
-        write_back();
+        write_back(bytes_max);
         return is_untouched();  // a checkpoint that fails midway leaves another stamp
     });
 }
 
+uint64_t FileCopy::wal_backlog_bytes() const {
+    const FilePlace& place = known_.place;
+    const uint32_t frames = place.wal.max_frame - std::min(place.wal.max_frame, place.backfilled);
+    return handle_ ? uint64_t{frames} * place.wal.page_bytes : 0;
+}
+
+uint64_t FileCopy::bytes_to_write_back() {
+    const Result<uint32_t> frames = WalWriter(*handle_, *handle_).frames_to_write_back();
+    return frames ? uint64_t{*frames} * known_.place.wal.page_bytes : 0;
+}
+
+bool FileCopy::has_long_write_back(uint64_t bytes_max) {
+    return wal_backlog_bytes() > bytes_max &&
+           boot_now() - write_back_failed_at_ >= kWriteBackAgainAfter &&
+           bytes_to_write_back() > bytes_max;
+}
+
 // After a failure the stamp is not the known one, so the next update() compares the file.
-bool FileCopy::write_back() {
+bool FileCopy::write_back(uint64_t bytes_max) {
     FilePlace& place = known_.place;
     if (!handle_ || place.backfilled == place.wal.max_frame || !is_untouched()) return true;
-    if (!handle_->checkpoint_passive()) return false;
+    if (wal_backlog_bytes() > bytes_max) {
+        // SQLite sorts the whole backlog before it finds that a reader allows nothing.
+        const uint64_t bytes = bytes_to_write_back();
+        if (bytes == 0 || bytes > bytes_max) return false;
+    }
+    if (!handle_->checkpoint_passive()) {
+        write_back_failed_at_ = boot_now();
+        return false;
+    }
     // SQLite overwrites a restarted WAL, and never shortens it.
     if (const Result<FileStat> wal = stat_path(path_ + "-wal");
         wal && wal->bytes > kWalKeptBytesMax)
@@ -487,7 +514,7 @@ bool FileCopy::write_back() {
 
 void FileCopy::close() {
     if (!handle_) return;
-    write_back();
+    write_back(UINT64_MAX);
     const Result<FileStamp> stamp = stamp_of(path_);
     handle_.reset();
     // SQLite leaves the WAL of a replaced file, and would play it into the new one.

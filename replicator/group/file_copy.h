@@ -50,9 +50,13 @@ class FileCopy {
     bool is_doubted() const { return doubted_; }
     bool is_open() const { return handle_ != nullptr; }
     // True: update() should wait, so that the WAL can restart. Ask again soon.
-    bool waits_for_readers(Nanos longest);
-    // False: a reader still needs the WAL.
-    bool write_back();
+    bool waits_for_readers(Nanos longest, uint64_t bytes_max);
+    // The bytes of the WAL that the file lacks. close() writes them back, whatever their number.
+    uint64_t wal_backlog_bytes() const;
+    // True: the readers allow a write-back of more than `bytes_max`, and none has failed just now.
+    bool has_long_write_back(uint64_t bytes_max);
+    // False: a reader still needs the WAL, or that is more than `bytes_max` of work.
+    bool write_back(uint64_t bytes_max);
     void close();
 
   private:
@@ -61,8 +65,9 @@ class FileCopy {
     Status check_unknown_file() const;
     Result<bool> refresh(FileView& view);
     Status save(FileView& view, const std::string& folder);
-    Status write(Pack& pack, const PackedFile& packed, PageList pages);
+    Status write(Pack& pack, const PackedFile& packed, PageList pages, uint64_t bytes_max);
     Result<bool> write_closed(Pack& pack, const PackedFile& packed, const PageList& pages);
+    uint64_t bytes_to_write_back();
     Status record_wal();
     Status record_closed(const PackedFile& packed);
     Status create(Pack& pack, const PackedFile& packed);
@@ -78,6 +83,7 @@ class FileCopy {
     bool doubted_;
     bool avoids_connection_ = false;
     RestartWait restart_wait_;
+    Instant write_back_failed_at_;
     std::unique_ptr<SqliteHandle> handle_;
 };
 

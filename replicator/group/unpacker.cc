@@ -225,8 +225,11 @@ Status Unpacker::update_files(uint64_t bytes_max) {
     const size_t open_most = std::min(open_.size() + 1, open_max_);
     for (const auto& [since, name] : due) {
         Behind& behind = behind_.at(name);
-        behind.waits_for_readers =
-            !does_all && !behind.is_long && copy_of(name).waits_for_readers(for_readers_);
+        // Without a free thread the file's commits go on, and its WAL grows.
+        if (!behind.is_long && long_work_.size() < kLongWorkMax)
+            behind.is_long = copy_of(name).has_long_write_back(bytes_max);
+        behind.waits_for_readers = !does_all && !behind.is_long &&
+                                   copy_of(name).waits_for_readers(for_readers_, bytes_max);
         if (behind.waits_for_readers) {
             behind.due = now + RestartWait::kPollEvery;
         } else if (does_all || !behind.is_long) {
@@ -316,7 +319,7 @@ Status Unpacker::scan(bool is_routine) {
 void Unpacker::rename(const Pack::Change& change) {
     const Behind& old = touch(change.old_name);
     if (old.is_long || doubted_.contains(change.old_name) || old.failing_since.ns != 0 ||
-        open_.contains(change.name))
+        open_.contains(change.name) || is_slow_to_close(change.old_name))
         return;
     close(change.old_name);
     KnownFile known = ledger_.get(change.old_name);
@@ -359,19 +362,23 @@ void Unpacker::updated(const std::string& name, const Result<bool>& outcome) {
         if (now - behind.failing_since >= kLockedFilePatience) ledger_.set_problem(name, failure_);
     } else if (!*outcome) {
         behind.is_long = true;
+        behind.due = boot_now();  // files that have waited longer get a thread first
     } else {
         behind_.erase(name);
         ledger_.set_problem(name, ok_status());
-        if (!copy.is_open() || open_.size() > open_max_) close(name);
+        if (!copy.is_open() || (open_.size() > open_max_ && !is_slow_to_close(name))) close(name);
     }
 }
 
 void Unpacker::begin_long_work(const std::string& name) {
-    auto outcome = run_in_background([this, &copy = copy_of(name)]() -> Result<bool> {
-        const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
-        TANIST_TRY(pack->begin_read());
-        return copy.update(*pack, UINT64_MAX);
-    });
+    auto outcome = run_in_background(
+        [this, &copy = copy_of(name), for_readers = for_readers_]() -> Result<bool> {
+            copy.write_back(UINT64_MAX);
+            if (copy.waits_for_readers(for_readers, UINT64_MAX)) return false;
+            const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
+            TANIST_TRY(pack->begin_read());
+            return copy.update(*pack, UINT64_MAX);
+        });
     if (!outcome.valid()) return updated(name, needs_thread(name));
     long_work_[name] = {seen_, std::move(outcome)};
 }
@@ -385,8 +392,14 @@ void Unpacker::end_long_work(Wait wait) {
         const auto ended = long_work_.extract(next++);
         const Result<bool> outcome = ended.mapped().outcome.get();
         updated(ended.key(), outcome);
-        if (outcome) touch(ended.key()).shown = ended.mapped().began;  // the pack may have gone on
+        // The pack may have gone on.
+        if (outcome && *outcome) touch(ended.key()).shown = ended.mapped().began;
     }
+}
+
+bool Unpacker::is_slow_to_close(const std::string& name) const {
+    const auto open = open_.find(name);
+    return open != open_.end() && open->second.copy->wal_backlog_bytes() > limits::kLargeFileBytes;
 }
 
 void Unpacker::close(const std::string& name) {
@@ -403,7 +416,10 @@ void Unpacker::close_idle() {
         auto& [name, open] = *next++;
         if (now - open.used < kCloseAfter || behind_.contains(name)) continue;
         open.used = now;
-        if (open.copy->write_back()) close(std::string(name));
+        if (open.copy->write_back(limits::kLargeFileBytes))
+            close(std::string(name));
+        else if (open.copy->has_long_write_back(limits::kLargeFileBytes))
+            touch(name);
         if (boot_now() - now < kChoreLongest) continue;
         close_due_ = boot_now() + kChoreLongest;
         return;

@@ -66,6 +66,7 @@ class Unpacker {
     void updated(const std::string& name, const Result<bool>& outcome);
     void begin_long_work(const std::string& name);
     void end_long_work(Wait wait);
+    bool is_slow_to_close(const std::string& name) const;
     void close(const std::string& name);
     void close_idle();
 

@@ -173,3 +173,36 @@ def an_engine_without_the_settings_of_its_service_deletes_no_copy(lab):
         lab.program('a/x.db', 'INSERT INTO t VALUES(1)'), shows('b/x.db', 1)
     eventually(lambda: not os.path.exists('b/x.db-wal')), lab.serve('a', '--config', 'service.toml')
     assert copy.exists()
+
+
+def hang_in_write_back(lab, then):
+    """A reader of b/y.db ends, and leaves a long WAL. `then` gets the writer of a/y.db."""
+    create('a/x.db'), create('a/y.db')
+    with lab.failing_disk(WRITES_HANG='hang'):
+        lab.cluster()
+    with stock('b/y.db', 'ro') as reader:
+        reader.executescript('BEGIN; SELECT * FROM t')
+        (db := lab.waiting('a/y.db', 'applied:1')).executescript('INSERT INTO ballast VALUES(randomblob(1000000));' * 6)
+        os.symlink('b/y.db', 'hang')
+    then(db), eventually(lambda: os.path.exists('hang.seen')), insert(lab.waiting('a/x.db', 'applied:1'), 1)
+    os.remove('hang'), eventually(lambda: not os.path.exists('b/y.db-wal')), become_equal('a', 'b')
+
+
+@case
+def a_replica_applies_commits_while_it_writes_the_long_wal_of_an_idle_file_back(lab):
+    hang_in_write_back(lab, lambda db: None)
+
+
+@case
+def a_replica_applies_commits_while_it_writes_the_long_wal_of_a_busy_file_back(lab):
+    hang_in_write_back(lab, lambda db: insert(lab.waiting('a/y.db'), 1))
+
+
+@case
+def a_replica_applies_commits_while_it_writes_the_long_wal_of_a_renamed_file_back(lab):
+    hang_in_write_back(lab, lambda db: (db.close(), os.rename('a/y.db', 'a/z.db')))
+
+
+@case
+def a_replica_applies_commits_while_it_writes_the_long_wal_of_a_deleted_file_back(lab):
+    hang_in_write_back(lab, lambda db: (db.close(), os.remove('a/y.db')))
