@@ -77,6 +77,8 @@ class Pack {
     // Begins a passive checkpoint on another thread if the WAL has grown. No commit waits for it.
     // A failed sync of the WAL is recorded in `control`, which must outlive this object.
     void write_back_when_due(const Control& control);
+    // While `flag` is set, read() fails with busy. The flag must outlive this object.
+    void interrupt_at(const std::atomic<bool>& flag) { interrupted_ = &flag; }
     // If this is true, close the pack. That rolls its transaction back.
     bool failed() const { return sql_.failed(); }
 
@@ -136,6 +138,7 @@ class Pack {
     std::unique_ptr<SqliteHandle> handle_;
     Statements sql_;
     const FileId id_;
+    const std::atomic<bool>* interrupted_ = nullptr;
     std::future<void> write_back_;
     uint32_t write_back_began_at_ = 0;  // the length of the WAL then, in frames
     int64_t transaction_ = 0;           // the number of this one; 0: it has made no change yet

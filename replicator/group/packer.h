@@ -2,8 +2,8 @@
 // works in rounds. A round takes one step for each file that has changed, in one transaction of the
 // pack. A file that does not change costs an entry in the ledger and nothing else.
 //
-// The packer has one thread, and at most three more for checkpoints, recoveries and saves. Any
-// other thread may call the public functions.
+// The packer has one thread, and at most four more for checkpoints, recoveries, saves and
+// catch-ups. Any other thread may call the public functions.
 #pragma once
 
 #include <deque>
@@ -117,7 +117,8 @@ class Packer {
     Status keep_behind(const std::string& from, const std::string& to);
     Status find_renames();
     // packer_file.cc
-    Status catch_up(const std::string& name);
+    Result<bool> prepare_catch_up(const std::string& name, bool doubted);
+    Result<bool> catch_up(const std::string& name);
     void remember_loss(const Work& work, const PackJob& job);
     Result<bool> save_lost(const std::string& name, Work& work);
     Status advance_or_retry(const std::string& name, Work& work);
@@ -169,6 +170,12 @@ class Packer {
     size_t in_background_ = 0;
     Gate gate_ = Gate::closed;
     bool draining_ = false;
+    struct {
+        std::string name;
+        int64_t tag = 0;  // of its packed state
+        KnownFile known;  // belongs to the thread of `outcome`
+        std::future<Status> outcome;
+    } long_catch_up_;
     std::thread thread_;
 };
 

@@ -50,10 +50,31 @@ Result<int64_t> save(const SqliteApi& api, const Layout& layout, const std::stri
     return tag;
 }
 
+// Makes a file equal to the pack, and durable. Updates `known` after a failure, too.
+Status update_durably(const SqliteApi& api, const Layout& layout, Pack& pack,
+                      const std::string& name, KnownFile& known, bool doubted) {
+    FileCopy copy(api, layout, name, known, doubted);
+    Result<bool> updated = copy.update(pack, UINT64_MAX);
+    copy.close();
+    known = copy.known();
+    if (!updated)
+        return std::move(updated).error().in(name + " lacks commits, and takes no writes yet");
+    Status synced = sync_database(layout.path_of(name));
+    if (synced) return synced;
+    known.tag = tag_of_earlier_boot(known.tag);
+    return std::move(synced).error().in(name + " is not durable, and takes no writes yet");
+}
+
 }  // namespace
 
 Status Packer::advance(const std::string& name, Work& work) {
-    if (behind_.contains(name)) TANIST_TRY(catch_up(name));
+    if (behind_.contains(name) && !TANIST_TRY(catch_up(name))) {
+        if (!ledger_.problems().contains(name))
+            ledger_.set_problem(
+                name, Error{Errc::busy, name + " is being updated, and takes no writes yet"});
+        work.due = boot_now() + kSavePoll;
+        return ok_status();
+    }
     if (!work.job) {
         const Status viewed = refresh(name, work);
         if (!viewed && viewed.error().code == Errc::not_found) return forget(name, work);
@@ -71,19 +92,51 @@ Status Packer::advance(const std::string& name, Work& work) {
     return done ? finish_job(name, work) : ok_status();
 }
 
-// The promotion could not make this file equal to the pack, so it has taken no write since.
-Status Packer::catch_up(const std::string& name) {
-    NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
-    FileCopy copy(api_, layout_, name, ledger_.get(name), doubted.erase(name) != 0);
-    Result<bool> updated = copy.update(*pack_, UINT64_MAX);
-    copy.close();
-    ledger_.set(name, copy.known());
-    if (!updated)
-        return std::move(updated).error().in(name + " lacks commits, and takes no writes yet");
-    if (Status synced = sync_database(layout_.path_of(name)); !synced) {
-        ledger_.distrust(name);
-        return std::move(synced).error().in(name + " is not durable, and takes no writes yet");
+// Updates a large file beside the rounds. True: catch_up() has little left to do. Files take turns,
+// because after a rename two threads would write one file.
+Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
+    auto& job = long_catch_up_;
+    if (job.outcome.valid() && job.name == name) {
+        if (is_running(job.outcome)) return false;
+        const Status outcome = job.outcome.get();
+        ledger_.set(name, job.known);
+        TANIST_TRY(outcome);
+        return true;
     }
+    const PackedFile packed = TANIST_TRY(pack_->find(name)).value_or(PackedFile{});
+    const Result<FileStamp> file = stamp_of(layout_.path_of(name));
+    const bool is_same_file = job.outcome.valid() && packed.tag == job.tag;
+    const uint64_t bytes =
+        std::max(uint64_t{packed.pages} * packed.page_bytes, file ? file->bytes : 0);
+    if (bytes <= limits::kLargeFileBytes && !is_same_file) return true;
+    if (job.outcome.valid()) return false;
+    job.name = name;
+    job.tag = packed.tag;
+    job.known = ledger_.get(name);
+    ledger_.distrust(name);  // a stop or a rename may miss a failed sync
+    job.outcome = run_in_background([this, &job, doubted]() -> Status {
+        const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
+        pack->interrupt_at(stopping_);
+        TANIST_TRY(pack->begin_read());
+        if (TANIST_TRY(pack->find(job.name)).value_or(PackedFile{}).tag != job.tag)
+            return Error{Errc::busy, job.name + " is being renamed, and takes no writes yet"};
+        const Status done = update_durably(api_, layout_, *pack, job.name, job.known, doubted);
+        if (done || !pack->failed()) return done;
+        return Error{Errc::io, done.error().message + "; if that lasts, run tanist switchover"};
+    });
+    return !job.outcome.valid();
+}
+
+// The promotion could not make this file equal to the pack, so it has taken no write since. False:
+// it must wait.
+Result<bool> Packer::catch_up(const std::string& name) {
+    NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
+    const bool is_doubted = doubted.erase(name) != 0;
+    if (!TANIST_TRY(prepare_catch_up(name, is_doubted))) return false;
+    KnownFile known = ledger_.get(name);
+    const Status updated = update_durably(api_, layout_, *pack_, name, known, is_doubted);
+    ledger_.set(name, known);
+    TANIST_TRY(updated);
     TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
     TANIST_TRY(write_names(layout_.doubted(), doubted));
     NameSet rest = behind_;
@@ -91,7 +144,7 @@ Status Packer::catch_up(const std::string& name) {
     TANIST_TRY(write_names(layout_.behind(), rest));
     behind_ = std::move(rest);
     control_->group.files_lead.store(behind_.empty());
-    return ok_status();
+    return true;
 }
 
 Status Packer::refresh(const std::string& name, Work& work) {

@@ -206,3 +206,28 @@ def a_replica_applies_commits_while_it_writes_the_long_wal_of_a_renamed_file_bac
 @case
 def a_replica_applies_commits_while_it_writes_the_long_wal_of_a_deleted_file_back(lab):
     hang_in_write_back(lab, lambda db: (db.close(), os.remove('a/y.db')))
+
+
+def hang_in_catch_up(lab):
+    """A reader's lock leaves the large b/y.db behind at the promotion."""
+    create('a/x.db'), create('a/y.db', megabytes=6)
+    with lab.failing_disk(WRITES_HANG='hang'):
+        lab.cluster()
+    with stock('b/y.db') as reader:
+        reader.executescript('PRAGMA locking_mode=EXCLUSIVE; SELECT * FROM t'), insert(lab.waiting('a/y.db'), 1)
+        lab.fail_over(), insert(lab.connect('b/x.db'), 1), lab.start('a'), shows('a/x.db', 1), os.symlink('b/y.db', 'hang')
+    eventually(lambda: os.path.exists('hang.seen'))
+
+
+@case
+def commits_go_on_while_a_large_file_catches_up_after_a_promotion(lab):
+    hang_in_catch_up(lab), insert(lab.waiting('b/x.db'), 2)
+    assert failure(lab.connect('b/y.db').execute('PRAGMA busy_timeout=0'), 'DELETE FROM t')
+    os.remove('hang'), insert(lab.waiting('b/y.db'), 2), shows('a/y.db', 1, 2)
+
+
+@case
+def a_file_that_is_renamed_while_it_catches_up_loses_no_commit(lab):
+    hang_in_catch_up(lab), os.rename('b/y.db', 'b/z.db'), shows('a/z.db', 1)
+    insert(lab.waiting('b/z.db'), 2), shows('a/z.db', 1, 2), become_equal('b', 'a')
+    assert not os.path.exists('b/y.db')
