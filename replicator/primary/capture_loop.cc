@@ -370,8 +370,6 @@ bool CaptureLoop::poll() {
             adapt_poll_interval(progress->commits);
         }
         if (progress->found_gap) {
-            note(NoteLevel::warning, "gap in the captured history, replicas will delta-sync",
-                 {{"reason", progress->reason}});
             if (Status fitted = fit_mark_to_role(api_, options_.layout, control_); !fitted) {
                 note(NoteLevel::warning, "the read-only mark may be wrong; see: tanist doctor",
                      {{"reason", fitted.error().message}});

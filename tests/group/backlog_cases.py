@@ -74,7 +74,7 @@ def refuse_commits(lab, count=3, size=2000000):
 def survives_power_cut(lab, *wanted, gaps=1):
     """The log has dropped its first records by then."""
     eventually(lambda: lab.must('status', A)['log']['first'] > 1), lab.cut_power('a'), start(lab, 'a', *SMALL_LOG)
-    assert values(A) == list(wanted) and open('a.log').read().count('gap in the captured history') <= gaps
+    assert values(A) == list(wanted) and open('a.log').read().count('compare the database anew') <= gaps
 
 
 @case

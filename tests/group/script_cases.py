@@ -73,3 +73,9 @@ def unfence_refuses_while_a_promoted_member_is_silent(lab):
     create(A), lab.cluster(), lab.must('fence', 'a'), lab.fail_over(), lab.kill('b'), lab.start('a')
     assert 'b.sock does not answer' in str(lab.tanist('unfence', 'a')) and is_read_only(A)
     lab.must('unfence', 'a', '--force'), eventually(lambda: not is_read_only(A))
+
+
+@case
+def a_first_start_logs_no_warning(lab):
+    create('a/x.db'), lab.cluster(), insert(lab.waiting('a/x.db'), 1)
+    assert ' warning ' not in open('a.log').read() + open('b.log').read()

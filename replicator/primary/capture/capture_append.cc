@@ -304,10 +304,11 @@ Status Capturer::State::append_gap(const WalIndexHeader& now, const std::string&
     gap_due.clear();
     forget_change();
     unreported.found_gap = true;
-    unreported.reason = reason;
     unreported.bytes += sealed.record_bytes();
     control->gaps.fetch_add(1, std::memory_order_relaxed);
-    note(NoteLevel::warning, "replicas must compare the database anew",
+    const bool begins_log = sealed.lsn == Lsn(1);
+    note(begins_log ? NoteLevel::info : NoteLevel::warning,
+         "replicas must compare the database anew",
          {{"database", handle.path()},
           {"reason", reason},
           {"position", to_string(sealed.position())},

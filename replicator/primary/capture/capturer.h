@@ -65,7 +65,6 @@ struct CaptureProgress {
     uint64_t commits = 0;  // appended by this call
     uint64_t bytes = 0;
     bool found_gap = false;  // a gap was found: a GAP record was appended
-    std::string reason;      // of the gap
 };
 
 class Capturer {

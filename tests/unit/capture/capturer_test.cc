@@ -410,7 +410,6 @@ TEST_CASE("capturer: a WAL reset while nobody captured is a gap") {
     p.start();
     const CaptureProgress progress = p.poll();
     CHECK(progress.found_gap);
-    CHECK_FALSE(progress.reason.empty());
     CHECK(p.count(RecordKind::gap) == 2);
     CHECK(p.records().back().wal.frame == p.header().max_frame);
 }
