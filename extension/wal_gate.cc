@@ -110,6 +110,8 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
         } else if (exclusive && first == kLockCheckpoint && count == 1 &&
                    (exclusive_ & mask_of(kLockWrite, 1)) == 0) {
             rc = take_checkpoint(file, real);
+        } else if (exclusive && first > lock_read(0) && shares_older_mark()) {
+            rc = SQLITE_BUSY;
         } else {
             rc = real_lock(real, first, count, flags);
         }
@@ -125,9 +127,17 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     const int given = real_lock(real, first, count, flags);
     if (first == kLockCheckpoint) drain_.end({real, region0_});
     if (reads) turn_.has_read(file.control->turn);
-    if (alone && !exclusive && std::exchange(has_committed_, false))
-        let_engine_catch_up(file, real);
+    if (exclusive || exclusive_ != 0) return given;  // no transaction has ended
+    streak_.transaction_ended(has_committed_);
+    if (std::exchange(has_committed_, false) && alone) let_engine_catch_up(file, real);
     return given;
+}
+
+// Checkpoints and recoveries lock single READ slots, too. They hold another lock meanwhile.
+bool WalGate::shares_older_mark() {
+    if (region0_ == nullptr || (shared_ | exclusive_) != 0) return false;
+    const WalCheckpointInfo info = read_checkpoint_info(region0_);
+    return streak_.shares_older_mark(std::span(info.read_mark).subspan(1), word(kMaxFrameAt));
 }
 
 // Holds the turn until the present writer has ended, so that its next transaction comes after ours.
@@ -342,7 +352,10 @@ int WalGate::take_checkpoint(DatabaseFile& file, sqlite3_file* real) {
     const bool is_useful = behind >= CommitDrain::kUsefulFrames || (is_drain_due && behind != 0);
     if (!is_useful && (refused_lately() || (is_among_writers && word(kBackfilledAt) != 0)))
         return SQLITE_BUSY;
-    if (const int rc = real_lock(real, kLockCheckpoint, 1, kTake); rc != SQLITE_OK) return rc;
+    if (!is_drain_due && streak_.skips_checkpoint(boot_now())) return SQLITE_BUSY;
+    const int rc = real_lock(real, kLockCheckpoint, 1, kTake);
+    if (rc == SQLITE_BUSY) streak_.checkpoint_was_busy(boot_now());
+    if (rc != SQLITE_OK) return rc;
     if (is_useful && is_among_writers && shared_ == 0) drain_.begin({real, region0_});
     // The next writer will ask for a restart. The engine can catch up during the checkpoint.
     if (!file.in_group() && file.control && !wal_is_captured(file)) file.control.wake_engine(true);

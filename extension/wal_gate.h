@@ -22,6 +22,7 @@
 
 #include "extension/drain/commit_drain.h"
 #include "replicator/shm/control_block.h"
+#include "replicator/shm/write_streak.h"
 #include "replicator/shm/writer_turn.h"
 
 struct sqlite3_file;
@@ -43,7 +44,10 @@ class WalGate {
     // The WAL's end; zeros without a wal-index. Without WRITE, only the salts belong together.
     WalMoment moment() const;
     // Call before PRAGMA wal_checkpoint. That checkpoint does not count as an automatic one.
-    void checkpoint_is_asked_for() { drain_.forget_commit(); }
+    void checkpoint_is_asked_for() {
+        drain_.forget_commit();
+        streak_.end();
+    }
     // Region 0 of the wal-index, or null when it is unmapped.
     void set_region(volatile void* region0) {
         region0_ = static_cast<volatile uint8_t*>(region0);
@@ -61,6 +65,7 @@ class WalGate {
 
   private:
     bool has_outdated_schema(DatabaseFile& file);
+    bool shares_older_mark();
     int may_keep_write(DatabaseFile& file, bool writer) noexcept;
     int take_write(DatabaseFile& file, sqlite3_file* real);
     void wait_for_writer(DatabaseFile& file, sqlite3_file* real);
@@ -106,6 +111,7 @@ class WalGate {
     int64_t wal_is_long_since_ns_ = 0;  // boot clock; since when the WAL is too long, or 0
     bool overrun_noted_ = false;
     WriterTurn turn_;
+    WriteStreak streak_;
     CommitDrain drain_;
     Instant first_read_{0};  // SQLite has parsed no schema before
 };
