@@ -253,6 +253,7 @@ void Packer::show() {
     for (const auto& [name, work] : work_) {
         if (!work.changed && !work.job) continue;
         ++pending;
+        if (behind_.contains(name)) continue;  // the pack has all its commits
         if (work.pending_since.ns != 0 && (oldest.ns == 0 || work.pending_since < oldest))
             oldest = work.pending_since;
     }
@@ -411,6 +412,7 @@ Status Packer::flush(Nanos patience) {
     Instant began = boot_now();
     const auto is_late = [&](const auto& one) {
         const Work& work = one.second;
+        if (behind_.contains(one.first)) return false;
         // A problem is shown until the file is packed, although its cause may be gone.
         const bool fails = work.failing_since.ns != 0 && !work.job;
         return (work.changed || work.job) && work.pending_since <= began &&
@@ -429,7 +431,8 @@ Status Packer::flush(Nanos patience) {
                                      " is still being written or read"};
     }
     for (const auto& [name, work] : work_) {
-        if (work.pending_since.ns != 0 && work.failing_since.ns != 0) return work.failure;
+        if (work.pending_since.ns != 0 && work.failing_since.ns != 0 && !behind_.contains(name))
+            return work.failure;
     }
     return ok_status();
 }

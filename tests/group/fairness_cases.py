@@ -231,3 +231,9 @@ def a_file_that_is_renamed_while_it_catches_up_loses_no_commit(lab):
     hang_in_catch_up(lab), os.rename('b/y.db', 'b/z.db'), shows('a/z.db', 1)
     insert(lab.waiting('b/z.db'), 2), shows('a/z.db', 1, 2), become_equal('b', 'a')
     assert not os.path.exists('b/y.db')
+
+
+@case
+def a_fence_does_not_wait_for_a_file_that_a_promotion_has_left_behind(lab):
+    hang_in_catch_up(lab), lab.must('fence', 'b')
+    assert is_read_only('b/x.db') and 'takes no writes yet' in lab.databases('b/y.db')['asked']['problem']
