@@ -237,3 +237,11 @@ def a_file_that_is_renamed_while_it_catches_up_loses_no_commit(lab):
 def a_fence_does_not_wait_for_a_file_that_a_promotion_has_left_behind(lab):
     hang_in_catch_up(lab), lab.must('fence', 'b')
     assert is_read_only('b/x.db') and 'takes no writes yet' in lab.databases('b/y.db')['asked']['problem']
+
+
+@case
+def a_backup_of_a_file_that_a_promotion_has_left_behind_says_so(lab):
+    create('a/x.db'), lab.cluster()
+    with lab.write_lock('b/x.db'):
+        insert(lab.waiting('a/x.db'), 1), lab.fail_over()
+        assert 'may be old' in lab.must('backup', 'b/x.db', 'copy')['warning'] and values('copy') == []

@@ -56,6 +56,9 @@ std::string warning_of(const Layout& layout) {
     if (!node.is_group() && text(status, "role") == "primary") {
         if (std::string why = why_file_is_in_doubt(node); !why.empty()) return why;
     }
+    if (file && text(status, "role") == "primary" && follows_pack(node, file->name))
+        return "the copy may be old, because this file has not caught up since the promotion; "
+               "repeat this when it takes writes";
     if (file && text(status, "role") == "replica") {
         for (const auto& [name, sentence] : read_group_problems(node)) {
             if (name == file->name || name == ".") return "the copy may be old: " + sentence;
