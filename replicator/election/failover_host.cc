@@ -2,6 +2,7 @@
 
 #include "replicator/config/state/alarm.h"
 #include "replicator/election/failover_status.h"
+#include "replicator/members/removal.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 #include "replicator/os/random.h"
@@ -18,6 +19,8 @@ constexpr Nanos kPublishEvery = 200ms;
 constexpr Nanos kAskListsFor = 1s;
 constexpr int kAskRounds = 5;
 constexpr Nanos kListCountsFor = 10s;  // voters are asked every two seconds
+// A member whose database differs campaigns one lease late, and still goes before a removed voter.
+constexpr int kLeasesForMembers = 2;
 
 }  // namespace
 
@@ -134,12 +137,26 @@ void FailoverHost::decide_whether_to_stand(Instant now) {
     if (std::exchange(stands_, stands) != stands) step(failover::event::MayStand{stands});
 }
 
+// The election of a removed voter undoes its removal. But until it loses its vote, it may be the
+// last node with a confirmed commit, and then grants no vote to the members (G6). An ignored
+// pre-vote is a lost message, so no safety rule depends on this.
+bool FailoverHost::is_needless_candidacy(const failover::event::Received& received,
+                                         Instant now) const {
+    const auto* ask = std::get_if<failover::VoteAsk>(&received.message);
+    if (manual() || ask == nullptr || !ask->pre) return false;
+    if (link_.members().node_of(received.from) != nullptr) return false;
+    const bool has_more = log_ && ask->terms.base.position > log_->end.position;
+    return !has_more || now - led_ < kLeasesForMembers * start_.list.config.timing.lease;
+}
+
 // Events that arrive while a role changes wait: a decision needs a log in a known state.
 void FailoverHost::take_inbox() {
     for (failover::Event& input : inbox_.take()) deferred_.push_back(std::move(input));
     for (failover::Event& input : std::exchange(deferred_, {})) {
-        if (const auto* received = std::get_if<failover::event::Received>(&input))
+        if (const auto* received = std::get_if<failover::event::Received>(&input)) {
             link_.heard(received->from, boot_now());
+            if (is_needless_candidacy(*received, boot_now())) continue;
+        }
         if (!step(input)) deferred_.push_back(std::move(input));
     }
     ticked_ = step(failover::event::Tick{});
@@ -228,6 +245,12 @@ void FailoverHost::act(failover::action::StepDown& action) {
 
 void FailoverHost::act(failover::action::Follow& action) {
     hopeful_until_ = Instant{0};
+    const MemberList& members = link_.members();
+    const Member* leader = start_.list.find(action.token.leader());
+    // A voter without an address may be a new member. A stored token may be older than a removal.
+    if (!manual() && leader != nullptr && !leader->endpoint.empty() &&
+        members.node_of(leader->key) == nullptr && action.token.epoch() > members.epoch)
+        report_undone_removal(start_.layout, leader->name);
     start_.ordered(std::move(action));
 }
 

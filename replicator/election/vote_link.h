@@ -32,6 +32,7 @@ class VoteLink {
     Status open(const VoterList& list);
 
     const Identity& identity() const { return peer_auth_.identity(); }
+    const MemberList& members() const { return peer_auth_.list(); }  // up to half a second old
     void send(const NodeKey& to, const failover::Message& message, Instant now);
     void heard(const NodeKey& from, Instant now);
     // When this voter was last heard; zero: never.

@@ -1,5 +1,6 @@
 #include "replicator/members/removal.h"
 
+#include "replicator/config/state/alarm.h"
 #include "replicator/os/file.h"
 
 namespace tanist {
@@ -22,6 +23,13 @@ std::string why_removed(const Layout& layout) {
            (removal->has_keys() ? "stop it, and to use it again move " + layout.directory +
                                       " away and add it as a new node"
                                 : "stop it, or run `tanist members add` on the primary");
+}
+
+void report_undone_removal(const Layout& layout, const std::string& elected) {
+    raise_alarm(layout, "tanistd",
+                elected +
+                    " was removed, and was elected before it lost its vote; that undoes its "
+                    "removal and later changes, so check `tanist members list` on the primary");
 }
 
 }  // namespace tanist

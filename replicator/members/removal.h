@@ -10,4 +10,7 @@ namespace tanist {
 // Returns a sentence for the operator, also if the file cannot be read. "": no removal is known.
 std::string why_removed(const Layout& layout);
 
+// Raises an alarm. The list of an elected node counts, and lacks all changes from its removal on.
+void report_undone_removal(const Layout& layout, const std::string& elected);
+
 }  // namespace tanist

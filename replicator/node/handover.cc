@@ -1,5 +1,6 @@
 #include "replicator/node/handover.h"
 
+#include "replicator/members/removal.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/rules_in_force.h"
 
@@ -277,6 +278,8 @@ void Handover::carry_out(failover::Action& order) {
 void Handover::on(failover::action::BeginEpoch& order) {
     const Epoch next = order.token.epoch();
     if (elections_.host()->view().promised > next) return;
+    if (!failover::by_operator(order.token.terms.kind) && !why_removed(site_.layout).empty())
+        report_undone_removal(site_.layout, "this node");
     change_.end_shipping_barrier();
     const VoterList& voters = elections_.host()->list();
     const bool forced = elections_.manual() && failover::may_lose(order.token.terms.kind);

@@ -4,6 +4,7 @@ import shutil
 from groups import *
 from member_cases import use_invitations
 from unlisted_cases import A, B, C, add_third, end, set_up
+from voter_cases import elect
 
 
 def is_removed(lab, target):
@@ -100,3 +101,42 @@ def a_restarted_replica_is_promoted_if_another_has_heard_the_primary(lab):
     engine = set_up(lab)
     add_third(lab), eventually(lambda: len(lab.must('status', B)['members']) == 3), end(engine)
     lab.stop('b'), lab.serve('b', '--db', B), lab.must('promote', B, '--yes')
+
+
+def elections(lab, node):
+    return lab.must('status', node)['failover'] or {}
+
+
+@case
+def a_removed_voter_helps_to_elect_a_member_with_a_lower_priority(lab):
+    elect(lab, 'abc', 'durable:2', on_timeout='degrade'), lab.stop('c'), lab.start('c', '--priority', '200')
+    eventually(lambda: any(one['priority'] == 200 for one in elections(lab, 'b').get('voters', ())))
+    lab.streams(lab.leader(), 2), lab.must('members', 'remove', 'a', 'c'), lab.kill('a')
+    assert lab.leader() == 'b' and is_removed(lab, 'c') and not lab.must('status', 'b')['alarm']
+
+
+@case
+def a_removed_voter_does_not_replace_a_member_that_may_not_lead(lab):
+    elect(lab, 'abc', 'durable:2'), lab.stop('b'), lab.start('b', '--nofailover', 'true')
+    eventually(lambda: any(one['nofailover'] for one in elections(lab, 'c').get('voters', ())))
+    lab.streams(lab.leader(), 2), lab.must('members', 'remove', 'a', 'c'), lab.kill('a')
+    eventually(lambda: any((one['heard_seconds_ago'] or 0) > 9 for one in elections(lab, 'b')['voters'] if not one['self']))
+    assert not elections(lab, 'c')['holder']['self']
+
+
+def is_elected_with_alarms(lab, removed_node, other):
+    assert lab.leader() == removed_node and values(removed_node + '/x.db') == [1]
+    assert all('undoes its removal' in lab.must('status', node)['alarm'] for node in (removed_node, other))
+
+
+@case
+def a_removed_voter_is_elected_if_only_a_witness_is_left(lab):
+    elect(lab, 'abw', 'durable:1', on_timeout='degrade'), insert(lab.connect(A), 1), lab.must('members', 'remove', 'a', 'b')
+    eventually(lambda: len(lab.must('status', 'w')['members']) == 2), lab.kill('a'), is_elected_with_alarms(lab, 'b', 'w')
+
+
+@case
+def a_removed_voter_is_elected_if_it_alone_has_a_confirmed_commit(lab):
+    elect(lab, 'abc', 'durable:1'), lab.kill('b'), insert(lab.connect(A), 1), lab.must('members', 'remove', 'a', 'c', '--force')
+    lab.kill('a', 'c'), lab.start('b'), shutil.copy('a/.group-tanist/members', 'b/.group-tanist')  # as if b only lagged
+    eventually(lambda: elections(lab, 'b').get('leaderless')), lab.start('c'), is_elected_with_alarms(lab, 'c', 'b'), shows(B, 1)
