@@ -22,6 +22,16 @@ constexpr Nanos kListCountsFor = 10s;  // voters are asked every two seconds
 // A member whose database differs campaigns one lease late, and still goes before a removed voter.
 constexpr int kLeasesForMembers = 2;
 
+// True if a `lossy` election can do without the leader and the replicas that confirm a rule.
+bool may_elect_without_copies(const failover::Config& config, const std::vector<AckRule>& rules) {
+    const uint32_t replicas = failover::k_max(config);
+    return std::ranges::any_of(rules, [&](const AckRule& rule) {
+        const size_t copies = replicas_needed(rule, replicas) + 1;
+        return rule.level >= AckLevel::durable && copies <= replicas &&
+               copies * 2 < config.members.size();
+    });
+}
+
 }  // namespace
 
 Status FailoverHost::start() {
@@ -343,11 +353,14 @@ void FailoverHost::publish(Instant now) {
         const uint32_t needed = replicas_needed(rule, control_->peers);
         if (needed <= control_->peers) in_use = std::max(in_use, needed);
     }
+    const bool is_durable =
+        leads && (start_.settings.commit.rule.level >= AckLevel::durable ||
+                  may_elect_without_copies(start_.list.config, connection_rules(control_, now)));
     control_.set_failover(failover_status(
         {start_.list, link_, seen, self(), log_.value_or(failover::LogState{}), start_.endpoint,
          now - led_ > start_.list.config.timing.lease, following(now),
          start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
-         in_use, std::move(held), leads && start_.settings.commit.rule.level >= AckLevel::durable,
+         in_use, std::move(held), is_durable,
          setting_not_in_force(start_.list.config, start_.settings),
          !leads && start_.settings.failover.nofailover}));
 }

@@ -151,7 +151,8 @@ std::string problem_of(const FailoverFacts& facts) {
     if (why.empty() && judges) why = why_irreplaceable(facts);
     if (why.empty() && facts.commits_are_durable && facts.list.config.lag_max_on_failover > 0) {
         return "an election may lose confirmed commits, because the voters were founded without "
-               "`ack`; stop all daemons, and run `tanist members forget-voters` on each node";
+               "`ack`; put it into the settings, stop all daemons, and run `tanist members "
+               "forget-voters` on each node";
     }
     if (why.empty() && !facts.unused_setting.empty()) {
         return facts.unused_setting +

@@ -49,6 +49,12 @@ def voters_that_were_founded_without_ack_say_so_to_a_durable_primary(lab):
     eventually(lambda: 'founded without' in str(lab.must('status', 'b')['problem']))
 
 
+@case
+def voters_without_ack_say_that_a_majority_may_lack_a_connections_durable_commit(lab):
+    elect(lab, 'abcvw', 'async'), insert(lab.waiting('a/x.db'), 1)
+    eventually(lambda: 'founded without' in lab.problems('a'))
+
+
 def two_of_five_leave(lab, ack, are_dead):
     elect(lab, 'abcde', ack), lab.kill(*'de' * are_dead), remove(lab, 'a', 'de')
     eventually(lambda: voters(lab, 'a') == 3 and not commit_in(lab, 'a', '5s'))
