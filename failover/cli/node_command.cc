@@ -31,6 +31,20 @@ IsGone is_gone_from(const std::string& endpoint) {
     return [served, endpoint] { return served && refuses_connections(endpoint); };
 }
 
+// A daemon may start again between two polls, also within its process. Each start makes the socket
+// anew, perhaps with the same inode. A socket that refuses connections has taken no command.
+IsGone is_gone_or_restarted(const Layout& layout, const std::string& endpoint) {
+    IsGone is_gone = [layout, endpoint, made_ns = std::optional<int64_t>()]() mutable {
+        const bool served = made_ns || !refuses_connections(endpoint);
+        const Result<FileStat> socket = stat_path(AdminEndpoint::path_in(layout.directory));
+        if (served && socket && !made_ns) made_ns = socket->modified_ns;
+        const bool is_replaced = made_ns && socket && socket->modified_ns != *made_ns;
+        return is_replaced || !engine_lives(layout.ship_lock());
+    };
+    is_gone();  // notes the present socket
+    return is_gone;
+}
+
 Result<std::string> exchange(Call& call, const Options& ask, Nanos patience,
                              const IsGone& is_gone) {
     call.ask(Command{operator_command_json(ask)});
@@ -121,7 +135,7 @@ Result<std::string> ask_here(const Options& ask, Nanos patience) {
     const AdminEndpoint found = TANIST_TRY(find_daemon(ask, layout));
     TANIST_TRY(refuse_engine_without_socket(layout, found.text()));
     return ask_admin_socket(found.text(), ask, patience,
-                            [&] { return !engine_lives(layout.ship_lock()); });
+                            is_gone_or_restarted(layout, found.text()));
 }
 
 // Asks over CURVE. The first answer is a ticket, which proves that the node is there and accepts

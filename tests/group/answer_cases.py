@@ -118,3 +118,10 @@ def a_stop_does_not_wait_for_the_apply_of_a_held_back_commit(lab):
                f'import sqlite3; sqlite3.connect("{A}").executescript("INSERT INTO t VALUES(1)")'], 'program.log')
     eventually(lambda: end() != before), lab.stop('a')
     assert 'in vain' not in open('a.log').read() and values(B) == []
+
+
+@case
+def a_pending_command_ends_when_its_daemon_starts_again_within_its_process(lab):
+    elect(lab, 'abc', 'durable:1'), lab.kill('b', 'c'), (pause := beside(lab.tanist, 'pause', 'a'))
+    eventually(lambda: 'pause' in open('a/.group-tanist/audit.log').read()), os.remove('a/.group-tanist/control')
+    assert 'did not answer in time' not in pause.result()['error']['message']
