@@ -209,10 +209,11 @@ std::string who_lacks(const MemberList& list, const std::vector<Member>& members
     std::vector<Member> streaming;
     for (const Member& member : members) {
         const std::optional<PeerReport> report = control.peer_at(member.endpoint);
-        if (!report) return "the daemon";
-        if (all || report->state == PeerState::streaming) streaming.push_back(member);
+        if (!report && !member.witness) return "the daemon";
+        if (all || (report && report->state == PeerState::streaming)) streaming.push_back(member);
     }
-    if (control->peers.load() != members.size()) return "the daemon";
+    if (control->peers.load() != std::ranges::count(members, false, &Member::witness))
+        return "the daemon";
     for (const PolledStatus& said : poll_status(layout, Settings{}, streaming, kPollPatience)) {
         if (said.reached ? said.list < std::pair(list.epoch, list.version) : all)
             return said.endpoint;
@@ -221,13 +222,13 @@ std::string who_lacks(const MemberList& list, const std::vector<Member>& members
 }
 
 // A failover undoes a change that only the primary's file has.
-// Until a member hears of a removal, it would follow the removed node.
+// Until a member hears of a removal, it would follow the removed node, or vote for it.
 std::string await_list(const Layout& layout, const Control& control, bool removes,
                        const std::function<void()>& start_engine) {
     const Result<MemberList> list = read_member_list(layout);
     Result<std::vector<Member>> members = read_other_members(layout);
     if (!list || !members) return "";
-    std::erase_if(*members, [](const Member& member) { return member.witness; });
+    std::erase_if(*members, [&](const Member& m) { return m.witness && list->voters.empty(); });
     const bool must_tell = removes && !members->empty();
     // An application's engine leaves by itself. A service was stopped on purpose.
     if (must_tell && start_engine && control->rule_follows_files.load() &&

@@ -131,12 +131,18 @@ def is_elected_with_alarms(lab, removed_node, other):
 
 @case
 def a_removed_voter_is_elected_if_only_a_witness_is_left(lab):
-    elect(lab, 'abw', 'durable:1', on_timeout='degrade'), insert(lab.connect(A), 1), lab.must('members', 'remove', 'a', 'b')
-    eventually(lambda: len(lab.must('status', 'w')['members']) == 2), lab.kill('a'), is_elected_with_alarms(lab, 'b', 'w')
+    elect(lab, 'abw', 'durable:1', on_timeout='degrade'), insert(lab.connect('a/x.db'), 1), lab.must('members', 'remove', 'a', 'b')
+    lab.kill('a'), is_elected_with_alarms(lab, 'b', 'w')
 
 
 @case
 def a_removed_voter_is_elected_if_it_alone_has_a_confirmed_commit(lab):
-    elect(lab, 'abc', 'durable:1'), lab.kill('b'), insert(lab.connect(A), 1), lab.must('members', 'remove', 'a', 'c', '--force')
+    elect(lab, 'abc', 'durable:1'), lab.kill('b'), insert(lab.connect('a/x.db'), 1), lab.must('members', 'remove', 'a', 'c', '--force')
     lab.kill('a', 'c'), lab.start('b'), shutil.copy('a/.group-tanist/members', 'b/.group-tanist')  # as if b only lagged
-    eventually(lambda: elections(lab, 'b').get('leaderless')), lab.start('c'), is_elected_with_alarms(lab, 'c', 'b'), shows(B, 1)
+    eventually(lambda: elections(lab, 'b').get('leaderless')), lab.start('c'), is_elected_with_alarms(lab, 'c', 'b'), shows('b/x.db', 1)
+
+
+@case
+def a_removal_names_a_voting_witness_that_has_not_heard_of_it(lab):
+    elect(lab, 'abcvw', 'durable:1'), lab.kill('w')
+    assert lab.must('members', 'remove', 'a', 'c')['not_taken_by'] == lab.endpoint('w')
