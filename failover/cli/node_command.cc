@@ -72,6 +72,7 @@ Result<Json> read_answer(const std::string& text) {
     const std::string code = answer.value("code", "");
     return Error{code == "refused"       ? Errc::refused
                  : code == "unreachable" ? Errc::unreachable
+                 : code == "unknown"     ? Errc::unknown_outcome
                                          : Errc::io,
                  answer.value("error", "tanistd gave no reason")};
 }

@@ -31,6 +31,7 @@ Json membership_after(const Layout& layout, const OperatorCommand& command) {
 Json failure(const Error& error) {
     const char* code = error.code == Errc::unreachable ? "unreachable" : "failed";
     if (error.code == Errc::refused || error.code == Errc::stale_epoch) code = "refused";
+    if (error.code == Errc::unknown_outcome) code = "unknown";
     return {{"done", false}, {"error", error.message}, {"code", code}};
 }
 

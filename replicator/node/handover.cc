@@ -180,6 +180,9 @@ Status Handover::begin_pause(PendingCommand& begun) {
         return refused(site_.layout.db + " is not the primary; run this on its machine" +
                        (leader != nullptr ? ": " + leader->endpoint : ""));
     }
+    // The opposite command may still be waiting for a majority.
+    if (view.policy.paused == pause && view.lease_until <= boot_now())
+        return refused("too few voters answer to confirm that; start them, and repeat this");
     begun.result["paused"] = pause;
     begun.result["already"] = view.policy.paused == pause;
     if (view.policy.paused == pause) return ok_status();
@@ -258,6 +261,15 @@ void Handover::give_up() {
                           : "the voters did not agree in time";
     for (const auto& [node, reason] : view.refusals) {
         why += "; " + elections_.host()->list().name_of(node) + ": " + failover::to_string(reason);
+    }
+    // A leader goes on sending its barrier and its policy, and its successor may inherit that
+    // policy. A manual leader stops: see finish().
+    const bool may_go_on =
+        view.role == failover::NodeRole::primary || !changes_primary(pending_->asked.kind);
+    if (!elections_.manual() && may_go_on) {
+        return finish(Error{Errc::unknown_outcome,
+                            why + "; the command may still take effect; see: tanist status " +
+                                site_.layout.argument()});
     }
     if (pending_->asked.kind == Kind::promote && !pending_->asked.force) {
         why += "; if only for what members that do not answer may have: --force --accept-loss";

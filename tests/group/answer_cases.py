@@ -125,3 +125,11 @@ def a_pending_command_ends_when_its_daemon_starts_again_within_its_process(lab):
     elect(lab, 'abc', 'durable:1'), lab.kill('b', 'c'), (pause := beside(lab.tanist, 'pause', 'a'))
     eventually(lambda: 'pause' in open('a/.group-tanist/audit.log').read()), os.remove('a/.group-tanist/control')
     assert 'did not answer in time' not in pause.result()['error']['message']
+
+
+@case
+def a_pause_that_takes_effect_later_is_not_called_refused_or_ended(lab):
+    elect(lab, 'abc', 'durable:1'), lab.kill('b', 'c')
+    pause, resume = lab.tanist('pause', 'a'), lab.tanist('resume', 'a')
+    lab.start('b'), eventually(lambda: lab.must('status', 'a')['failover']['policy']['paused'])
+    assert pause['error']['code'] == 'outcome unknown' and 'error' in resume, (pause, resume)
