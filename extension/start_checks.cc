@@ -61,7 +61,7 @@ bool engine_has_compared(DatabaseFile& file) {
         const Nanos left = deadline - boot_now();
         if (has_timeout || left.count() <= 0) {
             file.last_error = "no engine has compared " + file.layout.db +
-                              " with its log since the machine was started" +
+                              " with its log since a boot or the loss of its -wal" +
                               (file.last_error.empty() ? "; see " + file.layout.engine_log()
                                                        : ": " + file.last_error);
             return false;

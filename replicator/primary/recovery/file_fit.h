@@ -19,6 +19,10 @@ namespace tanist {
 Result<std::set<Pgno>> find_other_pages(LogReader& log, Lsn last,
                                         const std::function<bool(const RecordHeader&)>& goes_on,
                                         const std::function<Status(Pgno, MutableBytes)>& read);
+// The same for the database file alone, without its WAL.
+Result<std::set<Pgno>> find_other_pages_of_file(
+    const std::string& db, LogReader& log, Lsn last,
+    const std::function<bool(const RecordHeader&)>& goes_on);
 
 // corrupt: the file lacks a logged page. Layout::changed() then exists, so the extension's last
 // close writes nothing back. Only the pages that were logged last are compared. If anything cannot

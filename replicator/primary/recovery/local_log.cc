@@ -205,6 +205,36 @@ Result<RecordHeader> find_last_change(LogReader& log, Lsn lsn) {
     }
 }
 
+// An engine may die before it sees that a held-back commit has become visible. Zero: unknown.
+Lsn last_settled(const Log& log, const ControlBlock& control) {
+    const Lsn committed(control.committed_lsn.load());
+    const std::optional<RecordHeader> last = log.last();
+    if (committed == Lsn(0) || !last || last->lsn != committed.next()) return committed;
+    const bool is_held = last->wal.change == control.prepare.change.load() &&
+                         phase_of(control.prepare.word.load()) != PreparePhase::published;
+    return is_held ? committed : last->lsn;
+}
+
+// True if the last engine has seen this state of the file, and has logged every commit in it.
+bool is_as_last_seen(const Layout& layout, const FileStat& file, const Control& control) {
+    const ControlPrimaryFile& seen = control->primary_file;
+    const CapturedPoint end = control.captured();
+    return file.inode == seen.inode && file.modified_ns == seen.modified_ns &&
+           seen.salt1 == end.salt1 && seen.salt2 == end.salt2 && seen.backfilled <= end.frame &&
+           !path_exists(layout.changed());
+}
+
+// True if the -wal is none of these WALs, and no restart has made it from one of them.
+bool has_other_wal(const Layout& layout, std::initializer_list<uint32_t> first_salts) {
+    uint8_t bytes[kWalHeaderBytes];
+    const Result<File> wal = File::open_unchecked(layout.db + "-wal", File::Mode::read);
+    if (!wal || !wal->read_exactly_at(0, bytes)) return false;
+    const Result<WalHeader> header = decode_wal_header(bytes);
+    return header && std::ranges::none_of(first_salts, [&](uint32_t salt1) {
+               return header->salt.salt1 - salt1 <= kRestartsMax;
+           });
+}
+
 // A GAP has no pages to compare. Its WAL was synced, so no power cut takes the frames before it.
 // They are lost only with a -wal that was removed, and then no checkpoint has written the file.
 Result<bool> was_written_after(const std::string& db_path, const RecordHeader& gap) {
@@ -336,26 +366,30 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
     return TANIST_TRY(find_own_place(log, wal, shows, more)).kind != OwnPlace::Kind::unknown;
 }
 
-// A checkpoint and a restore both change the file after the commit. The recorded mtime may be from
-// before the last checkpoint, so the time of the commit is a second test.
-Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log,
-                          const ControlBlock& control) {
-    if (!path_exists(layout.waited()) || !is_missing_or_empty(layout.db + "-wal"))
-        return ok_status();
+// A checkpoint and a restore both change the file. The engine may not have seen the file since the
+// last checkpoint, so the time of the commit is a second test.
+Status refuse_removed_wal(const Layout& layout, Log& log, const Control& control) {
+    if (!path_exists(layout.waited())) return ok_status();
     if (const Result<bool> clean = was_left_at_log_end(layout, log); !clean || *clean)
         return ok_status();
     const std::unique_ptr<LogReader> reader = log.reader();
-    const Result<RecordHeader> last = find_last_change(*reader, Lsn(control.committed_lsn.load()));
+    const Result<RecordHeader> last = find_last_change(*reader, last_settled(log, *control));
     const Result<FileStat> file = stat_path(layout.db);
     if (!last || last->kind != RecordKind::commit || !file) return ok_status();
-    const bool is_unchanged =
-        (file->modified_ns == control.file_modified_ns.load() &&
-         file->inode == control.database_inode.load() && !path_exists(layout.changed())) ||
-        last->commit_time_ns - file->changed_ns >= kFileClockLagNs;
-    if (!is_unchanged) return ok_status();
-    const auto handle = SqliteHandle::open(api, layout.db, {});
-    const Result<bool> shown = handle ? shows_commit(**handle, *reader, *last) : handle.error();
-    if (!shown || *shown || !is_missing_or_empty(layout.db + "-wal")) return ok_status();
+    const bool is_seen = is_as_last_seen(layout, *file, control);
+    const bool must_have_all =
+        is_missing_or_empty(layout.db + "-wal")
+            ? is_seen || last->commit_time_ns - file->changed_ns >= kFileClockLagNs
+            : is_seen && has_other_wal(layout, {control.captured().salt1, last->wal.salt1});
+    if (!must_have_all) return ok_status();
+    const auto lacking =
+        find_other_pages_of_file(layout.db, *reader, last->lsn, [&](const auto& record) {
+            return same_wal(record, {last->wal.salt1, last->wal.salt2});
+        });
+    // A program may have made a checkpoint meanwhile.
+    const Result<FileStat> after = stat_path(layout.db);
+    if (!lacking || lacking->empty() || !after || after->changed_ns != file->changed_ns)
+        return ok_status();
     return corrupt(layout.db +
                    " has lost commits with its -wal, which replicas may have confirmed; let a "
                    "replica take over, or to give those commits up on all nodes remove " +

@@ -68,8 +68,7 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
 // corrupt: the last committed record was in a WAL that somebody has removed, and commits have
 // waited for replicas. A sync would take it from them, too. If anything cannot be read, there is no
 // error.
-Status refuse_removed_wal(const SqliteApi& api, const Layout& layout, Log& log,
-                          const ControlBlock& control);
+Status refuse_removed_wal(const Layout& layout, Log& log, const Control& control);
 
 // Call it once in each boot, before anybody may write. Replays the commits that the database lacks
 // as one commit, and returns where the WAL ends then. Nothing: no replay was needed. If no commit

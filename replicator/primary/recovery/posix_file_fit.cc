@@ -53,18 +53,11 @@ Result<bool> lacks_logged_page(const std::string& db, Log& log) {
     const WalHeader header = TANIST_TRY(read_wal_header(wal));
     const std::unique_ptr<LogReader> reader = log.reader();
     const Lsn last = TANIST_TRY(last_commit_before(*reader, log.end().position.lsn, header.salt));
-    const SharedLock file = TANIST_TRY(SharedLock::open(db));
     uint64_t images = 0;
     const auto is_recent = [&](const RecordHeader& record) {
         return std::exchange(images, images + record.page_count) < kImagesMax;
     };
-    const auto read = [&](Pgno page, MutableBytes image) -> Status {
-        std::ranges::fill(image, 0);
-        const auto at = static_cast<off_t>(uint64_t{page.value - 1} * image.size());
-        if (::pread(file.fd(), image.data(), image.size(), at) < 0) return Error{Errc::io, {}};
-        return ok_status();
-    };
-    std::set<Pgno> pages = TANIST_TRY(find_other_pages(*reader, last, is_recent, read));
+    std::set<Pgno> pages = TANIST_TRY(find_other_pages_of_file(db, *reader, last, is_recent));
     TANIST_TRY(remove_pages_of(wal, header, pages));
     return !pages.empty() && TANIST_TRY(read_wal_header(wal)).salt == header.salt &&
            TANIST_TRY(wal.stat()).inode == inode_at(db + "-wal");
@@ -114,6 +107,19 @@ Result<std::set<Pgno>> find_other_pages(LogReader& log, Lsn last,
         }
         if (others.size() > known) TANIST_TRY(log.check_payload(*record));
     }
+}
+
+Result<std::set<Pgno>> find_other_pages_of_file(
+    const std::string& db, LogReader& log, Lsn last,
+    const std::function<bool(const RecordHeader&)>& goes_on) {
+    const SharedLock file = TANIST_TRY(SharedLock::open(db));
+    const auto read = [&](Pgno page, MutableBytes image) -> Status {
+        std::ranges::fill(image, 0);
+        const auto at = static_cast<off_t>(uint64_t{page.value - 1} * image.size());
+        if (::pread(file.fd(), image.data(), image.size(), at) < 0) return Error{Errc::io, {}};
+        return ok_status();
+    };
+    return find_other_pages(log, last, goes_on, read);
 }
 
 Status check_file_fits_wal(const Layout& layout, Log& log, const ControlPrimaryFile& seen) {

@@ -1,0 +1,65 @@
+"""Somebody removes or replaces one of a single database's files, and a program or a command comes next."""
+import shutil
+import signal
+
+from groups import *
+from crash_cases import crash_after
+from sync_cases import A, B, set_up, start
+from window_cases import copy_over, open_beside_other_file
+
+LOST = 'has lost commits with its -wal'
+NODE = A + '-tanist/node'
+
+
+@case
+def a_removed_wal_is_noticed_if_its_commit_came_right_after_a_checkpoint(lab):
+    db = open_beside_other_file(lab)
+    lab.nodes['a'].send_signal(signal.SIGSTOP), db.executescript("PRAGMA tanist_ack='async'; PRAGMA wal_checkpoint"), insert(db, 3)
+    lab.nodes['a'].send_signal(signal.SIGCONT), shows(B, 1, 2, 3), lab.must('verify', A)
+    lab.kill('a'), os.remove(A + '-wal'), db.close(), os.chmod(A, 0o600)  # so the file's times prove nothing
+    assert LOST in lab.refusal('--db', A)
+
+
+@case
+def a_removed_wal_is_noticed_if_a_checkpoint_has_written_a_part_of_it(lab):
+    create(A), set_up(lab), (db := lab.waiting(A, 'applied:1')).execute('INSERT INTO ballast VALUES(1)')
+    (reader := lab.connect(A)).executescript('BEGIN; SELECT * FROM t')
+    insert(db, 2), db.executescript('PRAGMA wal_checkpoint'), lab.must('verify', A)
+    lab.kill('a'), os.remove(A + '-wal'), reader.close(), db.close()
+    assert LOST in lab.refusal('--db', A)
+
+
+@case
+def a_removed_wal_is_noticed_if_the_engine_died_right_after_its_first_commit(lab):
+    create(A), set_up(lab), insert(db := lab.waiting(A), 1), db.executescript('PRAGMA wal_checkpoint(RESTART)')
+    insert(db, 2), lab.kill('a'), os.remove(A + '-wal'), db.close()
+    assert LOST in lab.refusal('--db', A)
+
+
+@case
+def a_removed_wal_is_noticed_if_the_application_has_begun_another(lab):
+    crash_after(lab, 'INSERT INTO t VALUES(2)'), os.remove(A + '-wal'), insert(db := lab.connect(A), 3)
+    assert LOST in lab.refusal('--db', A)
+
+
+@case
+def an_application_cannot_end_the_refusal_of_a_removed_wal(lab):
+    crash_after(lab, 'INSERT INTO t VALUES(2)'), os.remove(A + '-wal'), lab.refusal('--db', A)
+    (db := lab.connect(A)).execute('PRAGMA busy_timeout=1')
+    assert failure(db, 'INSERT INTO t VALUES(3)') == sqlite3.SQLITE_BUSY
+    db.close(), run(A, 'INSERT INTO t VALUES(4)')
+    assert 'let a replica take over' in lab.refusal('--db', A)
+    os.remove(A + '-tanist/waited'), start(lab, 'a'), insert(lab.waiting(A), 5), shows(B, 1, 4, 5)
+
+
+@case
+def a_former_primary_syncs_after_its_application_has_begun_another_wal(lab):
+    crash_after(lab, 'INSERT INTO t VALUES(2)'), os.remove(A + '-wal'), insert(db := lab.connect(A), 3)
+    lab.refusal('--db', A), db.close(), lab.fail_over('a', B), start(lab, 'a'), shows(A, 1, 2)
+    assert lab.must('diverged', 'list', A)['diverged']
+
+
+@case
+def a_removed_wal_may_be_put_back_after_the_refusal(lab):
+    crash_after(lab, 'INSERT INTO t VALUES(2)'), os.rename(A + '-wal', 'aside'), lab.refusal('--db', A)
+    os.rename('aside', A + '-wal'), start(lab, 'a'), insert(lab.waiting(A), 3), shows(B, 1, 2, 3)
