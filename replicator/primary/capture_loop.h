@@ -99,6 +99,8 @@ class CaptureLoop {
     std::optional<Lsn> capture_now(bool is_awaited);
     // See Capturer::settle_under_write_lock().
     Status settle_under_write_lock();
+    // refused: the file was restored under a program, and a commit would join the former WAL to it.
+    Status refuse_former_wal();
     FileWatch& watch() { return watch_; }
     FileUse& file_use() { return file_use_; }
 

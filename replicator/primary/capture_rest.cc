@@ -456,6 +456,18 @@ bool CaptureLoop::wal_is_of_file() {
     return removed.ok();
 }
 
+Status CaptureLoop::refuse_former_wal() {
+    const std::string& db = options_.layout.db;
+    if (options_.layout.is_group()) return ok_status();
+    const std::lock_guard lock(poll_mutex_);
+    if (!wal_is_ours() || is_missing_or_empty(db + "-wal")) return ok_status();
+    const Result<FileStat> found = stat_path(db);
+    const bool is_moved = moved_lock_.is_open() || (found && found->id() != file_lock_.id());
+    const bool is_former = is_moved || (capturer_ && control_.captured().frame != 0 &&
+                                        capturer_->check_file(true) == FileChange::restored);
+    return is_former ? refused(kRestoredInUse) : ok_status();
+}
+
 // Whether a file that no program has open as a database is complete.
 bool CaptureLoop::has_settled(const FileStat& found) {
     file_lock_.release();

@@ -552,6 +552,8 @@ Status Engine::sync_log() {
 
 Status Engine::settle_under_write_lock() { return state_->capture->settle_under_write_lock(); }
 
+Status Engine::refuse_former_wal() { return state_->capture->refuse_former_wal(); }
+
 void Engine::keep_open(bool keeps) { state_->capture->keep_open(keeps); }
 
 Status Engine::may_drain_files() {

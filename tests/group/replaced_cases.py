@@ -63,3 +63,29 @@ def a_former_primary_syncs_after_its_application_has_begun_another_wal(lab):
 def a_removed_wal_may_be_put_back_after_the_refusal(lab):
     crash_after(lab, 'INSERT INTO t VALUES(2)'), os.rename(A + '-wal', 'aside'), lab.refusal('--db', A)
     os.rename('aside', A + '-wal'), start(lab, 'a'), insert(lab.waiting(A), 3), shows(B, 1, 2, 3)
+
+
+def stays_whole_behind_a_fence(lab, restore):
+    db = open_beside_other_file(lab)
+    restore(), (answer := lab.tanist('fence', A)), db.close(), shows(B, 1), shows(A, 1)
+    assert 'was replaced' in str(answer)
+    eventually(lambda: lab.tanist('fence', A).keys().isdisjoint({'stock_processes', 'error'}))
+    assert is_read_only(A)
+
+
+@case
+def a_fence_joins_no_former_wal_to_a_file_that_was_copied_in(lab):
+    stays_whole_behind_a_fence(lab, lambda: copy_over(A))
+
+
+@case
+def a_fence_joins_no_former_wal_to_a_file_that_was_moved_in(lab):
+    stays_whole_behind_a_fence(lab, lambda: os.rename('other', A))
+
+
+@case
+def unfence_joins_no_former_wal_to_a_restored_file(lab):
+    db = open_beside_other_file(lab)
+    lab.must('fence', A), copy_over(A), (answer := lab.tanist('unfence', A)), db.close(), shows(B, 1)
+    assert 'was replaced' in str(answer)
+    lab.must('unfence', A), insert(lab.waiting(A), 3), shows(B, 1, 3)

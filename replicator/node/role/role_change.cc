@@ -143,6 +143,7 @@ RoleChange::Fenced RoleChange::mark_fenced(Nanos patience) {
         engine->resume_files();
         for (; !marked && boot_now() < give_up; pause_for(kRoleChangePoll))
             marked = engine->set_files_writable(false);
+        if (marked) marked = engine->refuse_former_wal();  // the mark is a commit
         if (!marked) return {.still_write = "not fenced yet: " + marked.error().message};
         if (const Status packed = engine->close_gate_of_files(patience); !packed)
             return {.unpacked = packed.error().message};
@@ -223,6 +224,7 @@ Status RoleChange::unfence(const std::string& who, bool force) {
                        "member was promoted: tanist unfence --force " +
                        site_.layout.argument());
     }
+    if (role_.engine()) TANIST_TRY(role_.engine()->refuse_former_wal());
     TANIST_TRY(
         audit(site_.layout, {who, "unfence", site_.layout.db, force ? "begun, forced" : "begun"}));
     // The replicas have other records at the next positions of this epoch, so begin a new epoch.
