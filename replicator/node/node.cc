@@ -139,9 +139,10 @@ void Node::handle(node_order::Command& command) {
 
 void Node::run() {
     while (!stopping_.load()) {
-        for (NodeOrder& order :
-             orders_.wait(elections_.watches_application() || handover_.is_busy() ? kPollSoon
-                                                                                  : kPollEvery)) {
+        const bool is_busy = elections_.watches_application() || handover_.is_busy();
+        auto orders = orders_.wait(is_busy ? kPollSoon : kPollEvery);
+        if (!lost_its_directory()) role_.replace_older_file();
+        for (NodeOrder& order : orders) {
             if (stopping_.load()) return;
             // A replica's network thread may have written a new cluster id or epoch to the file.
             if (role_.replica()) static_cast<void>(role_.read_again());

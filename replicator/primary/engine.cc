@@ -101,6 +101,7 @@ bool Engine::State::has_log_failed() const {
 
 // A superseded node begins no epoch for a new boot, because that number may be its successor's.
 Status Engine::State::enter(const SqliteApi& api) {
+    TANIST_TRY(refuse_older_node_file(layout, node.epoch, *log));
     if (superseded.load()) return ok_status();
     const Lsn kept = log->end().position.lsn;
     const bool log_failed = has_log_failed();

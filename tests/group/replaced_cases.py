@@ -89,3 +89,28 @@ def unfence_joins_no_former_wal_to_a_restored_file(lab):
     lab.must('fence', A), copy_over(A), (answer := lab.tanist('unfence', A)), db.close(), shows(B, 1)
     assert 'was replaced' in str(answer)
     lab.must('unfence', A), insert(lab.waiting(A), 3), shows(B, 1, 3)
+
+
+@case
+def an_older_node_file_does_not_end_the_fence_of_a_running_daemon(lab):
+    create(A), set_up(lab), shutil.copy(NODE, 'older'), lab.must('fence', A), shutil.copy('older', NODE)
+    lab.stop('a'), start(lab, 'a')
+    assert lab.must('status', A)['role'] == 'fenced'
+
+
+def switch_over_with_older_node_file(lab):
+    open_beside_other_file(lab).close(), shutil.copy(NODE, 'older'), lab.must('switchover', A)
+    insert(lab.waiting(B, 'applied:1'), 3)
+
+
+@case
+def a_running_replica_overwrites_the_node_file_of_its_time_as_primary(lab):
+    switch_over_with_older_node_file(lab), (latest := open(NODE).read()), shutil.copy('older', NODE)
+    eventually(lambda: open(NODE).read() == latest)
+
+
+@case
+def a_start_with_an_older_node_file_makes_no_replica_writable(lab):
+    switch_over_with_older_node_file(lab), lab.kill('a', 'b'), shutil.copy('older', NODE), os.remove(A + '-tanist/waited')
+    said = lab.refusal('--db', A)
+    assert why_not_opened(lab, A) and 'is older than the log' in said

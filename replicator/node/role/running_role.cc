@@ -3,13 +3,16 @@
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/state/primary_endpoint.h"
 #include "replicator/election/voter_list.h"
+#include "replicator/os/notes.h"
 
 namespace tanist {
 
 // -- the node file
 
 Status RunningRole::write(NodeFile next) {
+    may_be_outdated_ = true;
     TANIST_TRY(write_node_file(site_.layout.node(), next));
+    may_be_outdated_ = false;
     set_file(std::move(next));
     return ok_status();
 }
@@ -30,6 +33,23 @@ Status RunningRole::read_again() {
     set_file(TANIST_TRY(read_node_file(site_.layout.node())));
     role_.store(file_.role);
     return ok_status();
+}
+
+// A replica's network thread stores a new epoch in the control block after it has written the file.
+void RunningRole::replace_older_file() {
+    if (may_be_outdated_ || (!engine() && !replica())) return;
+    NodeFile own = file_;
+    if (replica()) own.epoch = Epoch(site_.control->epoch.load());
+    const Result<NodeFile> found = read_node_file(site_.layout.node());
+    if (!found) return;
+    const bool is_older =
+        found->epoch < own.epoch || (found->epoch == own.epoch && found->role != own.role);
+    if (!is_older && replica() && found->role == own.role) set_file(*found);
+    if (!is_older || found->cluster != own.cluster) return;
+    if (write_node_file(site_.layout.node(), own)) {  // otherwise the next call tries again
+        note(NoteLevel::warning, "an older node file was put in place, and is overwritten",
+             {{"file", site_.layout.node()}});
+    }
 }
 
 bool RunningRole::was_cut_short() const {
@@ -61,7 +81,9 @@ Status RunningRole::start_engine(bool database_is_at_log_end, bool holds_epoch,
     start.log = std::move(finished_log_);
     auto started = TANIST_TRY(Engine::start(site_.api, std::move(start)));
     // The engine begins a new epoch after a reboot.
-    if (auto now = read_node_file(site_.layout.node())) set_file(*now);
+    const Result<NodeFile> now = read_node_file(site_.layout.node());
+    may_be_outdated_ = !now;
+    if (now) set_file(*now);
     if (file_.role == Role::primary && !file_.mark_pending) {
         keep_primary_endpoint(site_.layout, site_.host.own_endpoint());
     }

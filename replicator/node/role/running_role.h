@@ -36,6 +36,8 @@ class RunningRole {
     // A replica's network thread writes new cluster ids and epochs to the node file. After an error
     // file() is unchanged.
     Status read_again();
+    // If an older copy has taken the node file's place, writes the running role again.
+    void replace_older_file();
     // True if the node file has a promotion that was interrupted in this boot. After a power
     // failure unsynced pages may be lost.
     bool was_cut_short() const;
@@ -79,6 +81,7 @@ class RunningRole {
 
   private:
     bool is_announced_ = true;
+    bool may_be_outdated_ = false;  // after an error, the disk may have a newer file than file_
     // At most one is set.
     struct Running {
         std::unique_ptr<Engine> engine = {};

@@ -396,6 +396,15 @@ Status refuse_removed_wal(const Layout& layout, Log& log, const Control& control
                    layout.waited());
 }
 
+Status refuse_older_node_file(const Layout& layout, Epoch of_file, const Log& log) {
+    if (log.end().position.epoch <= of_file) return ok_status();
+    return corrupt(layout.node() +
+                   " is older than the log, so this node's role is unknown; put the latest one "
+                   "back, or move " +
+                   layout.directory +
+                   " away, and set the node up again: as a replica, if another member can lead");
+}
+
 Result<Replayed> replay_local_log(const SqliteApi& api, const Layout& layout, Log& log) {
     if (!log.last() || TANIST_TRY(was_left_at_log_end(layout, log))) return Replayed();
     const std::optional<WalBegun> begun = TANIST_TRY(read_wal_begun(layout));

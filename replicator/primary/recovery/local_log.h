@@ -70,6 +70,9 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
 // error.
 Status refuse_removed_wal(const Layout& layout, Log& log, const Control& control);
 
+// corrupt: the log has a later epoch than the node file, so this node may be a replica by now.
+Status refuse_older_node_file(const Layout& layout, Epoch of_file, const Log& log);
+
 // Call it once in each boot, before anybody may write. Replays the commits that the database lacks
 // as one commit, and returns where the WAL ends then. Nothing: no replay was needed. If no commit
 // has ever waited, most errors are only logged. corrupt: the database's place in the log is
