@@ -8,6 +8,7 @@
 
 #include "extension/host/host.h"
 #include "extension/wal_mode.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/patterns.h"
 #include "replicator/config/trust.h"
@@ -52,7 +53,8 @@ Error explain(const Layout& layout, Error cause) {
     return Error{Errc::refused, layout.db + " is replicated, and this process cannot read how (" +
                                     cause.message + "); run the application as the owner of " +
                                     layout.directory + ", or give that to the database's owner: " +
-                                    "chown -R --reference=" + layout.db + " " + layout.directory};
+                                    "chown -R --reference=" + shell_word(layout.db) + " " +
+                                    shell_word(layout.directory)};
 }
 
 // The environment applies to every file that the program opens, even the output of VACUUM INTO. So
@@ -200,8 +202,8 @@ Status refuse_link_left_behind(const Layout& layout) {
         real_path(given_name) != layout.db)
         return refuse_link_out_of_group(given_name, layout);
     return Error{Errc::refused, given_name + " is replicated, and is now a link to " + layout.db +
-                                    "; stop its tanistd, then run: mv " + left + " " +
-                                    layout.directory + " && tanist init --keep " +
+                                    "; stop its tanistd, then run: mv " + shell_word(left) + " " +
+                                    shell_word(layout.directory) + " && tanist init --keep " +
                                     layout.argument()};
 }
 

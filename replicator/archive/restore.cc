@@ -5,6 +5,7 @@
 #include <future>
 
 #include "replicator/archive/log_file.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/disk.h"
@@ -159,7 +160,8 @@ Result<File> wait_for_other_restores(const Layout& layout) {
 // The archive may be some seconds behind.
 Status refuse_newer_copies(const Layout& layout, const Settings& settings, const ArchiveKeys& keys,
                            const HistorySpan& span) {
-    const std::string by_hand = "tanist restore '" + span.history.where() + "' " + layout.db;
+    const std::string by_hand =
+        "tanist restore '" + span.history.where() + "' " + shell_word(layout.db);
     const auto members = TANIST_TRY(read_other_members(layout));
     if (!settings.replicas.empty() || !members.empty()) {
         return refused(

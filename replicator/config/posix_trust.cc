@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/config/trust.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
@@ -30,7 +31,8 @@ Result<Bytes> read_if_trusted(const std::string& path, uint64_t bytes_max, bool 
     TANIST_TRY(file.check_trusted());
     const FileStat found = TANIST_TRY(file.stat());
     if (is_secret && (found.mode & kOthersAny) != 0) {
-        return refused(path + " is no secret, because others can read it; run: chmod 600 " + path);
+        return refused(path + " is no secret, because others can read it; run: chmod 600 " +
+                       shell_word(path));
     }
     return read_all(file, bytes_max);
 }
@@ -104,7 +106,7 @@ DirectoryJudgement judge_directory(const std::string& db, const std::string& dir
     return {DirectoryTrust::refused, belongs_to(directory, directory_owner) + ", and " +
                                          belongs_to(db, owner) +
                                          "; if the database was restored, run: chown " +
-                                         std::to_string(directory_owner) + " " + db};
+                                         std::to_string(directory_owner) + " " + shell_word(db)};
 }
 
 bool is_new_directory(const std::string& directory) {

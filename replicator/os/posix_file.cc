@@ -19,6 +19,7 @@
 #include <cstdlib>
 #include <system_error>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
@@ -164,10 +165,10 @@ Status File::check_trusted() const {
         return refused(path_ + " belongs to user " + std::to_string(found.owner) +
                        ", and this program runs as user " + user +
                        "; run it as the owner, or, if that user runs nothing here: chown " + user +
-                       " " + path_);
+                       " " + shell_word(path_));
     }
     if ((found.mode & (S_IWGRP | S_IWOTH)) == 0) return ok_status();
-    return refused(path_ + " can be written by others; run: chmod go-w " + path_);
+    return refused(path_ + " can be written by others; run: chmod go-w " + shell_word(path_));
 }
 
 void OwnedFd::close() {

@@ -12,6 +12,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
 
@@ -93,7 +94,7 @@ Status refuse_users_directory(const std::string& db) {
         return refused(path + " belongs to root and its directory to user " + user +
                        ", who could make root write anywhere; move it to a directory "
                        "of root, or run: chown -hR " +
-                       user + " " + path + (path == db ? "*" : ""));
+                       user + " " + shell_word(path) + (path == db ? "*" : ""));
     }
     return ok_status();
 }

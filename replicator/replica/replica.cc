@@ -208,7 +208,7 @@ Result<std::unique_ptr<Log>> Replica::finish() {
         return Error{Errc::refused, shared.layout.db +
                                         " is held, so it lacks commits that its log has; first: "
                                         "tanist hold --release " +
-                                        shared.layout.db};
+                                        shared.layout.argument()};
     }
     if (!shared.log_is_open.load() || !state_->apply.has_database()) {
         return Error{Errc::refused, shared.layout.db + " is empty: there is nothing to promote"};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/config/patterns.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
@@ -56,7 +57,7 @@ std::string why_unequal(const Json& status) {
         return "the database of " + endpoint + " differs from this one in " +
                std::to_string(pages) + (pages == 1 ? " page" : " pages") +
                "; if this one passes PRAGMA integrity_check, to repair it: tanist resync " +
-               text(status, "database") + " " + endpoint;
+               shell_word(text(status, "database")) + " " + shell_word(endpoint);
     }
     return "";
 }

@@ -114,3 +114,9 @@ def a_start_with_an_older_node_file_makes_no_replica_writable(lab):
     switch_over_with_older_node_file(lab), lab.kill('a', 'b'), shutil.copy('older', NODE), os.remove(A + '-tanist/waited')
     said = lab.refusal('--db', A)
     assert why_not_opened(lab, A) and 'is older than the log' in said
+
+
+@case
+def advice_can_be_pasted_if_the_path_has_a_space(lab):
+    create(db := 'a/my x.db'), lab.must('init', db), os.chmod(db + '-tanist/identity', 0o644)
+    subprocess.run(lab.refusal('--db', db).split('run: ')[-1], shell=True, check=True), lab.serve('a', '--db', db)

@@ -1,5 +1,6 @@
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/config/state/alarm.h"
 #include "replicator/config/state/audit.h"
 #include "replicator/members/node_address.h"
@@ -185,7 +186,7 @@ Exit run_keys_make(const Options& options) {
     if (path_exists(path)) return refused(path + " is there already");
     if (const Result<FileStat> stat = stat_path(options.target); stat && (stat->mode & 077) != 0) {
         return refused(options.target + " can be entered by others; run: chmod 700 " +
-                       options.target);
+                       shell_word(options.target));
     }
     const Identity fresh = TANIST_TRY(Identity::create());
     TANIST_TRY(fresh.save(path));

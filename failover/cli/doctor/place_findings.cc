@@ -2,6 +2,7 @@
 
 #include "failover/cli/doctor/findings.h"
 #include "failover/cli/output.h"
+#include "replicator/base/text/printable.h"
 #include "replicator/members/setup.h"
 #include "replicator/os/file.h"
 #include "replicator/process/file_watch.h"
@@ -39,8 +40,9 @@ void find_untrusted_files(const Layout& layout, Findings& findings) {
         const Result<File> file = File::open(at->path(), File::Mode::read);
         if (file || file.error().code == Errc::not_found) continue;
         findings.fails("directory", file.error().message,
-                       "chown -R --reference=" + layout.db + " " + layout.directory +
-                           " && chmod -R go-w " + layout.directory);
+                       "chown -R --reference=" + shell_word(layout.db) + " " +
+                           shell_word(layout.directory) + " && chmod -R go-w " +
+                           shell_word(layout.directory));
         return;
     }
 }
