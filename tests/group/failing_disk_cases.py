@@ -290,3 +290,16 @@ def a_restarted_daemon_knows_that_the_sync_of_its_pack_has_failed(lab):
     assert failure(db, 'INSERT INTO t VALUES(1)') == UNCONFIRMED
     lab.kill('a'), lab.start('a'), eventually(lambda: 'cannot be synced' in lab.problems('a'))
     reader.close(), eventually(lambda: not failure(db, 'INSERT INTO t VALUES(1)') and not lab.problems('a'))
+
+
+@case
+def after_a_failed_sync_of_the_wal_a_held_back_commit_waits_for_the_local_log(lab):
+    with lab.failing_disk(LOG_SYNCS_HANG='hang'):
+        create('a/x.db'), lab.must('init', 'a/x.db'), lab.serve('a', '--db', 'a/x.db')
+    os.mkdir('b'), start_replica(lab), add_replica(lab), shows('b/x.db'), insert(db := lab.waiting('a/x.db'), 1)
+    (reader := lab.connect('a/x.db')).executescript('BEGIN; SELECT * FROM t')  # so the WAL cannot restart
+    with lab.failing_disk(SYNCS_FAIL='fail'), contextlib.suppress(AssertionError):
+        os.symlink('x.db-wal', 'fail'), lab.program('a/x.db', "PRAGMA tanist_ack='durable:1'; INSERT INTO t VALUES(2)")
+    insert(db, 3), pathlib.Path('hang').touch(), db.execute("PRAGMA tanist_ack_timeout='2s'")
+    assert os.path.exists('fail.seen') and failure(db, 'INSERT INTO t VALUES(4)')
+    os.remove('hang'), db.execute(f"PRAGMA tanist_ack_timeout='{PATIENCE}s'"), insert(db, 5), shows('b/x.db', 1, 3, 5)
