@@ -369,11 +369,13 @@ Result<bool> can_catch_up(const SqliteApi& api, const std::string& db_path, Log&
 // A checkpoint and a restore both change the file. The engine may not have seen the file since the
 // last checkpoint, so the time of the commit is a second test.
 Status refuse_removed_wal(const Layout& layout, Log& log, const Control& control) {
-    if (!path_exists(layout.waited())) return ok_status();
+    if (!layout.is_group() && !path_exists(layout.waited())) return ok_status();
     if (const Result<bool> clean = was_left_at_log_end(layout, log); !clean || *clean)
         return ok_status();
     const std::unique_ptr<LogReader> reader = log.reader();
-    const Result<RecordHeader> last = find_last_change(*reader, last_settled(log, *control));
+    // A pack holds no commit back, so its log tells this after a boot, too.
+    const Lsn end = layout.is_group() ? log.end().position.lsn : last_settled(log, *control);
+    const Result<RecordHeader> last = find_last_change(*reader, end);
     const Result<FileStat> file = stat_path(layout.db);
     if (!last || last->kind != RecordKind::commit || !file) return ok_status();
     const bool is_seen = is_as_last_seen(layout, *file, control);
@@ -390,6 +392,12 @@ Status refuse_removed_wal(const Layout& layout, Log& log, const Control& control
     const Result<FileStat> after = stat_path(layout.db);
     if (!lacking || lacking->empty() || !after || after->changed_ns != file->changed_ns)
         return ok_status();
+    if (layout.is_group()) {
+        return corrupt(layout.db +
+                       " has lost commits with its -wal, and the databases may have lost them, "
+                       "too; let a replica take over, or to go on with the databases as they are, "
+                       "move that file away and run tanist init");
+    }
     return corrupt(layout.db +
                    " has lost commits with its -wal, which replicas may have confirmed; let a "
                    "replica take over, or to give those commits up on all nodes remove " +
