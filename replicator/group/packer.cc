@@ -80,6 +80,7 @@ Status Packer::start(Gate gate) {
 
 Status Packer::take_files_over() {
     if (TANIST_TRY(is_there(layout_.follows()))) {
+        TANIST_TRY(write_names(layout_.unsaved(), {}));  // the files get those states back
         TANIST_TRY(Unpacker(api_, layout_, control_).hand_over());
         ledger_ = Ledger(layout_);
     }
@@ -88,6 +89,7 @@ Status Packer::take_files_over() {
     if (!behind || !directories) return behind ? directories.error() : behind.error();
     behind_ = *behind;
     directories_ = *directories;
+    unsaved_tags_ = recorded_tags_ = TANIST_TRY(read_names(layout_.unsaved()));
     // The first scan tries again for a file that keeps its mark, and reports it.
     if (is_writable()) static_cast<void>(mark_all());
     control_->group.name_changes.fetch_add(1);
@@ -224,6 +226,7 @@ void Packer::round() {
         ledger_.set_problem(".group", ok_status());
     }
     const Status done = packs ? pack_what_is_due() : mark_all();
+    record_losses();
     if (done && packs) {
         answer();
         pack_->write_back_when_due(control_);

@@ -120,6 +120,7 @@ class Packer {
     Result<bool> prepare_catch_up(const std::string& name, bool doubted);
     Result<bool> catch_up(const std::string& name);
     void remember_loss(const Work& work, const PackJob& job);
+    void record_losses();
     Result<bool> save_lost(const std::string& name, Work& work);
     Status advance_or_retry(const std::string& name, Work& work);
     Status advance(const std::string& name, Work& work);
@@ -155,7 +156,8 @@ class Packer {
     NameSet behind_;                       // as in Layout::behind()
     NameSet directories_;                  // as in Layout::directories(): name, birth, subvolume
     std::vector<std::string> uncompared_;  // in this pass of compare_stamps()
-    std::set<int64_t> unsaved_tags_;       // packed states that their files have lost
+    NameSet unsaved_tags_;                 // packed states that their files have lost
+    NameSet recorded_tags_;                // as in Layout::unsaved()
     std::set<int64_t> untidy_;
     std::optional<int64_t> folded_;  // see Pack::fold(); each routine scan begins a pass
     Instant round_at_;

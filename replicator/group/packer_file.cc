@@ -186,7 +186,17 @@ Status Packer::refresh(const std::string& name, Work& work) {
 
 // After a checkpoint no later job sees the damage, so it is remembered until it is saved.
 void Packer::remember_loss(const Work& work, const PackJob& job) {
-    if (job.is_damaged() && work.saved_tag != job.file().tag) unsaved_tags_.insert(job.file().tag);
+    if (job.is_damaged() && work.saved_tag != job.file().tag)
+        unsaved_tags_.insert(std::to_string(job.file().tag));
+}
+
+// A save may wait for room until after a restart.
+void Packer::record_losses() {
+    const Status written = unsaved_tags_ == recorded_tags_
+                               ? ok_status()
+                               : write_names(layout_.unsaved(), unsaved_tags_);
+    if (written) recorded_tags_ = unsaved_tags_;
+    ledger_.set_problem(".unsaved", written);
 }
 
 // The file is the truth, so the replicas will go back, too. Some of the commits may be confirmed.
@@ -194,7 +204,7 @@ void Packer::remember_loss(const Work& work, const PackJob& job) {
 Result<bool> Packer::save_lost(const std::string& name, Work& work) {
     const PackedFile& packed = work.job->file();
     if (!work.saving.valid()) {
-        if (!unsaved_tags_.contains(packed.tag)) return true;
+        if (!unsaved_tags_.contains(std::to_string(packed.tag))) return true;
         if (++in_background_ > kInBackgroundMax) return false;
         const std::string path = TANIST_TRY(dated_path(layout_.diverged_files(), name));
         work.saving = run_in_background(
@@ -203,7 +213,7 @@ Result<bool> Packer::save_lost(const std::string& name, Work& work) {
     }
     if (is_running(work.saving)) return false;
     work.saved_tag = TANIST_TRY(work.saving.get());
-    unsaved_tags_.erase(work.saved_tag);
+    unsaved_tags_.erase(std::to_string(work.saved_tag));
     if (work.saved_tag != packed.tag) return false;
     work.job->take_for_other();
     const std::string sentence = name +

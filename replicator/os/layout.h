@@ -59,6 +59,7 @@
 //   differing     files that a replica found to differ      group/unpacker.h
 //   behind        primary: files that still follow the pack group/unpacker.h
 //   directories   primary: the identity of each directory   group/packer.h
+//   unsaved       primary: lost states that await a copy    group/packer.h
 //   restoring     restore_if_missing has not ended          group/whole_group.h
 //   move.lock     flock: the move that is running           group/move.cc
 //   moves         moves that have not ended                 config/state/moves.h
@@ -140,6 +141,7 @@ struct Layout {
     std::string doubted() const { return directory + "/doubted"; }
     std::string behind() const { return directory + "/behind"; }
     std::string directories() const { return directory + "/directories"; }
+    std::string unsaved() const { return directory + "/unsaved"; }
     std::string restoring() const { return directory + "/restoring"; }
     std::string move_lock() const { return directory + "/move.lock"; }
     std::string moves() const { return directory + "/moves"; }

@@ -92,6 +92,14 @@ def a_damaged_database_that_cannot_be_saved_does_not_fill_the_disk(lab):
 
 
 @case
+def lost_commits_are_saved_after_a_restart(lab):
+    hang_in_save(lab), insert(lab.waiting('a/x.db'), 2), lab.kill('a'), os.remove('hang')
+    run('a/z.db', 'INSERT INTO t VALUES(4)')  # its close hides the loss
+    lab.start('a'), shows('b/z.db', 1, 4)
+    assert lab.saved('a') == [[1, 3]]
+
+
+@case
 def lost_commits_are_saved_although_their_file_waits_behind_many_large_ones(lab):
     create('a/y.db', 1, megabytes=3), narrow_group(lab, rate=8e6), insert(db := lab.waiting('a/y.db'), 3)
     os.mkdir('new'), [create(f'new/{number}.db', megabytes=3) for number in range(40)]
