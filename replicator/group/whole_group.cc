@@ -370,10 +370,14 @@ Result<std::vector<std::string>> extract_all(const SqliteApi& api, const std::st
         TANIST_TRY(extract_named(*opened, name, {path}));
     }
     const Patterns patterns = TANIST_TRY(opened->patterns());
-    for (const std::string& below : patterns.directories())
+    std::map<uint64_t, std::string> by_device{{TANIST_TRY(stat_path(directory)).device, directory}};
+    for (const std::string& below : patterns.directories()) {
+        const std::string path = directory + "/" + below;
         TANIST_TRY(make_parents(directory, below));
+        by_device.emplace(TANIST_TRY(stat_path(path)).device, path);
+    }
     TANIST_TRY(write_patterns_of_copy(patterns, directory));
-    TANIST_TRY(sync_file_system(directory));
+    for (const auto& [device, path] : by_device) TANIST_TRY(sync_file_system(path));
     return names;
 }
 

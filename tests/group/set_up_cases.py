@@ -325,3 +325,12 @@ def a_restored_replica_begins_a_new_cluster_with_its_databases(lab):
 def a_restore_of_a_missing_group_deletes_no_wal(lab):
     os.mkdir('b'), pathlib.Path('b/x.db-wal').write_text('commits')
     assert 'x.db-wal may have later' in lab.refusal('--db', 'b/', *archive_and_stop(lab))
+
+
+@case
+def a_restore_of_a_missing_group_is_durable_on_each_disk(lab):
+    os.mkdir('a/s'), create('a/s/y.db', 2), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 's/*.db')
+    os.mkdir('b', 0o700), lab.own_machine('b/s')
+    lab.daemon('b/', *archive_and_stop(lab)).node = 'b/s'
+    lab.cut_power('b/s')
+    assert values('b/s/y.db') == [2]
