@@ -110,6 +110,10 @@ Status refuse_readers_of_lost_wal(const std::string& path) {
     return Error{Errc::busy, path + " has readers, and their -wal is gone; let them close it"};
 }
 
+std::pair<uint64_t, uint64_t> wal_inodes_of(const std::string& path) {
+    return {inode_at(path + "-wal"), inode_at(path + "-shm")};
+}
+
 Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& packed) {
     const auto present = [&](uint32_t pgno, MutableBytes out) { return view.read(pgno, out); };
     const auto next = [&](uint32_t pgno, MutableBytes out) { return pack.read(packed, pgno, out); };
@@ -263,6 +267,8 @@ Result<bool> FileCopy::update(Pack& pack, uint64_t bytes_max) {
 }
 
 Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
+    // No new reader would see a commit to a removed WAL.
+    if (handle_ && wal_inodes_ != wal_inodes_of(path_)) close();
     const auto found = TANIST_TRY(pack.find(name_));
     if (found && known_.tag != 0 && known_.life == found->life && is_untouched()) {
         const PackedFile& packed = *found;
@@ -438,6 +444,7 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, uin
         TANIST_TRY((*opened)->run("PRAGMA synchronous=OFF"));
         const FileStamp stamp = TANIST_TRY(stamp_of(path_));
         handle_ = std::move(*opened);
+        wal_inodes_ = wal_inodes_of(path_);
         if (stamp != known_.place.stamp) known_ = {.place = {}, .life = packed.life};
         known_.place.stamp = stamp;
     }

@@ -85,6 +85,7 @@ class FileCopy {
     RestartWait restart_wait_;
     Instant write_back_failed_at_;
     std::unique_ptr<SqliteHandle> handle_;
+    std::pair<uint64_t, uint64_t> wal_inodes_;  // of the -wal and -shm that `handle_` has open
 };
 
 }  // namespace tanist

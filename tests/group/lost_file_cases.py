@@ -81,3 +81,11 @@ def a_replica_begins_no_second_wal_beside_its_readers(lab):
     create('a/x.db', 1), lab.cluster(), (reader := lab.connect('b/x.db')).execute('SELECT * FROM t').fetchall()
     os.remove('b/x.db-wal'), insert(lab.waiting('a/x.db'), 2)
     eventually(lambda: '-wal is gone' in str(lab.databases('b'))), reader.close(), shows('b/x.db', 1, 2)
+
+
+@case
+def a_replica_applies_no_commit_to_a_removed_wal(lab):
+    create('a/x.db'), lab.cluster(), (db := lab.waiting('a/x.db', 'applied:1'))
+    for value, ends in enumerate((['-wal', '-shm'], ['-wal'], ['-shm'])):
+        insert(db, -1), [pathlib.Path('b/x.db' + end).unlink(True) for end in ends], insert(db, value)
+        assert values('b/x.db') == values('a/x.db')
