@@ -105,8 +105,7 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
 std::vector<std::string> select_saved(const Options& options) {
     std::vector<std::string> paths = list_diverged(Layout(options.target));
     std::erase_if(paths, [&](const std::string& path) {
-        const std::string file = base_name(path);
-        return !options.only.empty() && flat_name(options.only) != file.substr(file.find('-') + 1);
+        return !options.only.empty() && !is_copy_of(path, options.only);
     });
     return paths;
 }
@@ -141,8 +140,8 @@ Exit list_saved_databases(const Options& options) {
         // A name may have a % of its own, so only the group's directories get their slashes back.
         std::string name = flat;
         for (const std::string& directory : patterns ? patterns->directories() : NameSet()) {
-            if (flat.starts_with(flat_name(directory)))
-                name = directory + flat.substr(directory.size());
+            const std::string inside = std::string(flat).replace(0, directory.size(), directory);
+            if (is_copy_of(path, inside)) name = inside;
         }
         const int64_t saved_ns = std::atoll(file.c_str());
         const Result<FileStat> saved = stat_path(path);

@@ -154,6 +154,17 @@ bool is_younger_than(const std::string& dated_name, Nanos keep) {
            std::chrono::abs(Nanos(unstepped_unix_ns() - made_ns)) < keep;
 }
 
+std::string flat_name(std::string name) {
+    std::ranges::replace(name, '/', '%');
+    return name;
+}
+
+// The length of the directory tells s/x.db from s%x.db. Escapes could make the name too long.
+std::string undated_name(const std::string& name) {
+    if (name.find_first_of("/%") == std::string::npos) return "-" + name;
+    return "." + std::to_string(directory_part(name).size()) + "-" + flat_name(name);
+}
+
 }  // namespace
 
 std::string unfinished_path(const std::string& path) {
@@ -193,16 +204,18 @@ Status sync_database(const std::string& path) {
     return ok_status();
 }
 
-std::string flat_name(std::string name) {
-    std::ranges::replace(name, '/', '%');
-    return name;
-}
-
 Result<std::string> dated_path(const std::string& folder, const std::string& name) {
     unstepped_unix_ns();  // the first call fixes its origin
     TANIST_TRY(make_directory(directory_of(folder)));
     TANIST_TRY(make_directory(folder));
-    return folder + "/" + std::to_string(unix_now_ns()) + "-" + flat_name(name);
+    return folder + "/" + std::to_string(unix_now_ns()) + undated_name(name);
+}
+
+// An earlier version has written no length.
+bool is_copy_of(const std::string& path, const std::string& name) {
+    std::string file = base_name(path);
+    file.erase(0, file.find_first_of(".-"));
+    return file == undated_name(name) || file == "-" + flat_name(name);
 }
 
 // A file that is replaced all the time must not fill the disk. So if the copies take more than is
@@ -214,7 +227,7 @@ Status delete_removed(const Layout& layout, Nanos keep) {
     for (const std::string& file : files ? *files : std::vector<std::string>()) {
         if (const auto stamp = stamp_of(layout.removed() + "/" + file)) bytes += stamp->bytes;
         if (file[0] != '.' && !file.ends_with("-wal") && !file.ends_with("-shm"))
-            copies[file.substr(file.find('-') + 1)].insert(file);
+            copies[file.substr(file.find_first_of(".-") + 1)].insert(file);
     }
     const Result<uint64_t> free = free_bytes(layout.directory);
     const bool has_room = !free || *free >= bytes;

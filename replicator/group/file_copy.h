@@ -26,7 +26,7 @@ Status extract(Pack& pack, const PackedFile& packed, const Extraction& how);
 Status sync_database(const std::string& path);
 // An unused path for the database `name` in `folder`, which is created. It begins with the time.
 Result<std::string> dated_path(const std::string& folder, const std::string& name);
-std::string flat_name(std::string name);  // as it ends such a path: % for each slash
+bool is_copy_of(const std::string& path, const std::string& name);  // for such a path
 // Deletes the copies in Layout::removed() that are older than `keep`. Returns the last failure.
 Status delete_removed(const Layout& layout, Nanos keep);
 // Deletes the halves of saved copies that a kill has left. Requires: nobody writes such a copy.

@@ -446,10 +446,11 @@ def a_promoted_node_names_a_configured_pattern_that_is_not_in_force(lab):
 def a_saved_database_is_listed_whatever_its_name(lab):
     os.mkdir('a/s'), lab.must('init', 'a', '--pattern', '*.db', '--pattern', 's/*.db')
     lab.cluster(), lab.kill('a'), lab.fail_over()
-    for name in (names := ['50%.db', 'a%40b.db', 's/%41.db']):
+    for name in (names := ['50%.db', 'a%40b.db', 's%x.db', 's/%41.db', 's/x.db']):
         create('x.db', 1), os.rename('x.db', 'a/' + name)
     lab.start('a')
     eventually(lambda: sorted(one['name'] for one in lab.must('diverged', 'list', 'a')['diverged']) == names)
+    assert lab.saved('a/s%x.db') == lab.saved('a/s/x.db') == [[1]]
 
 
 @case
