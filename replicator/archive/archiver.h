@@ -75,6 +75,7 @@ class Archiver {
     void run_bases();
     Status maintain_bases();
     Result<Survey> survey_and_publish();
+    Status survey_if_due();
     Status make_base();
     Status outlast_outage(const std::function<Status()>& put);
     Status assist_primary(const Survey& found);
@@ -107,6 +108,7 @@ class Archiver {
     // Base thread only.
     BaseSchedule schedule_;
     RetentionClock clock_;
+    Instant survey_due_;    // during a base or a comparison
     int surveys_ = 0;       // since the last retention
     size_t histories_ = 1;  // their number at the last check without a conflict
     DamagedBases damaged_;

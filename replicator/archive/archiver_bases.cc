@@ -61,6 +61,7 @@ void Archiver::run_bases() {
 Status Archiver::maintain_bases() {
     Survey found = TANIST_TRY(survey_and_publish());
     if (!options_.primary) return assist_primary(found);
+    survey_due_ = boot_now() + survey_interval(options_.settings);
     Nanos patience = patience_for_replicas();
     const bool offered = !found.catalog.offers.empty();
     if (offered) base_is_due_ = true;
@@ -175,12 +176,25 @@ Result<Survey> Archiver::survey_and_publish() {
     return found;
 }
 
+// A base may take hours, and the status must not show the archive as it was before. An archive that
+// has lost files, or has another writer, ends the work. Other errors wait for the survey after it.
+Status Archiver::survey_if_due() {
+    if (!options_.primary || boot_now() < survey_due_) return ok_status();
+    const Result<Survey> found = survey_and_publish();
+    if (found) static_cast<void>(maintain_histories(*found, false));
+    survey_due_ = boot_now() + survey_interval(options_.settings);
+    if (found || (found.error().code != Errc::corrupt && found.error().code != Errc::stale_epoch))
+        return ok_status();
+    return Error{Errc::busy, found.error().message};  // a lasting error would reject an offer
+}
+
 // No restore can use pages that were read on both sides of a gap, so a gap ends the work.
 Pause Archiver::yielding_to_commits() {
     return [this, seen = control_.captured().position,
             before = count_gaps()](Nanos worked) mutable -> Status {
         if (options_.primary && count_gaps() != before)
             return Error{Errc::busy, "the history has a gap, so the base begins again"};
+        TANIST_TRY(survey_if_due());
         const Position now = control_.captured().position;
         const bool busy = std::exchange(seen, now) != now;
         return pause(busy ? std::min(worked * kRestPerWork, kRestMax) : Nanos(0));
@@ -282,6 +296,7 @@ Status Archiver::maintain_histories(const Survey& found, bool expires) {
     }
     const Lock lock(mutex_);
     conflict_ = conflict;
+    publish();
     return ok_status();
 }
 

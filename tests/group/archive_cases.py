@@ -146,3 +146,13 @@ def a_base_begins_again_at_a_gap(lab):
     eventually(lambda: not os.path.exists('a/x.db-wal')), os.rename('other', 'a/x.db')
     eventually(lambda: lab.must('status', 'a/x.db')['rebases'] > 1), lab.wait_archived('a/x.db')
     assert restored(lab) == [7] and len(bases()) == 1 and 'archiving fails' not in open('a.log').read()
+
+
+@case
+def a_store_that_loses_files_during_a_base_is_noticed_before_its_end(lab):
+    create('a/x.db', megabytes=100), lab.must('init', 'a/x.db'), start(lab, 'a', '--base-every', '400ms')
+    with stock('a/x.db') as db:
+        os.remove(*eventually(lambda: insert(db, 1) or glob.glob('archive/*/part/*') and glob.glob('archive/*/origin')))
+        eventually(lambda: insert(db, 1) or 'has lost files' in open('a.log').read())
+    assert 'a base is archived' not in open('a.log').read().split('has lost files')[0]
+    lab.wait_archived('a/x.db')
