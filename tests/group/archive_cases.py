@@ -111,6 +111,14 @@ def doctor_finds_an_overdue_base_while_no_engine_runs(lab):
 
 
 @case
+def doctor_finds_missing_records_in_the_archive_while_no_engine_runs(lab):
+    set_up(lab), lab.stop('a'), run('a/x.db', 'INSERT INTO t VALUES(1)'), start(lab, 'a'), commit(lab, 'a', 2, 3, 4)
+    assert 'lacks records' not in doctor_at_rest(lab)  # a GAP is a record
+    os.remove(sorted(glob.glob('archive/*/log/*'))[-2]), start(lab, 'a'), commit(lab, 'a', 5)
+    assert 'lacks records' in doctor_at_rest(lab)
+
+
+@case
 def a_failing_archive_names_the_correction_that_is_not_in_force(lab):
     create('a/x.db'), lab.must('init', 'a/x.db')
     (settings := pathlib.Path('a/x.db-tanist/tanist.toml')).write_text(f'archive = "{lab.folder}/no/archive"\n')

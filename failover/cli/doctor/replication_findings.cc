@@ -147,6 +147,23 @@ void find_at_rest(const Layout& layout, const Settings& settings, const HistoryF
     }
 }
 
+// An engine counts only the records that were lost since its start.
+void find_missing_records(const Catalog& catalog, Findings& findings) {
+    const ArchivedFile* next = nullptr;
+    for (const Timeline& timeline : timelines_of(catalog)) {
+        if (timeline.is_branch) continue;
+        const ArchivedFile& last = *timeline.logs.back();
+        if (next != nullptr && last.last.lsn() < next->from.lsn()) {
+            return findings.warns("archive",
+                                  "the archive lacks records between " + to_string(last.time) +
+                                      " and " + to_string(next->time) +
+                                      ", so no restore leads to that time",
+                                  "if the store was away, raise log_bytes_max");
+        }
+        next = timeline.logs.front();
+    }
+}
+
 Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, GroupId group,
                                 Findings& findings) {
     const Location location = settings.archive.location_for(layout.db);
@@ -156,6 +173,7 @@ Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, 
     const Result<Catalog> catalog = history.list(HistoryFolder::Extent::recent);
     RestorePlan plan = TANIST_TRY(catalog ? plan_restore(history, catalog->complete(), Latest{})
                                           : catalog.error());
+    find_missing_records(*catalog, findings);
     if (!engine_lives(layout.ship_lock())) find_at_rest(layout, settings, history, plan, findings);
     const auto opens = [&](const ArchivedFile& file) {
         return file.key == 0 || file.key == history.key();
