@@ -127,7 +127,7 @@ def a_failing_archive_names_the_correction_that_is_not_in_force(lab):
 
 
 def bases(archive='archive'):
-    return glob.glob(archive + '/*/base/*')
+    return glob.glob(archive + '/*/base/*.zst')
 
 
 @case
@@ -138,6 +138,17 @@ def a_shorter_keep_frees_a_full_store(lab):
         run('a/x.db', 'INSERT INTO t VALUES(2)'), start(lab, 'a', '--keep', '1s'), eventually(lambda: len(bases()) < 4)
         lab.wait_archived('a/x.db')
     assert restored(lab)[-1] == 2
+
+
+@case
+def files_expire_although_an_offer_cannot_be_accepted(lab):
+    set_up(lab), (first := bases()[0]), lab.stop('a'), start(lab, 'a', '--base-every', '200ms')
+    eventually(lambda: commit(lab, 'a', 1) and len(bases()) >= 3), lab.stop('a')
+    start(lab, 'a', every='1h'), lab.wait_archived('a/x.db'), insert(lab.connect('a/x.db'), 2), lab.stop('a')
+    start(lab, 'a', every='1h'), lab.wait_archived('a/x.db'), (before := len(bases()))  # its next survey is far off
+    start(lab, 'b', '--base-every', '200ms'), lab.add('a/x.db', 'b'), eventually(lambda: len(bases()) > before), lab.kill('a', 'b')
+    lab.mount(hashes := glob.glob('archive/*/hashes')[0], '-o', 'bind,ro', hashes)
+    start(lab, 'a', '--keep', '1s'), has_problem(lab, 'a', 'Read-only'), eventually(lambda: first not in bases())
 
 
 @case

@@ -303,3 +303,24 @@ def after_a_failed_sync_of_the_wal_a_held_back_commit_waits_for_the_local_log(la
     insert(db, 3), pathlib.Path('hang').touch(), db.execute("PRAGMA tanist_ack_timeout='2s'")
     assert os.path.exists('fail.seen') and failure(db, 'INSERT INTO t VALUES(4)')
     os.remove('hang'), db.execute(f"PRAGMA tanist_ack_timeout='{PATIENCE}s'"), insert(db, 5), shows('b/x.db', 1, 3, 5)
+
+
+@case
+def a_failed_sync_in_a_checkpoint_of_the_pack_is_remembered(lab):
+    with lab.failing_disk(SYNCS_FAIL='fail'):
+        create('a/x.db'), lab.cluster(), insert(lab.waiting('a/x.db'), 0)
+    (reader := stock('a/.group').thing).executescript('BEGIN; SELECT * FROM files')  # so the WAL cannot restart
+    os.symlink('.group-wal', 'fail'), run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(6000000))')
+    eventually(lambda: run('a/x.db', 'INSERT INTO t VALUES(1)') or 'cannot be synced' in lab.problems('a')), os.remove('fail')
+    assert failure(lab.waiting('a/x.db', timeout='1s'), 'INSERT INTO t VALUES(2)') == UNCONFIRMED
+    reader.close(), eventually(lambda: not failure(lab.waiting('a/x.db', timeout='1s'), 'INSERT INTO t VALUES(3)'))
+
+
+@case
+def a_promotion_that_cannot_save_its_distrust_takes_no_writes(lab):
+    with lab.failing_disk(SYNCS_FAIL='fail'):
+        create('a/x.db', 1), lab.cluster()
+    os.remove(ledger := 'b/.group-tanist/ledger'), os.mkdir(ledger), os.symlink('b/x.db', 'fail'), lab.fail_over()
+    eventually(lambda: 'ledger cannot be written' in str(lab.must('status', 'b')))
+    assert is_read_only('b/x.db')
+    os.remove('fail'), os.rmdir(ledger), eventually(lambda: not failure(lab.connect('b/x.db'), 'INSERT INTO t VALUES(2)'))
