@@ -87,7 +87,7 @@ Status Packer::advance(const std::string& name, Work& work) {
         return ok_status();
     }
     const bool done = TANIST_TRY(work.job->step(*pack_, work.view));
-    remember_loss(work, *work.job);
+    if (!done) remember_loss(work, *work.job);  // a finished job has the tag of the new state
     work.due = boot_now();
     return done ? finish_job(name, work) : ok_status();
 }

@@ -92,6 +92,12 @@ def a_damaged_database_that_cannot_be_saved_does_not_fill_the_disk(lab):
 
 
 @case
+def the_commit_after_lost_commits_is_no_second_loss(lab):
+    hang_in_save(lab), os.remove('hang'), shows('b/z.db', 1), insert(lab.waiting('a/z.db'), 4)
+    assert lab.saved('a') == [[1, 3]]
+
+
+@case
 def lost_commits_are_saved_after_a_restart(lab):
     hang_in_save(lab), insert(lab.waiting('a/x.db'), 2), lab.kill('a'), os.remove('hang')
     run('a/z.db', 'INSERT INTO t VALUES(4)')  # its close hides the loss
