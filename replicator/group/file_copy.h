@@ -6,14 +6,11 @@
 
 #include "replicator/apply/restart_wait.h"
 #include "replicator/group/ledger.h"
+#include "replicator/group/saved_copies.h"
 
 namespace tanist {
 
-// Fills a file at unfinished_path(), and puts it in the place of any database at `path`.
-Status write_new_file(const std::string& path, bool synced,
-                      const std::function<Status(File&)>& fill);
-std::string unfinished_path(const std::string& path);
-// The same for a file of the pack.
+// write_new_file() for a file of the pack.
 struct Extraction {
     std::string path;
     bool marked = false;
@@ -24,13 +21,6 @@ Status extract(Pack& pack, const PackedFile& packed, const Extraction& how);
 // kernel may have dropped pages, so call Ledger::distrust() and compare the file before the next
 // sync.
 Status sync_database(const std::string& path);
-// An unused path for the database `name` in `folder`, which is created. It begins with the time.
-Result<std::string> dated_path(const std::string& folder, const std::string& name);
-bool is_copy_of(const std::string& path, const std::string& name);  // for such a path
-// Deletes the copies in Layout::removed() that are older than `keep`. Returns the last failure.
-Status delete_removed(const Layout& layout, Nanos keep);
-// Deletes the halves of saved copies that a kill has left. Requires: nobody writes such a copy.
-void delete_unfinished_copies(const Layout& layout);
 
 class FileCopy {
   public:

@@ -5,7 +5,7 @@
 #include "failover/core/values/message.h"
 #include "replicator/config/commit_settings.h"
 #include "replicator/config/host_name.h"
-#include "replicator/group/file_copy.h"
+#include "replicator/group/saved_copies.h"
 #include "replicator/members/identity.h"
 #include "replicator/members/log_key.h"
 #include "replicator/members/setup.h"

@@ -1,0 +1,111 @@
+#include "replicator/group/saved_copies.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "replicator/group/file_view.h"
+#include "replicator/os/clock.h"
+
+namespace tanist {
+namespace {
+
+constexpr const char* kUnfinished = "-tanist-new";
+
+// The wall clock without the steps since the first call.
+int64_t unstepped_unix_ns() {
+    static const int64_t booted_ns = unix_now_ns() - boot_now().ns;
+    return booted_ns + boot_now().ns;
+}
+
+// A machine may boot in 1970, and get the right time after it has made a copy.
+bool is_younger_than(const std::string& dated_name, Nanos keep) {
+    const int64_t made_ns = std::atoll(dated_name.c_str());
+    return Nanos(unix_now_ns() - made_ns) < keep ||
+           std::chrono::abs(Nanos(unstepped_unix_ns() - made_ns)) < keep;
+}
+
+std::string flat_name(std::string name) {
+    std::ranges::replace(name, '/', '%');
+    return name;
+}
+
+// The length of the directory tells s/x.db from s%x.db. Escapes could make the name too long.
+std::string undated_name(const std::string& name) {
+    if (name.find_first_of("/%") == std::string::npos) return "-" + name;
+    return "." + std::to_string(directory_part(name).size()) + "-" + flat_name(name);
+}
+
+}  // namespace
+
+std::string unfinished_path(const std::string& path) {
+    return std::string(path).insert(path.rfind('/') + 1, ".") + kUnfinished;
+}
+
+Status write_new_file(const std::string& path, bool synced,
+                      const std::function<Status(File&)>& fill) {
+    const std::string unfinished = unfinished_path(path);
+    TANIST_TRY(remove_path(unfinished));
+    File file = TANIST_TRY(File::open(unfinished, File::Mode::create_new));
+    Status done = fill(file);
+    if (done && synced) done = file.sync_data();
+    if (done) done = remove_wal_of(path);
+    if (done) done = rename_path(unfinished, path);
+    if (!done) TANIST_TRY(remove_path(unfinished));
+    return done && synced ? sync_directory(directory_of(path)) : done;
+}
+
+Result<std::string> dated_path(const std::string& folder, const std::string& name) {
+    unstepped_unix_ns();  // the first call fixes its origin
+    TANIST_TRY(make_directory(directory_of(folder)));
+    TANIST_TRY(make_directory(folder));
+    return folder + "/" + std::to_string(unix_now_ns()) + undated_name(name);
+}
+
+// An earlier version has written no length.
+bool is_copy_of(const std::string& path, const std::string& name) {
+    std::string file = base_name(path);
+    file.erase(0, file.find_first_of(".-"));
+    return file == undated_name(name) || file == "-" + flat_name(name);
+}
+
+// A file that is replaced all the time must not fill the disk. So if the copies take more than is
+// free, only the oldest and the newest of each name stay.
+Status delete_removed(const Layout& layout, Nanos keep) {
+    const Result<std::vector<std::string>> files = list_directory(layout.removed());
+    std::map<std::string, NameSet> copies;
+    uint64_t bytes = 0;
+    for (const std::string& file : files ? *files : std::vector<std::string>()) {
+        if (const auto stamp = stamp_of(layout.removed() + "/" + file)) bytes += stamp->bytes;
+        if (file[0] != '.' && !file.ends_with("-wal") && !file.ends_with("-shm"))
+            copies[file.substr(file.find_first_of(".-") + 1)].insert(file);
+    }
+    const Result<uint64_t> free = free_bytes(layout.directory);
+    const bool has_room = !free || *free >= bytes;
+    Status outcome = ok_status();
+    for (const auto& [name, dated] : copies) {
+        bool has_oldest = false;
+        for (const std::string& file : dated) {
+            if (is_younger_than(file, keep) &&
+                (has_room || !std::exchange(has_oldest, true) || file == *dated.rbegin()))
+                continue;
+            Status deleted = remove_wal_of(layout.removed() + "/" + file);
+            if (deleted) deleted = remove_path(layout.removed() + "/" + file);
+            if (!deleted) outcome = deleted;
+        }
+    }
+    return outcome;
+}
+
+// A file that stays only takes room, and the next start tries again.
+void delete_unfinished_copies(const Layout& layout) {
+    for (const std::string& folder : {layout.removed(), layout.diverged_files()}) {
+        const Result<std::vector<std::string>> files = list_directory(folder);
+        for (const std::string& file : files ? *files : std::vector<std::string>()) {
+            if (file.starts_with('.') && file.ends_with(kUnfinished))
+                static_cast<void>(remove_path(folder + "/" + file));
+        }
+    }
+}
+
+}  // namespace tanist

@@ -1,0 +1,27 @@
+// Whole copies of databases: how they are written, named and deleted. Those in Layout::removed()
+// expire, and those in Layout::diverged_files() wait for an operator. Any thread may call.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "replicator/base/instant.h"
+#include "replicator/os/file.h"
+#include "replicator/os/layout.h"
+
+namespace tanist {
+
+// Fills a file at unfinished_path(), and puts it in the place of any database at `path`.
+Status write_new_file(const std::string& path, bool synced,
+                      const std::function<Status(File&)>& fill);
+std::string unfinished_path(const std::string& path);
+
+// An unused path for the database `name` in `folder`, which is created. It begins with the time.
+Result<std::string> dated_path(const std::string& folder, const std::string& name);
+bool is_copy_of(const std::string& path, const std::string& name);  // for such a path
+// Deletes the copies in Layout::removed() that are older than `keep`. Returns the last failure.
+Status delete_removed(const Layout& layout, Nanos keep);
+// Deletes the halves of saved copies that a kill has left. Requires: nobody writes such a copy.
+void delete_unfinished_copies(const Layout& layout);
+
+}  // namespace tanist
