@@ -438,8 +438,7 @@ struct ControlBlock {
         uint32_t file_hash;  // see Settings
     };
     std::atomic<SettingsRead> settings_read;
-    // Primary: the mtime that the database file had before the last captured commit. 0: unknown.
-    std::atomic<int64_t> file_modified_ns;
+    std::atomic<int64_t> reserved7;  // an earlier version writes it
     // Primary, boot clock: the captured point includes every commit that was visible then.
     std::atomic<int64_t> caught_up_ns;
     // Of the -shm and -wal that the engine reads; stored before that time. No WAL is open: 0.

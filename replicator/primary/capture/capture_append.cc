@@ -218,8 +218,6 @@ Status Capturer::State::load_ahead(uint32_t first, uint32_t last, uint32_t page_
 void Capturer::State::captured_commit(const WalPoint& wal, Lsn lsn) {
     known = {wal, log.last()->page_bytes, true};
     unreported.commits += 1;
-    control->file_modified_ns.store(file_seen ? file_seen->stat.modified_ns : 0,
-                                    std::memory_order_relaxed);
     control->commits_captured.fetch_add(1, std::memory_order_relaxed);
     control.set_commit_lsn({wal.change, wal.salt1, wal.salt2, wal.frame}, lsn);
 }
