@@ -453,6 +453,8 @@ struct ControlBlock {
     std::atomic<uint64_t> failed_wals[32];  // their salts; see failed_wal_sync.h
     // Of a group. 1: a promotion that has not ended may have lost any write, so no file is trusted.
     std::atomic<uint32_t> file_system_failed;
+    // Of a fenced node whose daemon runs. 1: programs without the extension can still write.
+    std::atomic<uint32_t> fence_lacks_mark;
 };
 static_assert(sizeof(ControlBlock) <= kControlBytes);
 static_assert(std::atomic<uint64_t>::is_always_lock_free);

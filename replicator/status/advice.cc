@@ -20,4 +20,14 @@ std::string restart_advice(const Control& control, const Layout& layout) {
            (may_hand_over ? " (after `tanist pause`, if it shall stay the primary)" : "");
 }
 
+std::string fence_advice(const Control& control, const Layout& layout) {
+    if (control->fence_lacks_mark.load() != 0) {
+        return "fenced, but programs without the extension can still write; for the reason, run: "
+               "tanist fence " +
+               layout.argument();
+    }
+    return "fenced: every write is refused; `tanist unfence " + layout.argument() +
+           "` restores it, when this node is still the rightful primary";
+}
+
 }  // namespace tanist

@@ -14,5 +14,7 @@ bool needs_service(const Layout& layout, Role role);
 std::string start_command(const Layout& layout, Role role);
 // "restart process 12". If the stop may hand the primary's role over, it also names `tanist pause`.
 std::string restart_advice(const Control& control, const Layout& layout);
+// What a fence refuses, and how to end or complete it.
+std::string fence_advice(const Control& control, const Layout& layout);
 
 }  // namespace tanist

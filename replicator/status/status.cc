@@ -439,11 +439,8 @@ void add_running(Json& json, const Control& control, const Layout& layout, Role 
     const bool is_closed = json["lease"].is_null() ? lease_gate(*control, now) != LeaseGate::open
                                                    : Role(control->role.load()) != role;
     if (role == Role::primary && is_closed) json["lease"] = 0.0;
-    if (role == Role::fenced && !json.contains("set_back")) {
-        add_problem(json, "fenced",
-                    "fenced: every write is refused; `tanist unfence " + layout.argument() +
-                        "` restores it, when this node is still the rightful primary");
-    }
+    if (role == Role::fenced && (!json.contains("set_back") || control->fence_lacks_mark != 0))
+        add_problem(json, "fenced", fence_advice(control, layout));
     add_problem(json, "archive", why_unarchived(control, layout, role));
     add_problem(json, "settings", why_rule_is_old(control, layout, role));
     add_notice(json, describe_unread_settings(control, layout));

@@ -120,3 +120,11 @@ def a_start_with_an_older_node_file_makes_no_replica_writable(lab):
 def advice_can_be_pasted_if_the_path_has_a_space(lab):
     create(db := 'a/my x.db'), lab.must('init', db), os.chmod(db + '-tanist/identity', 0o644)
     subprocess.run(lab.refusal('--db', db).split('run: ')[-1], shell=True, check=True), lab.serve('a', '--db', db)
+
+
+@case
+def the_status_says_that_a_fence_lacks_its_mark(lab):
+    db = open_beside_other_file(lab)
+    os.rename('other', A), lab.tanist('fence', A)
+    assert 'can still write' in lab.problems(A)
+    db.close(), eventually(lambda: 'every write is refused' in lab.problems(A))

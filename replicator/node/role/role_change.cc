@@ -134,7 +134,13 @@ Status RoleChange::open_gate(std::optional<WriteHold> hold) {
 // -- fence
 
 RoleChange::Fenced RoleChange::mark_fenced(Nanos patience) {
-    mark_pending_ = true;
+    Fenced done = write_marks(patience);
+    mark_pending_ = !done.still_write.empty() || !done.unpacked.empty();
+    site_.control->fence_lacks_mark.store(!done.still_write.empty());
+    return done;
+}
+
+RoleChange::Fenced RoleChange::write_marks(Nanos patience) {
     if (Engine* engine = role_.engine()) {
         // The drain's locks stop most writers at one moment. The packer takes the rest afterwards.
         if (patience > 0s) static_cast<void>(engine->drain_files(kCapturePatience));
@@ -150,7 +156,6 @@ RoleChange::Fenced RoleChange::mark_fenced(Nanos patience) {
     }
     if (const Status marked = mark_read_only(site_.api, site_.layout.db, patience); !marked)
         return {.still_write = "not fenced yet: " + marked.error().message};
-    mark_pending_ = false;
     return {};
 }
 

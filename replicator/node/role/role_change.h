@@ -65,6 +65,7 @@ class RoleChange {
   private:
     void cannot_follow(const std::string& why, const Error& error);
     Fenced mark_fenced(Nanos patience);
+    Fenced write_marks(Nanos patience);
     Status demote(const Superseded& news);
     void forget_unwritten_fence();
     Status finish_opening();
