@@ -1,6 +1,7 @@
 // How the packer finds out which files there are.
 #include <algorithm>
 
+#include "replicator/base/text/printable.h"
 #include "replicator/group/packer.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
@@ -66,7 +67,8 @@ Status Packer::check_directory(const std::string& directory) const {
     return invalid(path +
                    " is not the directory that had the databases and may not be mounted, so the "
                    "replicas keep theirs; if it is right: " +
-                   (birth.empty() ? "mkdir -p " + path + "; touch " : "touch ") + path + kAccept);
+                   (birth.empty() ? "mkdir -p " + shell_word(path) + "; touch " : "touch ") +
+                   shell_word(path + kAccept));
 }
 
 // An absent or damaged file does not count, because that file may be the reason for the switchover.
