@@ -411,7 +411,7 @@ void CaptureLoop::rest(bool captured) {
     {
         const std::lock_guard lock(poll_mutex_);
         needs_polling = capturer_->needs_polling();
-        interval = needs_polling ? kPollShortest : poll_interval_;
+        interval = capturer_->is_urgent() ? kPollShortest : poll_interval_;
         is_rare = commits_are_rare_ || options_.layout.is_group();
         is_stock = !options_.layout.is_group() && control_.nobody_present();
     }

@@ -80,11 +80,12 @@ Lsn Capturer::committed() const {
     return Lsn{state_->control->committed_lsn.load(std::memory_order_acquire)};
 }
 
-bool Capturer::needs_polling() const {
+bool Capturer::is_urgent() const {
     const State& state = *state_;
-    return (!state.pin.held() && !state.wal_is_released) || state.checkpoint_lock.held() ||
-           state.others_checkpoint;
+    return (!state.pin.held() && !state.wal_is_released) || state.others_checkpoint;
 }
+
+bool Capturer::needs_polling() const { return is_urgent() || state_->checkpoint_lock.held(); }
 
 bool Capturer::commit_has_begun() {
     State& state = *state_;

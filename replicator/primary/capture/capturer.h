@@ -114,8 +114,10 @@ class Capturer {
     // Every record up to here is visible, or taken back by an ABORT up to here. Below captured()
     // while the last record is a held-back commit.
     Lsn committed() const;  // any thread
-    // True while the pin is released, or while a restart is being prepared. Call poll() and
-    // maintain_wal() again within a millisecond instead of sleeping.
+    // True while the pin is released, or another process may be waiting for it. Call poll() and
+    // maintain_wal() again within a millisecond.
+    bool is_urgent() const;
+    // The same, or a restart is being prepared. That needs calls every few milliseconds.
     bool needs_polling() const;
     // True if a transaction is being written. The engine may get no notice when it becomes visible.
     bool commit_has_begun();
