@@ -34,3 +34,11 @@ def a_group_without_its_wals_goes_on_after_an_init(lab):
 def a_group_without_its_wals_is_not_elected_after_a_boot(lab):
     lab.own_machine('a'), elect(lab, 'abc', 'durable:1'), lab.kill('c'), crash_and_remove_wals(lab), does_not_start(lab)
     lab.start('c'), lab.leader(), lab.start('a'), shows('a/x.db', 1, 1), become_equal('b', 'a')
+
+
+@case
+def a_new_pack_starts_although_the_clock_has_gone_back(lab):
+    with lab.wrong_clock(3600):
+        create('a/x.db'), lab.cluster(), insert(lab.waiting('a/x.db'), 1), lab.kill('a')
+    os.rename('a/.group', 'old'), lab.must('init', 'a'), lab.start('a')
+    insert(lab.waiting('a/x.db'), 2), shows('b/x.db', 1, 2)

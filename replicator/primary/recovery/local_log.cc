@@ -224,6 +224,13 @@ bool is_as_last_seen(const Layout& layout, const FileStat& file, const Control& 
            !path_exists(layout.changed());
 }
 
+// If the clock has gone back since the commit, a file with a past time may be a new one.
+bool is_unchanged_since(const FileStat& file, const RecordHeader& commit) {
+    const int64_t now_ns = unix_now_ns();
+    if (file.changed_ns <= now_ns && now_ns < commit.commit_time_ns) return false;
+    return commit.commit_time_ns - file.changed_ns >= kFileClockLagNs;
+}
+
 // True if the -wal is none of these WALs, and no restart has made it from one of them.
 bool has_other_wal(const Layout& layout, std::initializer_list<uint32_t> first_salts) {
     uint8_t bytes[kWalHeaderBytes];
@@ -381,7 +388,7 @@ Status refuse_removed_wal(const Layout& layout, Log& log, const Control& control
     const bool is_seen = is_as_last_seen(layout, *file, control);
     const bool must_have_all =
         is_missing_or_empty(layout.db + "-wal")
-            ? is_seen || last->commit_time_ns - file->changed_ns >= kFileClockLagNs
+            ? is_seen || is_unchanged_since(*file, *last)
             : is_seen && has_other_wal(layout, {control.captured().salt1, last->wal.salt1});
     if (!must_have_all) return ok_status();
     const auto lacking =
