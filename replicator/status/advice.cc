@@ -22,7 +22,7 @@ std::string restart_advice(const Control& control, const Layout& layout) {
 
 std::string fence_advice(const Control& control, const Layout& layout) {
     if (control->fence_lacks_mark.load() != 0) {
-        return "fenced, but programs without the extension can still write; for the reason, run: "
+        return "fenced, but programs without the extension may still write; for the reason, run: "
                "tanist fence " +
                layout.argument();
     }

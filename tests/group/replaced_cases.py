@@ -126,5 +126,5 @@ def advice_can_be_pasted_if_the_path_has_a_space(lab):
 def the_status_says_that_a_fence_lacks_its_mark(lab):
     db = open_beside_other_file(lab)
     os.rename('other', A), lab.tanist('fence', A)
-    assert 'can still write' in lab.problems(A)
+    assert 'may still write' in lab.problems(A)
     db.close(), eventually(lambda: 'every write is refused' in lab.problems(A))
