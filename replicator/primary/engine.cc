@@ -79,6 +79,7 @@ struct Engine::State {
     void publish_rule();
     void keep_rules();
     void follow_settings_file();
+    Status check_files();
     Status unless_following(Status checked);
     Status open_archiver(const SqliteApi& api);
     bool has_log_failed() const;
@@ -201,18 +202,19 @@ Status Engine::State::open(const SqliteApi& api) {
     const Lsn end = log->end().position.lsn;
     log_was_cut |= end == Lsn(0) || Lsn(control->durable_lsn.load()) > end;
     if (options.elected && log_was_cut) TANIST_TRY(options.host->suspect_log());
-    if (!options.database_is_at_log_end) {
-        if (!layout.is_group())
-            TANIST_TRY(unless_following(check_file_fits_wal(layout, *log, control->primary_file)));
-        const Status has_wal = unless_following(refuse_removed_wal(layout, *log, control));
-        // Writes and last closes would destroy the proof, so they wait as after a boot.
-        if (!has_wal && !layout.is_group())
-            control->role.store(static_cast<uint32_t>(Role::unknown));
-        TANIST_TRY(has_wal);
-        TANIST_TRY(forget_misfit(layout));
-    }
+    if (!options.database_is_at_log_end) TANIST_TRY(check_files());
     begin_acks();
     return ok_status();
+}
+
+Status Engine::State::check_files() {
+    if (!layout.is_group())
+        TANIST_TRY(unless_following(check_file_fits_wal(layout, *log, control->primary_file)));
+    const Status has_wal = unless_following(refuse_removed_wal(layout, *log, control));
+    // Writes and last closes would destroy the proof, so they wait as after a boot.
+    if (!has_wal && !layout.is_group()) control->role.store(static_cast<uint32_t>(Role::unknown));
+    TANIST_TRY(has_wal);
+    return forget_misfit(layout);
 }
 
 // A database that has lost commits must not lead. But if a later primary exists, a sync repairs it.
