@@ -254,6 +254,7 @@ void ShipLoop::receive_all() {
             if ((welcome->capabilities & kTakesLongRuns) != 0)
                 peer.deltas.run_bytes_max = kRunBytesMax;
             peer.deltas.in_chunks = (welcome->capabilities & kTakesDeltaChunks) != 0;
+            peer.deltas.with_moves = (welcome->capabilities & kTakesMoves) != 0;
             peer.takes_needed = (welcome->capabilities & kTakesNeeded) != 0;
             peer.takes_lag = (welcome->capabilities & kTakesLag) != 0;
             peer.takes_open = (welcome->capabilities & kTakesOpen) != 0;

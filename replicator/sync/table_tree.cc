@@ -7,11 +7,11 @@
 #include <cstdio>
 #include <utility>
 
+#include "replicator/sqlite/btree/btree_page.h"
+
 namespace tanist {
 namespace {
 
-constexpr uint8_t kInterior = 0x05;
-constexpr uint8_t kLeaf = 0x0d;
 constexpr int kDepthMax = 20;
 constexpr size_t kReservedBytesAt = 20;  // offset in page 1
 constexpr size_t kSchemaColumns = 5;     // type, name, tbl_name, rootpage, sql
@@ -23,21 +23,6 @@ uint64_t big_endian(ByteView bytes, size_t at, size_t count) {
     uint64_t value = 0;
     for (size_t i = 0; i < count; ++i) value = value << 8 | bytes[at + i];
     return value;
-}
-
-// Advances `at`. Nothing: the bytes end before the number does.
-std::optional<uint64_t> varint(ByteView bytes, size_t& at) {
-    uint64_t value = 0;
-    for (int i = 0; i < 9; ++i, ++at) {
-        if (at >= bytes.size()) return std::nullopt;
-        if (i == 8) return value << 8 | bytes[at++];
-        value = value << 7 | (bytes[at] & 0x7f);
-        if ((bytes[at] & 0x80) == 0) {
-            ++at;
-            return value;
-        }
-    }
-    return std::nullopt;
 }
 
 size_t bytes_of_type(uint64_t type) {
@@ -84,7 +69,7 @@ struct TableTree::Page {
     // The highest rowid below child `index`; nothing for the right child.
     std::optional<int64_t> key(size_t index) const {
         auto at = index < cells() ? cell(index) : std::nullopt;
-        const auto found = at ? varint(bytes, *at += 4) : std::nullopt;
+        const auto found = at ? read_varint(bytes, *at += 4) : std::nullopt;
         return found ? std::optional(static_cast<int64_t>(*found)) : std::nullopt;
     }
 };
@@ -96,9 +81,9 @@ std::optional<TableTree::Page> TableTree::page(uint32_t pgno) const {
     Page page;
     page.bytes = std::move(*bytes);
     page.header = pgno == 1 ? 100 : 0;
-    const uint8_t type = page.bytes[page.header];
-    if (type != kLeaf && type != kInterior) return std::nullopt;
-    page.leaf = type == kLeaf;
+    const BtreeKind kind{page.bytes[page.header]};
+    page.leaf = kind == BtreeKind::table_leaf;
+    if (!page.leaf && kind != BtreeKind::table_interior) return std::nullopt;
     return page;
 }
 
@@ -147,8 +132,8 @@ std::optional<TableTree::Leaf> TableTree::leaf(const Span& span) const {
     Leaf found;
     for (size_t i = 0; i < here->cells(); ++i) {
         size_t at = here->cell(i).value_or(here->bytes.size());
-        const auto bytes = varint(here->bytes, at);
-        const auto key = varint(here->bytes, at);
+        const auto bytes = read_varint(here->bytes, at);
+        const auto key = read_varint(here->bytes, at);
         if (!bytes || !key) return std::nullopt;
         const auto rowid = static_cast<int64_t>(*key);
         // The other history may have given this page to another table.
@@ -173,13 +158,7 @@ SqlRows TableTree::rows() const {
 std::optional<Bytes> TableTree::payload(ByteView leaf, size_t at, uint64_t bytes, int64_t rowid,
                                         Overflows& overflows) const {
     if (bytes > kPayloadBytesMax) return std::nullopt;
-    const uint64_t local_max = usable_bytes_ - 35;
-    uint64_t local = bytes;
-    if (bytes > local_max) {
-        const uint64_t least = (usable_bytes_ - 12) * 32 / 255 - 23;
-        const uint64_t fitting = least + (bytes - least) % (usable_bytes_ - 4);
-        local = fitting <= local_max ? fitting : least;
-    }
+    const uint64_t local = local_payload_bytes(BtreeKind::table_leaf, bytes, usable_bytes_);
     const size_t link = local < bytes ? 4 : 0;
     if (at + local + link > leaf.size()) return std::nullopt;
     Bytes whole(leaf.begin() + static_cast<ptrdiff_t>(at),
@@ -241,12 +220,12 @@ uint32_t usable_bytes_of(ByteView first_page) {
 
 std::optional<SqlRow> decode_sql_record(ByteView record) {
     size_t at = 0;
-    const auto header_bytes = varint(record, at);
+    const auto header_bytes = read_varint(record, at);
     if (!header_bytes || *header_bytes > record.size()) return std::nullopt;
     size_t content = *header_bytes;
     SqlRow row;
     while (at < *header_bytes) {
-        const auto type = varint(record.first(*header_bytes), at);
+        const auto type = read_varint(record.first(*header_bytes), at);
         if (!type || *type == 10 || *type == 11) return std::nullopt;
         const size_t bytes = bytes_of_type(*type);
         if (bytes > record.size() - content) return std::nullopt;

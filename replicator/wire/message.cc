@@ -12,7 +12,7 @@ constexpr uint8_t kIsWitness = 1, kIsNofailover = 2;
 
 uint16_t flags_known(MessageType type) {
     if (type == MessageType::data)
-        return kDataLast | kDataReceiptWanted | kDataDeltas | kDataDeltaChunk;
+        return kDataLast | kDataReceiptWanted | kDataDeltas | kDataDeltaChunk | kDataMoves;
     if (type == MessageType::sync_pages) return kSyncPagesLast;
     return type == MessageType::heartbeat ? kHeartbeatOpen : 0;
 }
@@ -405,8 +405,8 @@ Bytes encode_data(const Envelope& envelope, Lsn committed, bool last, Bytes& bod
     SpanWriter(body).fields(committed);
     Envelope header = envelope;
     header.type = MessageType::data;
-    header.flags = (envelope.flags & (kDataReceiptWanted | kDataDeltas | kDataDeltaChunk)) |
-                   (last ? kDataLast : 0);
+    header.flags =
+        (envelope.flags & flags_known(MessageType::data) & ~kDataLast) | (last ? kDataLast : 0);
     Bytes out;
     write_envelope(header, body, out);
     return out;

@@ -130,6 +130,7 @@ constexpr uint32_t kTakesDeltaChunks = 32;  // it knows kDataDeltaChunk
 constexpr uint32_t kTakesVerdict = 64;      // it knows MessageType::verdict
 constexpr uint32_t kTakesLag = 128;         // it reads Heartbeat::lag_ms
 constexpr uint32_t kTakesOpen = 256;        // it knows kHeartbeatOpen
+constexpr uint32_t kTakesMoves = 512;       // it knows kDataMoves
 
 enum class ReplicaState : uint16_t { empty = 1, following = 2, needs_sync = 3 };
 
@@ -167,6 +168,8 @@ constexpr uint16_t kDataReceiptWanted = 2;
 constexpr uint16_t kDataDeltas = 4;
 // The same for one chunk of a long record.
 constexpr uint16_t kDataDeltaChunk = 8;
+// With kDataDeltas: the run has RunForm::with_moves.
+constexpr uint16_t kDataMoves = 16;
 constexpr size_t kDataPrefixBytes = 8;
 
 struct Heartbeat {

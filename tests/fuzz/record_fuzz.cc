@@ -6,6 +6,7 @@
 
 #include "replicator/log/recovery.h"
 #include "replicator/log/stored_delta.h"
+#include "replicator/primary/ship/moved_cells.h"
 #include "tests/support/whole_records.h"
 
 namespace {
@@ -35,8 +36,8 @@ void try_record(ByteView bytes) {
     static_cast<void>(decode_page_list(*header, bytes.subspan(kRecordHeaderBytes)).ok());
 }
 
-void try_deltas(ByteView bytes) {
-    const auto records = RunSplitter().split(bytes);
+void try_deltas(ByteView bytes, RunForm form) {
+    const auto records = RunSplitter().split(bytes, form);
     if (!records) return;
     RunEncoder encoder;
     RunSplitter splitter;
@@ -45,8 +46,8 @@ void try_deltas(ByteView bytes) {
         const Bytes whole = decode_record(decoder, record);
         Bytes again;
         require(whole.size() == record.header.record_bytes() && whole.size() <= kRunRecordBytesMax);
-        require(encode_record(encoder, whole, again));
-        require(decode_record(second, splitter.split(again)->at(0)) == whole);
+        require(encode_record(encoder, whole, again, find_moved_cells));
+        require(decode_record(second, splitter.split(again, RunForm::with_moves)->at(0)) == whole);
     }
 }
 
@@ -108,7 +109,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const ByteView bytes(data, size);
     try_record(bytes);
     try_segment(bytes);
-    try_deltas(bytes);
+    try_deltas(bytes, RunForm::steps);
+    try_deltas(bytes, RunForm::with_moves);
     try_delta_chunk(bytes);
     try_stored_deltas(bytes);
     return 0;

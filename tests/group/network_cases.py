@@ -6,6 +6,7 @@ import socket
 import threading
 
 from groups import *
+from limit_cases import single_pair
 from member_cases import keyed_cluster
 from voter_cases import elect, voters
 from witness_cases import take_no_new_connections, takes_writes
@@ -73,11 +74,15 @@ def a_primary_at_a_new_address_is_not_taken_for_dead_on_a_slow_network(lab):
 
 
 def relay(lab, node, delay=0, bytes_a_second=1e9, breaks_after=1e18):
-    """The node is reached through a relay from now on. `delay` is that of one way. A connection breaks after so many bytes."""
+    """The node is reached through a relay from now on. `delay` is that of one way. A connection breaks after so many bytes.
+    Returns a list that gets the length of each read."""
+    carried = []
+
     async def carry(reader, writer):
         left = breaks_after
         while (data := await reader.read(4096)) and (left := left - len(data)) > 0:
             asyncio.get_running_loop().call_later(delay, writer.write, data)
+            carried.append(len(data))
             await asyncio.sleep(len(data) / bytes_a_second)
         asyncio.get_running_loop().call_later(delay, writer.close)
 
@@ -91,6 +96,15 @@ def relay(lab, node, delay=0, bytes_a_second=1e9, breaks_after=1e18):
     (listener := socket.socket(socket.AF_UNIX)).bind('relay.sock'), listener.listen()
     os.link(node + '.sock', real := f'{lab.folder}/{node}.real'), os.replace('relay.sock', node + '.sock')
     in_background(lambda: asyncio.run(serve()))
+    return carried
+
+
+@case
+def rows_that_a_split_moves_cross_the_network_once(lab):
+    single_pair(lab), (carried := relay(lab, 'b')), lab.serve('a', '--db', 'a/x.db'), shows('b/x.db')
+    run('a/x.db', 'PRAGMA synchronous=OFF;' + 'INSERT INTO ballast(rowid, b) VALUES(random(), randomblob(300));' * 1000)
+    become_equal('a', 'b')
+    assert sum(carried) < 1.5e6, sum(carried)
 
 
 @case

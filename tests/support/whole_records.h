@@ -5,11 +5,12 @@
 
 namespace tanist {
 
-inline bool encode_record(RunEncoder& encoder, ByteView record, Bytes& run) {
+inline bool encode_record(RunEncoder& encoder, ByteView record, Bytes& run,
+                          FindMoves find_moves = nullptr) {
     const auto view = [&](uint64_t at, size_t count) -> Result<ByteView> {
         return record.subspan(at, count);
     };
-    return encoder.add(decode_record_header(record).value(), view, run).ok();
+    return encoder.add(decode_record_header(record).value(), view, find_moves, run).ok();
 }
 
 inline Bytes decode_record(RunDecoder& decoder, DeltaRecord record) {

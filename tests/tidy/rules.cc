@@ -45,7 +45,7 @@ const std::map<std::string, std::set<std::string>> kAllowed = {
       "replicator/config", "replicator/members", "replicator/process", "replicator/apply",
       "replicator/sync", "failover/core"}},
     {"replicator/primary/capture", {"replicator/sqlite", "replicator/log", "replicator/shm"}},
-    {"replicator/primary/ship", {"replicator/log", "replicator/wire"}},
+    {"replicator/primary/ship", {"replicator/sqlite", "replicator/log", "replicator/wire"}},
     {"replicator/primary/archive_command",
      {"replicator/log", "replicator/shm", "replicator/config", "replicator/process",
       "replicator/peer"}},

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "replicator/primary/ship/moved_cells.h"
+
 namespace tanist {
 namespace {
 
@@ -32,6 +34,7 @@ Result<uint64_t> take_deltas(LogReader& log, Lsn last, uint64_t budget, Sent& se
     const RunEncoder::View view = [&](uint64_t offset, size_t count) {
         return log.view(sent.next, offset, count);
     };
+    const FindMoves find_moves = deltas.with_moves ? find_moved_cells : nullptr;
     uint64_t bytes = 0;
     for (; sent.next <= last && body.size() <= kRunClosedAtBytes; sent.next = sent.next.next()) {
         const Result<RecordHeader> header = log.header_of(sent.next);
@@ -40,7 +43,7 @@ Result<uint64_t> take_deltas(LogReader& log, Lsn last, uint64_t budget, Sent& se
         const uint64_t more = header->record_bytes();
         if (more > kRunRecordBytesMax || bytes + more > bytes_max) break;
         // The encoder has a part of this record, so even a dropped record must end the session.
-        if (Status added = deltas.encoder.add(*header, view, body); !added)
+        if (Status added = deltas.encoder.add(*header, view, find_moves, body); !added)
             return Error{Errc::io, added.error().message};
         bytes += more;
         if (header->page_count != 0) deltas.db_pages = header->db_pages;
@@ -120,7 +123,10 @@ Result<Sent> send_records(LogReader& log, const SendRecords& action,
             taken = deltas != nullptr ? take_deltas(log, action.last, budget, sent, body, *deltas)
                                       : take_run(log, action.last, budget, sent, body);
         }
-        if (taken.ok() && *taken != 0 && deltas != nullptr) envelope.flags |= kDataDeltas;
+        if (taken.ok() && *taken != 0 && deltas != nullptr) {
+            envelope.flags |= kDataDeltas;
+            if (deltas->with_moves) envelope.flags |= kDataMoves;
+        }
         if (taken.ok() && *taken == 0)
             taken = take_chunk(log, budget, sent, body, deltas, envelope.flags);
         if (!taken.ok() && taken.error().code != Errc::not_found) return std::move(taken).error();

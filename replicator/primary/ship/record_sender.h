@@ -12,7 +12,8 @@ namespace tanist {
 // The state of one session whose replica takes deltas.
 struct SessionDeltas {
     size_t run_bytes_max = kRunRecordBytesMax;
-    bool in_chunks = false;  // long records may be deltas, too
+    bool in_chunks = false;   // long records may be deltas, too
+    bool with_moves = false;  // runs have RunForm::with_moves
     RunEncoder encoder;
     uint32_t db_pages = UINT32_MAX;  // after the last commit that was sent to its end
 };

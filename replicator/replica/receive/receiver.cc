@@ -187,9 +187,9 @@ void Receiver::State::welcome() {
     welcome.node = self.node;
     welcome.name = self.name;
     welcome.state = state;
-    welcome.capabilities = kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesNeeded |
-                           kTakesVerdict | kTakesLag | kTakesOpen | (self.late ? kAppliesLate : 0) |
-                           (self.held ? kIsHeld : 0);
+    welcome.capabilities = kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesMoves |
+                           kTakesNeeded | kTakesVerdict | kTakesLag | kTakesOpen |
+                           (self.late ? kAppliesLate : 0) | (self.held ? kIsHeld : 0);
     welcome.end = received.position;
     welcome.end_chain = received.chain;
     welcome.durable = durable;
@@ -247,7 +247,8 @@ bool Receiver::State::wants_records(const Envelope& envelope) const {
 
 Status Receiver::State::take_run(const Envelope& envelope, ByteView bytes) {
     act::AppendRun run;
-    run.records = TANIST_TRY(session->runs.split(bytes));
+    const RunForm form = (envelope.flags & kDataMoves) != 0 ? RunForm::with_moves : RunForm::steps;
+    run.records = TANIST_TRY(session->runs.split(bytes, form));
     if (run.records.empty() || (envelope.flags & kDataLast) == 0) return bad_length();
     for (const DeltaRecord& record : run.records) run.bytes += record.header.record_bytes();
     session->credit.part(run.bytes);

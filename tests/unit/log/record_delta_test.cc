@@ -13,6 +13,8 @@ struct DeltaSession {
     RunEncoder sender;
     RunSplitter receiver;
     RunDecoder decoder;
+    RunForm form = RunForm::steps;
+    static inline std::vector<BlockMove> proposed;
     std::mt19937 dice{1};
     Bytes page = noise(4096);
 
@@ -36,10 +38,18 @@ struct DeltaSession {
     Bytes send(uint32_t number = 1) {
         Bytes deltas;
         const Bytes whole = record(number);
-        REQUIRE(encode_record(sender, whole, deltas));
-        const std::vector<DeltaRecord> records = receiver.split(deltas).value();
+        const FindMoves propose = [](Bases, const ImageOf&) -> Result<std::vector<BlockMove>> {
+            return proposed;
+        };
+        REQUIRE(encode_record(sender, whole, deltas, form == RunForm::steps ? nullptr : propose));
+        const std::vector<DeltaRecord> records = receiver.split(deltas, form).value();
         REQUIRE((records.size() == 1 && decode_record(decoder, records[0]) == whole));
         return deltas;
+    }
+    Bytes send_with(std::vector<BlockMove> moves) {
+        form = RunForm::with_moves;
+        proposed = std::move(moves);
+        return send();
     }
     void insert_pointer(size_t at) {
         page.insert(page.begin() + at, {0xAB, 0xCD});
@@ -76,9 +86,11 @@ TEST_CASE("deltas: a copy takes the bytes of the base, although a step before ha
 }
 
 TEST_CASE_FIXTURE(DeltaSession, "deltas: a cut message is refused") {
-    const Bytes whole = send();
+    Bytes whole;
+    SUBCASE("steps") { whole = send(); }
+    SUBCASE("with moves") { whole = send_with({{0, 100, 50}}); }
     for (size_t size = 1; size < whole.size(); ++size)
-        REQUIRE_FALSE(RunSplitter().split(ByteView(whole).first(size)).ok());
+        REQUIRE_FALSE(RunSplitter().split(ByteView(whole).first(size), form).ok());
 }
 
 TEST_CASE_FIXTURE(DeltaSession, "deltas: a copy from outside the base is refused") {
@@ -86,16 +98,43 @@ TEST_CASE_FIXTURE(DeltaSession, "deltas: a copy from outside the base is refused
     Bytes deltas = send();
     SUBCASE("before") { deltas.back() = 0xFF; }
     SUBCASE("behind") { deltas.back() = 1; }
-    CHECK_FALSE(receiver.split(deltas).ok());
+    CHECK_FALSE(receiver.split(deltas, form).ok());
 }
 
 TEST_CASE_FIXTURE(DeltaSession, "deltas: a short message cannot grow beyond the longest run") {
     send();
     Bytes many;
     for (int i = 0; i < 244; ++i) ByteWriter(many).raw(send());
-    CHECK(receiver.split(many).ok());
+    CHECK(receiver.split(many, form).ok());
     ByteWriter(many).raw(send());
-    CHECK_FALSE(receiver.split(many).ok());
+    CHECK_FALSE(receiver.split(many, form).ok());
+}
+
+TEST_CASE_FIXTURE(DeltaSession, "deltas: two blocks change places, and a third becomes zeros") {
+    send();
+    std::swap_ranges(&page[0], &page[32], &page[256]);
+    std::fill_n(&page[64], 20, 0);
+    const Bytes sent = send_with({{0, 256, 32}, {256, 0, 32}, {64, 64, 20}});
+    CHECK(Bytes(sent.end() - 25, sent.end()) ==
+          Bytes{3, 0, 0, 0, 0, 1, 32, 0, 0, 1, 0, 0, 32, 0, 64, 0, 64, 0, 20, 0, 0, 0, 0, 16, 0});
+}
+
+TEST_CASE_FIXTURE(DeltaSession, "deltas: a page arrives unchanged after any moves") {
+    const auto any = [&] { return static_cast<uint16_t>(dice() % 2500); };
+    for (int i = 0; i < 500; ++i) send_with({{any(), any(), any()}, {any(), any(), any()}});
+}
+
+TEST_CASE_FIXTURE(DeltaSession, "deltas: a move beyond its page is refused") {
+    page.assign(4096, 0);
+    Bytes sent = send_with({{0, 1, 2000}, {2000, 2001, 2000}});
+    const MutableBytes second = MutableBytes(sent).last(6 + 5);
+    for (const BlockMove move :
+         {BlockMove{4096, 0, 0}, {0, 4096, 0}, {4000, 0, 97}, {0, 4000, 97}, {0, 1, 2097}}) {
+        SpanWriter(second).fields(move.from, move.to, move.bytes);
+        CHECK_FALSE(RunSplitter().split(sent, form).ok());
+    }
+    SpanWriter(second).fields(uint16_t{0}, uint16_t{2000}, uint16_t{2096});
+    CHECK(RunSplitter().split(sent, form).ok());
 }
 
 TEST_CASE("deltas: a chunk has the bytes of the format page, and is refused if it is cut") {

@@ -167,15 +167,16 @@ TEST_CASE_FIXTURE(ReceiverFixture, "receiver: a primary cannot queue comparisons
 TEST_CASE_FIXTURE(ReceiverFixture,
                   "receiver: the primary is told that it applies late on purpose") {
     open_session();
-    CHECK(sent<Welcome>()->capabilities == (kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks |
-                                            kTakesNeeded | kTakesVerdict | kTakesLag | kTakesOpen));
+    CHECK(sent<Welcome>()->capabilities ==
+          (kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesMoves | kTakesNeeded |
+           kTakesVerdict | kTakesLag | kTakesOpen));
     actions = receiver.step(receiver_event::Late{true}, now);
     CHECK(sent<Refuse>()->code == RefuseCode::unknown_session);  // the next session tells it
     hello(5, group, 78);
     actions = receiver.step(receiver_event::AppendAbandoned{LogPoint{}}, Instant{2});
     CHECK(sent<Welcome>()->capabilities ==
-          (kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesNeeded | kTakesVerdict |
-           kTakesLag | kTakesOpen | kAppliesLate));
+          (kTakesDeltas | kTakesLongRuns | kTakesDeltaChunks | kTakesMoves | kTakesNeeded |
+           kTakesVerdict | kTakesLag | kTakesOpen | kAppliesLate));
 }
 
 // FENCED: the answer carries the higher epoch, by which the sender learns that it is over.

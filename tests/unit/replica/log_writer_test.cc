@@ -43,8 +43,8 @@ struct StoreFixture : LogFixture {
             REQUIRE(log->reader()->read_run(Lsn(lsn), Lsn(lsn), kRunBytesMax, record).ok());
             encode_record(encoder, record, *bytes);
         }
-        hand_over(receiver_action::AppendRun{splitter.split(*bytes).value(), kept, 1,
-                                             Frame(bytes, *bytes)});
+        hand_over(receiver_action::AppendRun{splitter.split(*bytes, RunForm::steps).value(), kept,
+                                             1, Frame(bytes, *bytes)});
     }
     void hand_over(StoreCommand command) {
         std::vector<StoreCommand> one{std::move(command)};

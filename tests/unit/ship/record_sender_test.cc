@@ -49,7 +49,10 @@ struct SenderFixture : LogFixture {
                 ByteWriter(all).raw(bytes);
                 continue;
             }
-            const std::vector<DeltaRecord> records = splitter.split(bytes).value();
+            const bool has_moves = (envelopes[i].flags & kDataMoves) != 0;
+            REQUIRE(has_moves == deltas->with_moves);
+            const std::vector<DeltaRecord> records =
+                splitter.split(bytes, has_moves ? RunForm::with_moves : RunForm::steps).value();
             for (const DeltaRecord& record : records)
                 ByteWriter(all).raw(decode_record(decoder, record));
         }
@@ -118,7 +121,7 @@ TEST_CASE_FIXTURE(SenderFixture, "record_sender: deltas and long records arrive 
     SUBCASE("plain") {}
     SUBCASE("sealed") { options = {.cipher = std::make_shared<LogCipher>(LogKey{}), .seal = true}; }
     REQUIRE(reopen());
-    deltas = {kRunBytesMax, true, {}};
+    deltas = {kRunBytesMax, true, true, {}};
     for (const uint32_t pages : {100, 1, 200, 3, 600, 126}) append(8, pages);
     CHECK(send(2, 48).next == Lsn(49));
     CHECK((stream() == stored(2, 48)));
@@ -161,7 +164,7 @@ TEST_CASE_FIXTURE(SenderFixture, "record_sender: a long record goes whole if del
     }
     SUBCASE("new pages") {
         append(1, 200);
-        deltas = {kRunBytesMax, true, {}, 1};
+        deltas = {kRunBytesMax, true, true, {}, 1};
     }
     SUBCASE("more than the cache") {
         append(1, kDeltaCacheBytes / 512);
