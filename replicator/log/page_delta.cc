@@ -45,10 +45,12 @@ size_t common_prefix(const uint8_t* a, const uint8_t* b, size_t most) {
     return at;
 }
 
-// The first match from `from` on, or an empty one at the image's end.
+// The next match from `from` on, or an empty one at the image's end. A page without a base has few
+// matches, so the search takes longer strides while it finds none.
 Match next_match(ByteView image, ByteView base, size_t from) {
     const size_t size = image.size();
-    for (size_t at = from; at + kMatchBytesMin <= size; at += kMatchBytesMin) {
+    for (size_t at = from; at + kMatchBytesMin <= size;
+         at += kMatchBytesMin + (at - from) / 256 * 8) {
         const uint64_t word = word_at(&image[at]);
 #pragma GCC unroll 3
         for (const int shift : kShifts) {
