@@ -110,8 +110,6 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
         } else if (exclusive && first == kLockCheckpoint && count == 1 &&
                    (exclusive_ & mask_of(kLockWrite, 1)) == 0) {
             rc = take_checkpoint(file, real);
-        } else if (exclusive && first > lock_read(0) && shares_older_mark()) {
-            rc = SQLITE_BUSY;
         } else {
             rc = real_lock(real, first, count, flags);
         }
@@ -131,13 +129,6 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     streak_.transaction_ended(has_committed_);
     if (std::exchange(has_committed_, false) && alone) let_engine_catch_up(file, real);
     return given;
-}
-
-// Checkpoints and recoveries lock single READ slots, too. They hold another lock meanwhile.
-bool WalGate::shares_older_mark() {
-    if (region0_ == nullptr || (shared_ | exclusive_) != 0) return false;
-    const WalCheckpointInfo info = read_checkpoint_info(region0_);
-    return streak_.shares_older_mark(std::span(info.read_mark).subspan(1), word(kMaxFrameAt));
 }
 
 // Holds the turn until the present writer has ended, so that its next transaction comes after ours.

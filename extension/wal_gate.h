@@ -65,7 +65,6 @@ class WalGate {
 
   private:
     bool has_outdated_schema(DatabaseFile& file);
-    bool shares_older_mark();
     int may_keep_write(DatabaseFile& file, bool writer) noexcept;
     int take_write(DatabaseFile& file, sqlite3_file* real);
     void wait_for_writer(DatabaseFile& file, sqlite3_file* real);

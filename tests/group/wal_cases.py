@@ -133,27 +133,10 @@ def no_commit_to_a_new_file_in_exclusive_mode_passes_unwritten(lab):
     db.close(), shows('a/x.db', *passed), shows('b/x.db', *passed)
 
 
-def read_after_commits(lab, count):
+@case
+def a_checkpoint_behind_a_steady_writers_lock_makes_the_file_whole(lab):
     create(DB), lab.cluster()
-    return lab.connect(DB).executescript('INSERT INTO t VALUES(1);' * count + 'BEGIN; SELECT * FROM ballast')
-
-
-def frames_left_by_checkpoint():
-    with stock(DB) as db:
-        _, frames, written = db.execute('PRAGMA wal_checkpoint').fetchone()
-        return frames - written
-
-
-@case
-def only_the_first_read_of_a_steady_writer_shares_an_older_mark(lab):
-    db = read_after_commits(lab, 20)
-    eventually(lambda: 0 < frames_left_by_checkpoint() <= 16)
-    db.execute('COMMIT'), db.executescript('BEGIN; SELECT * FROM ballast'), eventually(lambda: frames_left_by_checkpoint() == 0)
-
-
-@case
-def a_read_with_an_older_mark_has_the_newest_snapshot_and_keeps_it(lab):
-    db = read_after_commits(lab, 20)
-    run(DB, 'DELETE FROM t; PRAGMA wal_checkpoint; INSERT INTO t VALUES(2); PRAGMA wal_checkpoint')
-    db.execute('PRAGMA shrink_memory')
-    assert db.execute('SELECT v FROM t').fetchall() == [(1,)] * 20
+    (db := lab.connect(DB)).executescript('INSERT INTO t VALUES(1);' * 20 + 'BEGIN IMMEDIATE')
+    with stock(DB) as other:
+        eventually(lambda: (done := other.execute('PRAGMA wal_checkpoint').fetchone())[1] == done[2] > 0)
+    subprocess.check_call(['cp', DB, 'copy.db']), shows('copy.db', *[1] * 20), db.close()
