@@ -479,7 +479,9 @@ void WalGate::remember_refusal(bool engine_answers) {
 int WalGate::take_restart(DatabaseFile& file, sqlite3_file* real) {
     constexpr int kTake = SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE;
     const bool for_checkpoint = (exclusive_ & kCheckpointSlot) != 0;
-    if ((exclusive_ & mask_of(kLockWrite, 1)) == 0 || file.role() == Role::replica) {
+    // Up to SQLite 3.32 a recovery locks the same slots. It overwrites no frame.
+    const bool recovers = (exclusive_ & mask_of(kLockRecover, 1)) != 0;
+    if ((exclusive_ & mask_of(kLockWrite, 1)) == 0 || recovers || file.role() == Role::replica) {
         return real_lock(real, kFirstRestartSlot, kRestartSlots, kTake);
     }
     const bool granted = file.in_group() || (file.control && restart_granted(file, for_checkpoint));
