@@ -124,25 +124,35 @@ Status start(const SqliteApi& api, const std::string& path) {
     return ok_status();
 }
 
+thread_local std::array<char, 2048> start_failure;
+
 }  // namespace
 }  // namespace tanist
 
-// Returns 0 if an engine runs for this database, in this or another process. Returns 1 if not; the
-// reason has been noted. Never throws.
+// Returns 0 if an engine runs for this database, in this or another process. Returns 1 if not;
+// tanist_ship_failure() then has the reason. Never throws.
 extern "C" __attribute__((visibility("default"))) int tanist_ship_start(
     const sqlite3_api_routines* routines, const char* db_path,
     void (*sink)(tanist::NoteLevel, const std::string&)) noexcept {
+    tanist::start_failure = {};
     try {
         tanist::set_note_sink(sink);
         static const tanist::SqliteApi api =
             tanist::counting_connections(tanist::host_sqlite(routines));
         tanist::Status started = tanist::start(api, db_path);
         if (started || tanist::engine_lives(tanist::Layout(db_path).ship_lock())) return 0;
+        started.error().message.copy(tanist::start_failure.data(),
+                                     tanist::start_failure.size() - 1);
         tanist::note(tanist::NoteLevel::error, "the engine did not start in the application",
                      {{"reason", started.error().message}});
     } catch (...) {
     }
     return 1;
+}
+
+// The reason why this thread's last tanist_ship_start() failed, valid until its next. "": unknown.
+extern "C" __attribute__((visibility("default"))) const char* tanist_ship_failure() noexcept {
+    return tanist::start_failure.data();
 }
 
 // True in a child of fork() if an engine of its parent had a database open then.

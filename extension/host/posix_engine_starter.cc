@@ -224,8 +224,11 @@ Status start_thread(const Layout& layout) {
         reinterpret_cast<bool (*)()>(::dlsym(handle, "tanist_ship_is_inherited")));
     const int rc = start(sqlite3_api, layout.db.c_str(), queue_note);
     deliver_notes();
-    if (rc != SQLITE_OK) return cannot_start(layout, "its thread did not start");
-    return ok_status();
+    if (rc == SQLITE_OK) return ok_status();
+    const auto failure =
+        reinterpret_cast<const char* (*)()>(::dlsym(handle, "tanist_ship_failure"));
+    if (failure != nullptr && *failure() != 0) return cannot_start(layout, failure());
+    return cannot_start(layout, "its thread did not start");
 }
 
 }  // namespace

@@ -100,6 +100,13 @@ def an_application_outlives_an_engine_without_threads(lab):
 
 
 @case
+def the_status_says_why_an_engine_did_not_start_in_the_application(lab):
+    single_pair(lab)
+    application(lab, 'commit(1)', with_threads(1), ship='thread')
+    assert 'TasksMax' in str(status := lab.must('status', 'a/x.db')), status
+
+
+@case
 def an_application_outlives_an_engine_without_descriptors(lab):
     single_pair(lab)
     for limit in range(5, 48):
