@@ -128,3 +128,10 @@ def the_status_says_that_a_fence_lacks_its_mark(lab):
     os.rename('other', A), lab.tanist('fence', A)
     assert 'may still write' in lab.problems(A)
     db.close(), eventually(lambda: 'every write is refused' in lab.problems(A))
+
+
+@case
+def an_older_node_file_does_not_end_the_fence_of_a_stopped_daemon(lab):
+    create(A), set_up(lab), shutil.copy(NODE, 'older'), lab.must('fence', A), lab.stop('a'), shutil.copy('older', NODE), start(lab, 'a')
+    assert lab.must('status', A)['role'] == 'fenced' and why_not_opened(lab, A)
+    lab.must('unfence', A), lab.kill('a'), start(lab, 'a'), insert(lab.waiting(A), 1)

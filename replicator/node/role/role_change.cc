@@ -67,6 +67,20 @@ Status await_session(const Site& site) {
     return ok_status();
 }
 
+// Within one boot, the control block shows a fence that an older or unwritten node file lacks. A
+// voter shows that role also while it steps down, so there it proves no fence.
+Status keep_shown_fence(const Site& site, RunningRole& role) {
+    NodeFile node = role.file();
+    const bool is_shown = static_cast<Role>(site.control->role.load()) == Role::fenced &&
+                          site.control->epoch.load() == node.epoch.value;
+    if (!is_shown || node.role != Role::primary || site.host.epoch_guard().votes())
+        return ok_status();
+    note(NoteLevel::warning, "the node file lacks the last fence, so this node stays fenced",
+         {{"file", site.layout.node()}});
+    node.role = Role::fenced;
+    return role.write(node);
+}
+
 }  // namespace
 
 // -- the start
@@ -74,6 +88,7 @@ Status await_session(const Site& site) {
 Status RoleChange::start() {
     if (role_.file().role == Role::replica) return role_.start_replica();
     if (role_.file().role == Role::witness) return role_.start_witness();
+    TANIST_TRY(keep_shown_fence(site_, role_));
     Furthest furthest;
     if (role_.file().superseded_by.value == 0 && !role_.file().boot.empty()) {
         auto news =
