@@ -91,6 +91,46 @@ def unfence_joins_no_former_wal_to_a_restored_file(lab):
     lab.must('unfence', A), insert(lab.waiting(A), 3), shows(B, 1, 3)
 
 
+def open_on_a_voter(lab):
+    create(A, 1), shutil.copy(A, 'other'), run('other', 'INSERT INTO ballast VALUES(7)'), lab.must('init', A)
+    start(lab, 'b', *AUTOMATIC, '--nofailover', 'true'), lab.add(A, 'b'), start(lab, 'a', *AUTOMATIC), shows(B, 1)
+    eventually(lambda: lab.must('status', A)['lease']), insert(db := lab.waiting(A, 'applied:1'), 2)
+    return db
+
+
+def add_witness(lab):
+    start(lab, 'w', '--witness'), lab.add(A, 'w')
+
+
+def stays_whole_after_an_election(lab, restore_and_elect):
+    db = open_on_a_voter(lab)
+    restore_and_elect(), eventually(lambda: 'it was elected, but the database file was replaced' in lab.problems(A))
+    db.close(), shows(B, 1), eventually(lambda: lab.must('status', A)['lease']), insert(lab.waiting(A), 3), shows(B, 1, 3)
+
+
+@case
+def an_election_joins_no_former_wal_to_a_file_that_was_copied_in(lab):
+    stays_whole_after_an_election(lab, lambda: (copy_over(A), add_witness(lab)))
+
+
+@case
+def an_election_joins_no_former_wal_to_a_file_that_was_moved_in(lab):
+    stays_whole_after_an_election(lab, lambda: (os.rename('other', A), add_witness(lab)))
+
+
+@case
+def an_election_joins_no_former_wal_to_a_restored_file_after_a_restart(lab):
+    stays_whole_after_an_election(lab, lambda: (copy_over(A), lab.stop('a'), start(lab, 'a')))
+
+
+@case
+def the_notice_of_a_restore_under_a_program_outlives_a_restart(lab):
+    db = open_beside_other_file(lab)
+    copy_over(A), lab.stop('a'), start(lab, 'a')
+    assert 'was replaced' in lab.must('status', A)['notice']
+    db.close(), shows(B, 1), eventually(lambda: not lab.must('status', A)['notice'])
+
+
 @case
 def an_older_node_file_does_not_end_the_fence_of_a_running_daemon(lab):
     create(A), set_up(lab), shutil.copy(NODE, 'older'), lab.must('fence', A), shutil.copy('older', NODE)

@@ -494,6 +494,8 @@ Status RoleChange::open_as_primary(Epoch next_epoch) {
 
 Status RoleChange::remain_primary(Epoch next_epoch) {
     demotion_due_ = false;
+    // The mark is a commit. Even the hold's connection keeps a former WAL from being set aside.
+    TANIST_TRY(role_.engine()->refuse_former_wal());
     std::optional<WriteHold> hold = TANIST_TRY(site_.hold_writers(kRoleChangePatience));
     const bool is_captured = all_is_captured(*hold).ok();
     role_.stop(0s);

@@ -176,7 +176,6 @@ void Capturer::State::resume_from_change() {
     const WalExtent wal = wal_extent().value_or(WalExtent{});
     const bool compares = !path_exists(path) && !options.database_is_at_log_end;
     const FileChange found = compares ? compare_with_published(wal) : FileChange::none;
-    if (found == FileChange::restored) control.set_notice(kRestoredInUse, Topic::restore);
     if (found != FileChange::none)
         record_change(found, found == FileChange::restored ? wal : WalExtent{});
     publish_file();
@@ -186,6 +185,8 @@ void Capturer::State::resume_from_change() {
     restored_at = {{in.u32(), in.u32()}, in.u32(), in.u32()};
     const bool wal_is_stale = restored_at.frames > 0 && wal_extent() == restored_at;
     file_change = wal_is_stale ? FileChange::restored : FileChange::unknown;
+    if (wal_is_stale || found == FileChange::restored)
+        control.set_notice(kRestoredInUse, Topic::restore);
     if (!wal_is_stale) gap_due = kFileChanged;
 }
 
