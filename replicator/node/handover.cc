@@ -233,6 +233,7 @@ void Handover::maintain() {
         elected(greeted.epoch, greeted.leader);
     }
     watch_lease();
+    show_failed_change();
     await_successor();
     if (!pending_) return;
     if (!elections_.host()) {
@@ -248,6 +249,8 @@ void Handover::maintain() {
 void Handover::give_up() {
     const failover::NodeView view = elections_.host()->view();
     if (pending_->asked.kind == Kind::switchover && pending_->left) {
+        note_failed_change("it gave its epoch up, and has not heard " + pending_->target +
+                           " take over; `tanist status` on this machine names the way on");
         return finish(
             Error{Errc::unknown_outcome, pending_->target +
                                              " was told to take over and has not said that it did; "
@@ -275,6 +278,25 @@ void Handover::give_up() {
         why += "; if only for what members that do not answer may have: --force --accept-loss";
     }
     finish(refused(why));
+}
+
+// With manual failover no election follows. The cluster may then have no primary until an operator
+// acts, also if the cause has passed.
+void Handover::note_failed_change(std::string problem) {
+    if (!elections_.manual()) return;
+    failed_change_ = std::move(problem);
+    change_failed_at_ = boot_now();
+    show_failed_change();
+}
+
+// The replica's own problems go first. The control block may have cut the sentence.
+void Handover::show_failed_change() {
+    if (failed_change_.empty()) return;
+    if (role_.engine()) return failed_change_.clear();
+    const std::string shown = site_.control.problem();
+    const bool may_replace = failed_change_.starts_with(shown);
+    if (site_.control->primary_heard_ns.load() > change_failed_at_.ns) failed_change_.clear();
+    if (may_replace && shown != failed_change_) site_.control.set_problem(failed_change_);
 }
 
 // -- orders of the elections
@@ -331,7 +353,9 @@ Status Handover::lead(Epoch next) {
 
 void Handover::cannot_lead(const Error& why) {
     note(NoteLevel::error, "elected, and cannot begin", {{"reason", why.message}});
-    site_.control.set_problem("it was elected, but " + why.message);
+    const std::string problem = "it was elected, but " + why.message;
+    site_.control.set_problem(problem);
+    note_failed_change(problem);
     role_.end_daemon_without_role(why);
     // This node would win the next election, too. Another node can win only after the lease.
     role_.suspend_candidacy(boot_now() + 3 * elections_.host()->list().config.timing.lease);

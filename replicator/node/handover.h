@@ -88,6 +88,8 @@ class Handover {
     bool is_done() const;
     void await_successor();
     void give_up();
+    void note_failed_change(std::string problem);
+    void show_failed_change();
     void opened();
     void watch_lease();
     void elected(Epoch epoch, const NodeKey& leader);
@@ -98,6 +100,8 @@ class Handover {
     RoleChange& change_;
     Elections& elections_;
     std::optional<PendingCommand> pending_;
+    std::string failed_change_;  // the problem until this node leads, or hears a primary
+    Instant change_failed_at_{0};
     bool has_awaited_archive_ = false;
     Epoch opened_;  // the epoch in which the gate was last opened
     // Stops advancing while this node is a primary with a closed gate.

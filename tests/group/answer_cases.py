@@ -133,3 +133,14 @@ def a_pause_that_takes_effect_later_is_not_called_refused_or_ended(lab):
     pause, resume = lab.tanist('pause', 'a'), lab.tanist('resume', 'a')
     lab.start('b'), eventually(lambda: lab.must('status', 'a')['failover']['policy']['paused'])
     assert pause['error']['code'] == 'outcome unknown' and 'error' in resume, (pause, resume)
+
+
+@case
+def a_failed_manual_switchover_is_a_problem_until_a_node_leads(lab):
+    with lab.failing_disk(SYNCS_FAIL='fail'):
+        create(A), set_up(lab)
+    insert(lab.waiting(A, 'applied:1'), 1), os.symlink(B, 'fail'), lab.tanist('switchover', A), os.remove('fail')
+    assert 'has not heard b take over' in lab.problems(A)
+    eventually(lambda: 'it was elected, but' in lab.problems(B) and lab.must('status', B)['data'] == 'whole')
+    assert 'promote' in lab.must('status', A)['way_on']['command']
+    lab.must('promote', B, '--yes'), eventually(lambda: not lab.problems(A) + lab.problems(B))
