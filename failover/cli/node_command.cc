@@ -107,19 +107,35 @@ Result<std::string> ask_admin_socket(const std::string& endpoint, Options ask, N
     return exchange(call, ask, patience, is_gone);
 }
 
-// A daemon opens its socket just after its engine runs. An application's engine never does.
-Status refuse_engine_without_socket(const Layout& layout, const std::string& endpoint) {
-    const Result<Control> control = Control::open(layout.control(), false, false);
-    const auto runs = [&] {
-        return control && engine_sign(**control) == EngineSign::at_work &&
-               static_cast<EngineState>((*control)->engine_state.load()) == EngineState::running;
-    };
-    const Instant give_up = boot_now() + kListensWithin;
-    for (; runs() && refuses_connections(endpoint); pause_for(kWaitSlack)) {
-        if (boot_now() < give_up) continue;
-        return refused(
-            "the engine of " + layout.named() +
-            " takes no commands, as with ship = \"thread\"; end that program, and repeat this");
+Error not_started(const Layout& layout, const std::string& said) {
+    return {Errc::unreachable, "no tanistd has started for " + layout.named() +
+                                   ", so nothing was done; " +
+                                   (said.empty() ? "see its log, or " + layout.engine_log()
+                                                 : "the last one said: " + said)};
+}
+
+// A command that was never sent has certainly not happened. A daemon opens its socket just after
+// its engine runs. An application's engine never does.
+Status await_socket(const Layout& layout, const std::string& endpoint, Nanos patience) {
+    const Instant began = boot_now();
+    for (Instant lived = began, starting = began; refuses_connections(endpoint);
+         pause_for(kWaitSlack)) {
+        const Instant now = boot_now();
+        if (engine_lives(layout.ship_lock())) lived = now;
+        const Result<Control> control = Control::open(layout.control(), false, false);
+        const bool runs =
+            control && engine_sign(**control) == EngineSign::at_work &&
+            static_cast<EngineState>((*control)->engine_state.load()) == EngineState::running;
+        if (!runs) starting = now;
+        if (now - starting >= kListensWithin) {
+            return refused(
+                "the engine of " + layout.named() +
+                " takes no commands, as with ship = \"thread\"; end that program, and repeat this");
+        }
+        const bool is_stuck = control && (*control)->problem_topic == Topic::start;
+        const Nanos longest = is_stuck ? kListensWithin : patience;
+        if (now - lived >= kPollEvery || (!runs && now - began >= longest))
+            return not_started(layout, control ? control->problem() : "");
     }
     return ok_status();
 }
@@ -134,7 +150,7 @@ Result<std::string> ask_here(const Options& ask, Nanos patience) {
     }
     const Layout layout(ask.target);
     const AdminEndpoint found = TANIST_TRY(find_daemon(ask, layout));
-    TANIST_TRY(refuse_engine_without_socket(layout, found.text()));
+    TANIST_TRY(await_socket(layout, found.text(), patience));
     return ask_admin_socket(found.text(), ask, patience,
                             is_gone_or_restarted(layout, found.text()));
 }

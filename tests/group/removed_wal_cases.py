@@ -42,3 +42,9 @@ def a_new_pack_starts_although_the_clock_has_gone_back(lab):
         create('a/x.db'), lab.cluster(), insert(lab.waiting('a/x.db'), 1), lab.kill('a')
     os.rename('a/.group', 'old'), lab.must('init', 'a'), lab.start('a')
     insert(lab.waiting('a/x.db'), 2), shows('b/x.db', 1, 2)
+
+
+@case
+def a_fence_says_why_its_daemon_does_not_start(lab):
+    create('a/x.db'), lab.cluster(), crash_and_remove_wals(lab), (said := lab.tanist('fence', 'a')['error'])
+    assert said['code'] == 'unreachable' and 'the databases may have lost them' in said['message'], said
