@@ -21,6 +21,7 @@ constexpr Nanos kWaitSlack = 20ms;
 constexpr Nanos kTicketPatience = 5s;
 // How often to check that the daemon that got the command still lives.
 constexpr Nanos kPollEvery = 250ms;
+constexpr Nanos kProbeWait = 5ms;
 
 // True if the daemon that got the command is gone, so that no answer can come.
 using IsGone = std::function<bool()>;
@@ -44,6 +45,35 @@ IsGone is_gone_or_restarted(const Layout& layout, const std::string& endpoint) {
     is_gone();  // notes the present socket
     return is_gone;
 }
+
+// A remote daemon may start again between two polls. Each ticket names the daemon's start, so this
+// asks for further tickets. It uses other connections: a refusal must not pass for the command's.
+class RestartProbe {
+  public:
+    // Both references must outlive this object.
+    RestartProbe(const NodeAddress& node, const Identity& self, std::string start)
+        : node_(node), self_(self), start_(std::move(start)) {}
+
+    bool finds_restart() {
+        if (boot_now() - asked_ >= kTicketPatience) {
+            asked_ = boot_now();
+            if (Result<Call> opened = Call::open(node_.endpoint, &self_, node_.key)) {
+                call_ = *std::move(opened);
+                call_->ask(Command{operator_command_json({})});
+            }
+        }
+        if (!call_) return false;
+        const Result<CommandResult> given = call_->answer<CommandResult>(kProbeWait, "");
+        return given && text(parse_json(given->json), "start") != start_;
+    }
+
+  private:
+    const NodeAddress& node_;
+    const Identity& self_;
+    const std::string start_;  // "": a daemon of an earlier version
+    Instant asked_ = boot_now();
+    std::optional<Call> call_;
+};
 
 Result<std::string> exchange(Call& call, const Options& ask, Nanos patience,
                              const IsGone& is_gone) {
@@ -174,7 +204,8 @@ Result<std::string> ask_there(Options ask, Nanos patience) {
                              " an operator's key on its list (tanist members list)?");
     if (!given) return given.error();
     ask.ticket = text(parse_json(given->json), "ticket");
-    return exchange(call, ask, patience, is_gone);
+    RestartProbe probe(address, *self, text(parse_json(given->json), "start"));
+    return exchange(call, ask, patience, [&] { return is_gone() || probe.finds_restart(); });
 }
 
 }  // namespace

@@ -130,6 +130,7 @@ void AdminCommands::take(const Incoming& incoming, uint64_t session, const Comma
         random_bytes(number.data(), number.size());
         Json given = success();
         given["ticket"] = tickets_.give(key, number, boot_now());
+        given["start"] = std::to_string(start_);
         return answer(given);
     }
     if (!rates_.try_emplace(key, RateLimit{30s, 100}).first->second.allows(boot_now())) {

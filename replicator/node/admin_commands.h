@@ -15,6 +15,7 @@
 
 #include "replicator/node/node_order.h"
 #include "replicator/os/mailbox.h"
+#include "replicator/os/random.h"
 #include "replicator/peer/peer_auth.h"
 #include "replicator/wire/admin_endpoint.h"
 
@@ -58,7 +59,8 @@ class AdminCommands {
     const PeerAuth& keys_;
     Mailbox<NodeOrder>& orders_;
     Tickets tickets_;
-    std::map<NodeKey, RateLimit> rates_;  // no operator may flood the audit log
+    const uint64_t start_ = random_u64();  // shows a restart to a command that waits
+    std::map<NodeKey, RateLimit> rates_;   // no operator may flood the audit log
     const Replies to_network_ = std::make_shared<Mailbox<Reply>>();
     const Replies to_socket_ = std::make_shared<Mailbox<Reply>>();
     std::thread socket_thread_;

@@ -1,4 +1,6 @@
 """A script runs one command after another, and never sleeps."""
+import signal
+
 from groups import *
 from member_cases import keyed_cluster
 from sync_cases import A, set_up, start
@@ -79,3 +81,14 @@ def unfence_refuses_while_a_promoted_member_is_silent(lab):
 def a_first_start_logs_no_warning(lab):
     create('a/x.db'), lab.cluster(), insert(lab.waiting('a/x.db'), 1)
     assert ' warning ' not in open('a.log').read() + open('b.log').read()
+
+
+@case
+def a_remote_command_ends_if_its_daemon_restarts_between_two_polls(lab):
+    keyed_cluster(lab, 'ab'), lab.must('members', 'add', 'a', lab.must('keys', 'make', 'anna')['key'], '--operator', '--name', 'anna')
+    eventually(lambda: lab.must('members', 'list', 'b')['operators']), (db := lab.connect(A)).execute('BEGIN IMMEDIATE')
+    address = f'tanist://{lab.must("status", "a")["key"]}@{lab.endpoint("a")[6:]}'
+    fence = lab.spawn([lab.build + '/tanist', 'fence', address, '--as', 'anna', '--json'], 'fence.log', stdout=subprocess.PIPE)
+    eventually(lambda: lab.must('status', 'a')['role'] == 'fenced'), fence.send_signal(signal.SIGSTOP)
+    lab.kill('a'), db.close(), lab.start('a'), fence.send_signal(signal.SIGCONT)
+    assert 'has ended before it answered' in fence.stdout.read()
