@@ -177,14 +177,17 @@ Result<Survey> Archiver::survey_and_publish() {
 }
 
 // A base may take hours, and the status must not show the archive as it was before. An archive that
-// has lost files, or has another writer, ends the work. Other errors wait for the survey after it.
+// has lost files, or has another writer, ends the work. Other errors are shown until the base ends.
 Status Archiver::survey_if_due() {
     if (!options_.primary || boot_now() < survey_due_) return ok_status();
     const Result<Survey> found = survey_and_publish();
-    if (found) static_cast<void>(maintain_histories(*found, false));
+    const Status done = found ? maintain_histories(*found, false) : found.error();
     survey_due_ = boot_now() + survey_interval(options_.settings);
-    if (found || (found.error().code != Errc::corrupt && found.error().code != Errc::stale_epoch))
+    if (found || (found.error().code != Errc::corrupt && found.error().code != Errc::stale_epoch)) {
+        const Lock lock(mutex_);
+        if (!done) report(base_failure_, done);
         return ok_status();
+    }
     return Error{Errc::busy, found.error().message};  // a lasting error would reject an offer
 }
 

@@ -175,3 +175,15 @@ def a_store_that_loses_files_during_a_base_is_noticed_before_its_end(lab):
         eventually(lambda: insert(db, 1) or 'has lost files' in open('a.log').read())
     assert 'a base is archived' not in open('a.log').read().split('has lost files')[0]
     lab.wait_archived('a/x.db')
+
+
+@case
+def an_unreadable_other_history_is_reported_during_a_base(lab):
+    create('a/x.db', megabytes=100), lab.must('init', 'a/x.db'), start(lab, 'a', '--base-every', '400ms')
+    lab.wait_archived('a/x.db'), (parts := set(glob.glob('archive/*/part/*')))
+    with stock('a/x.db') as db:
+        eventually(lambda: insert(db, 1) or set(glob.glob('archive/*/part/*')) - parts)
+        os.mkdir(other := 'archive/' + 32 * 'e'), os.symlink('base', other + '/base')
+        eventually(lambda: insert(db, 1) or other in lab.problems('a/x.db'))
+    assert open('a.log').read().split(other)[0].count('a base is archived') == 1
+    os.remove(other + '/base'), lab.wait_archived('a/x.db'), eventually(lambda: not lab.problems('a/x.db'))
