@@ -150,13 +150,17 @@ void FailoverHost::decide_whether_to_stand(Instant now) {
 // The election of a removed voter undoes its removal. But until it loses its vote, it may be the
 // last node with a confirmed commit, and then grants no vote to the members (G6). An ignored
 // pre-vote is a lost message, so no safety rule depends on this.
-bool FailoverHost::is_needless_candidacy(const failover::event::Received& received,
-                                         Instant now) const {
+bool FailoverHost::is_needless_candidacy(const failover::event::Received& received, Instant now) {
     const auto* ask = std::get_if<failover::VoteAsk>(&received.message);
     if (manual() || ask == nullptr || !ask->pre) return false;
     if (link_.members().node_of(received.from) != nullptr) return false;
-    const bool has_more = log_ && ask->terms.base.position > log_->end.position;
-    return !has_more || now - led_ < kLeasesForMembers * start_.list.config.timing.lease;
+    if (!log_ || now - led_ < kLeasesForMembers * start_.list.config.timing.lease) return true;
+    if (ask->terms.base.position > log_->end.position) return false;
+    if (ignored_candidacies_.allows(now)) {
+        note(NoteLevel::warning, "a removed voter gets no vote, because its log is not longer",
+             {{"candidate", start_.list.name_of(received.from)}});
+    }
+    return true;
 }
 
 // Events that arrive while a role changes wait: a decision needs a log in a known state.

@@ -73,7 +73,7 @@ class FailoverHost {
   private:
     void run();
     void decide_whether_to_stand(Instant now);
-    bool is_needless_candidacy(const failover::event::Received& received, Instant now) const;
+    bool is_needless_candidacy(const failover::event::Received& received, Instant now);
     void take_inbox();
     // False: a role is changing, and the event must be repeated.
     bool step(const failover::Event& event);
@@ -114,6 +114,7 @@ class FailoverHost {
     Instant asks_until_{0};     // until then, this node waits for the other voters' lists
     bool stands_ = true;        // as the node knows it
     Instant led_ = boot_now();  // when a primary was last known to take writes
+    RateLimit ignored_candidacies_{1min};  // their log lines
     const Instant began_ = boot_now();
     Instant published_{0};
     std::tuple<failover::NodeRole, Epoch, failover::GateState, failover::LeaderPhase,

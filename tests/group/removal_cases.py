@@ -120,7 +120,7 @@ def a_removed_voter_does_not_replace_a_member_that_may_not_lead(lab):
     elect(lab, 'abc', 'durable:2'), lab.stop('b'), lab.start('b', '--nofailover', 'true')
     eventually(lambda: any(one['nofailover'] for one in elections(lab, 'c').get('voters', ())))
     lab.streams(lab.leader(), 2), lab.must('members', 'remove', 'a', 'c'), lab.kill('a')
-    eventually(lambda: any((one['heard_seconds_ago'] or 0) > 9 for one in elections(lab, 'b')['voters'] if not one['self']))
+    eventually(lambda: 'a removed voter gets no vote' in open('b.log').read())
     assert not elections(lab, 'c')['holder']['self']
 
 
