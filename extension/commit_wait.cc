@@ -279,9 +279,11 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, in
     if (bytes.size() != kWalFrameHeaderBytes) return write_real(real, bytes, offset);
     // The size of the database after the transaction. Only a transaction's last frame has one.
     const bool ends = load_be32(&bytes[4]) != 0;
-    // In locking_mode=EXCLUSIVE SQLite takes no WRITE lock, so the gate has not run.
-    if (ends && !writing_ && file.in_group()) {
-        file.last_error = "a database of a group takes no write in locking_mode=EXCLUSIVE";
+    // The gate has not run, so neither the role nor the rule was checked.
+    if (ends && !writing_) {
+        file.last_error =
+            "rolled back: SQLite did not take its usual locks, as in locking_mode=EXCLUSIVE; use "
+            "locking_mode=NORMAL";
         return kUnreplicated;
     }
     // The lease may have run out since the transaction began.

@@ -194,11 +194,10 @@ int file_unlock(sqlite3_file* file, int level) noexcept {
 
 int file_control(sqlite3_file* file, int op, void* argument) noexcept {
     DatabaseFile& db = database(file);
-    if (op == kFileControlDatabase) {
-        *static_cast<DatabaseFile**>(argument) = &db;
-        return SQLITE_OK;
-    }
     switch (op) {
+        case kFileControlDatabase:
+            *static_cast<DatabaseFile**>(argument) = &db;
+            return SQLITE_OK;
         case SQLITE_FCNTL_PERSIST_WAL:
             if (db.in_group()) break;
             // The WAL must stay at the last close, whatever the program asks for.
@@ -210,6 +209,10 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             // With a super-journal, SQLite would ignore that the commit is not confirmed.
             if (argument != nullptr && db.settings.commit.rule.waits()) return kRuleImpossible;
             break;
+        case SQLITE_FCNTL_LOCK_TIMEOUT:
+            // With blocking locks SQLite takes WRITE before READ, so a writer would pass for a
+            // recovery. After this answer it uses its busy handler.
+            return SQLITE_NOTFOUND;
         case SQLITE_FCNTL_CKPT_START:
             db.commits.checkpoint_begins();
             break;
