@@ -93,6 +93,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     int rc;
     if ((flags & SQLITE_SHM_LOCK) != 0) {
         if (!index_inode_ && region0_ != nullptr) {
+            if (has_own_index(file)) return kUnreplicated;
             if (alone) wal_inode_ = inode_at(file.opened_as + "-wal");
             index_inode_ = shared_by_key<uint64_t>(region0_, inode_at(file.opened_as + "-shm"));
         }

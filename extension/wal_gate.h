@@ -64,6 +64,7 @@ class WalGate {
     volatile void* region() const { return region0_; }
 
   private:
+    bool has_own_index(DatabaseFile& file) const;
     bool has_outdated_schema(DatabaseFile& file);
     int may_keep_write(DatabaseFile& file, bool writer) noexcept;
     int take_write(DatabaseFile& file, sqlite3_file* real);

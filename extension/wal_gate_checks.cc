@@ -1,8 +1,11 @@
 // The gate's checks whether a connection still has the database's file, schema and WAL.
+#include <cstdio>
+
 #include "extension/database_file.h"
 #include "extension/wal_gate.h"
 #include "replicator/os/file.h"
 #include "replicator/shm/outdated_schemas.h"
+#include "replicator/sqlite/wal_index.h"
 
 namespace tanist {
 namespace {
@@ -69,6 +72,21 @@ bool WalGate::has_outdated_schema(DatabaseFile& file) {
         return false;
     file.last_error =
         "the schema of " + file.opened_as + " went back by a restore or a failover; open it again";
+    log_line(file, file.last_error);
+    return true;
+}
+
+// SQLite does not list SQLITE_SHM_DIRECTORY among its options. Only the mapped file's name tells.
+bool WalGate::has_own_index(DatabaseFile& file) const {
+    const auto begin = reinterpret_cast<uintptr_t>(region0_);
+    char link[64];
+    std::snprintf(link, sizeof link, "/proc/self/map_files/%zx-%zx", begin,
+                  begin + kWalIndexRegionBytes);
+    const std::string name = base_name(link_target(link));
+    if (!name.starts_with("sqlite-shm-") || name.ends_with("-shm")) return false;
+    file.last_error =
+        "this program's SQLite shares no wal-index with other programs; build it without "
+        "SQLITE_SHM_DIRECTORY";
     log_line(file, file.last_error);
     return true;
 }

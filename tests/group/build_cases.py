@@ -26,3 +26,11 @@ def a_sqlite_with_blocking_locks_obeys_the_rule_and_the_fence(lab):
         lab.kill('b'), application(lab, 'commit(2)')
         os.environ.update(TANIST_ACK='async'), lab.must('fence', A), application(lab, 'commit(3)')
     assert values(A) == [1]
+
+
+@case
+def a_sqlite_with_its_own_wal_index_is_refused(lab):
+    streaming_pair(lab)
+    with sqlite_built_with(lab, f'SHM_DIRECTORY="{lab.folder}"'):
+        assert application(lab, 'commit(1)') != 'ok\n'
+    assert 'SQLITE_SHM_DIRECTORY' in open(A + '-tanist/engine.log').read()
