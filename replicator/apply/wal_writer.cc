@@ -58,10 +58,9 @@ WalWriter::WalWriter(SqliteHandle& handle, SqliteHandle& checkpoints)
 Result<uint32_t> WalWriter::page_bytes() {
     const std::optional<WalIndexHeader> header = TANIST_TRY(handle_.header());
     if (header && header->max_frame != 0) return header->page_bytes;
-    uint8_t start[18];
+    DatabaseHeader start;
     TANIST_TRY(handle_.read_db(0, start));
-    const uint32_t stored = load_be16(start + 16);
-    return stored == 1 ? limits::kPageBytesMax : stored;
+    return page_bytes_in(start);
 }
 
 // Reads the header under the WRITE lock. If its two copies differ even then, a writer was killed.

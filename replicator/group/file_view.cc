@@ -192,11 +192,11 @@ Status FileView::read_wal_state() {
 
 // The header: https://www.sqlite.org/fileformat2.html#the_database_header
 Status FileView::read_file_state(LockKind users) {
-    uint8_t header[kHeaderBytes] = {};
+    DatabaseHeader header{};
     TANIST_TRY(file_.read_at(0, header));
     file_was_read_ = true;
     is_wal_mode_ = header[kReadVersionAt] == kVersionWal;
-    page_bytes_ = load_be16(header + 16) == 1 ? limits::kPageBytesMax : load_be16(header + 16);
+    page_bytes_ = page_bytes_in(header);
     if (users == LockKind::exclusive) return changed();
     if (!is_open_ && is_wal_mode_ && users == LockKind::shared) {
         return refused(path_ +
@@ -206,7 +206,7 @@ Status FileView::read_file_state(LockKind users) {
     if (!is_open_ && (is_hot(path_ + "-wal") || is_hot(path_ + "-journal"))) {
         if (lock_on(file_, kDatabaseLocks) != LockKind::none) return changed();
         // A recovery would take the part that has arrived for the whole.
-        const bool is_short = uint64_t{load_be32(header + 28)} * page_bytes_ > place_.stamp.bytes;
+        const bool is_short = uint64_t{load_be32(&header[28])} * page_bytes_ > place_.stamp.bytes;
         if (is_being_written(path_ + "-wal") || is_being_written(path_ + "-journal") ||
             (is_short && is_open_for_writing(file_.fd())))
             return refused(path_ +
@@ -215,11 +215,10 @@ Status FileView::read_file_state(LockKind users) {
         is_left_over_ = true;
         return Error{Errc::busy, path_ + " has a WAL or journal that is not recovered yet"};
     }
-    if (std::memcmp(header, kDatabaseMagic.data(), kDatabaseMagic.size()) != 0 ||
+    if (std::memcmp(header.data(), kDatabaseMagic.data(), kDatabaseMagic.size()) != 0 ||
         page_bytes_ < limits::kPageBytesMin || !std::has_single_bit(page_bytes_))
         return invalid(not_a_database(path_));
-    pages_ = load_be32(header + 24) == load_be32(header + 92) ? load_be32(header + 28) : 0;
-    if (pages_ == 0) pages_ = static_cast<uint32_t>(place_.stamp.bytes / page_bytes_);
+    pages_ = pages_in(header, place_.stamp.bytes);
     if (pages_ != 0 && bytes() <= place_.stamp.bytes) return ok_status();
     if (const auto now = stamp_of(path_); is_wal_mode_ && now && now->bytes >= bytes())
         return changed();  // a checkpoint has made it longer

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "replicator/base/bytes.h"
+
 namespace tanist {
 
 // The first bytes of every unencrypted SQLite database.
@@ -15,6 +17,22 @@ inline constexpr size_t kSchemaCookieAt = 40;
 inline constexpr unsigned char kWalModeVersion = 2;
 // The write version of what `tanist move` leaves behind. It is read-only in every role.
 inline constexpr unsigned char kWriteVersionMoved = 4;
+
+using DatabaseHeader = std::array<uint8_t, 100>;
+
+// The result is not checked.
+inline uint32_t page_bytes_in(const DatabaseHeader& header) {
+    const uint32_t stored = load_be16(&header[16]);
+    return stored == 1 ? 65536 : stored;
+}
+
+// The database's size while its WAL is empty. The file may be longer, as with
+// SQLITE_FCNTL_CHUNK_SIZE. Only a damaged one is shorter. Requires: a page size that is not 0.
+inline uint32_t pages_in(const DatabaseHeader& header, uint64_t file_bytes) {
+    const uint32_t stated = load_be32(&header[28]);
+    const bool is_valid = stated != 0 && load_be32(&header[24]) == load_be32(&header[92]);
+    return is_valid ? stated : static_cast<uint32_t>(file_bytes / page_bytes_in(header));
+}
 
 inline std::string not_a_database(const std::string& path) {
     return path +

@@ -2,6 +2,7 @@
 
 #include "replicator/apply/wal_writer.h"
 #include "replicator/base/limits.h"
+#include "replicator/sqlite/database_header.h"
 
 namespace tanist {
 namespace {
@@ -69,20 +70,19 @@ Status PageReader::refresh() {
     }
     seen_ = now;
 
-    uint8_t start[32];
     if (seen_.max_frame != 0) {
         page_bytes_ = seen_.page_bytes;
         db_pages_ = seen_.db_pages;
         return ok_status();
     }
+    DatabaseHeader start;
     TANIST_TRY(handle_->read_db(0, start));
-    const uint32_t stored = load_be16(start + 16);
-    page_bytes_ = stored == 1 ? limits::kPageBytesMax : stored;
+    page_bytes_ = page_bytes_in(start);
     if (page_bytes_ < limits::kPageBytesMin) {
         return invalid(handle_->path() + " has no readable header");
     }
     const uint64_t bytes = TANIST_TRY(handle_->db_bytes());
-    db_pages_ = static_cast<uint32_t>(bytes / page_bytes_);
+    db_pages_ = std::min(pages_in(start, bytes), static_cast<uint32_t>(bytes / page_bytes_));
     return ok_status();
 }
 

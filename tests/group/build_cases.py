@@ -34,3 +34,23 @@ def a_sqlite_with_its_own_wal_index_is_refused(lab):
     with sqlite_built_with(lab, f'SHM_DIRECTORY="{lab.folder}"'):
         assert application(lab, 'commit(1)') != 'ok\n'
     assert 'SQLITE_SHM_DIRECTORY' in open(A + '-tanist/engine.log').read()
+
+
+def grow_in_chunks(lab):
+    subprocess.check_output(['sqlite3', A, '.timeout 60000', '.filectrl chunk_size 1000000', 'INSERT INTO t VALUES(1);'
+                             'INSERT INTO ballast VALUES(randomblob(30000))', *['PRAGMA wal_checkpoint(TRUNCATE)'] * 3],
+                            env=dict(os.environ, LD_PRELOAD=lab.build + '/tanist.so'))
+    shows(B, 1)
+
+
+@case
+def a_file_that_grows_in_chunks_equals_its_replica(lab):
+    streaming_pair(lab), grow_in_chunks(lab)
+    lab.must('verify', A), lab.must('switchover', A), run(B, 'INSERT INTO t VALUES(2)'), shows(A, 1, 2)
+
+
+@case
+def a_fence_adds_no_pages_to_a_file_that_grows_in_chunks(lab):
+    streaming_pair(lab), grow_in_chunks(lab), lab.must('fence', A), lab.must('unfence', A)
+    eventually(lambda: lab.must('status', B)['position'] == lab.must('status', A)['position'])
+    lab.stop('b'), run(B, 'PRAGMA wal_checkpoint')

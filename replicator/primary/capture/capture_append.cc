@@ -4,6 +4,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/primary/capture/capture_state.h"
 #include "replicator/shm/bypass.h"
+#include "replicator/sqlite/database_header.h"
 
 namespace tanist {
 
@@ -263,16 +264,16 @@ Result<RecordHeader> Capturer::State::describe_database(const WalIndexHeader& no
         record.wal.checksum_b = frame.checksum.b;
         return record;
     }
-    // The wal-index of an empty WAL may have no page size. The database file has it at offset 16.
-    std::array<uint8_t, 18> start{};
+    // The wal-index of an empty WAL may have no page size.
+    DatabaseHeader start;
     TANIST_TRY(handle.read_db(0, start));
-    const uint16_t size = load_be16(start.data() + 16);
-    record.page_bytes = size == 1 ? limits::kPageBytesMax : size;
+    record.page_bytes = page_bytes_in(start);
     if (record.page_bytes < limits::kPageBytesMin) {
         return invalid(handle.path() + " has no page size in its header");
     }
     const uint64_t bytes = TANIST_TRY(handle.db_bytes());
-    record.db_pages = static_cast<uint32_t>(bytes / record.page_bytes);
+    record.db_pages =
+        std::min(pages_in(start, bytes), static_cast<uint32_t>(bytes / record.page_bytes));
     return record;
 }
 
