@@ -162,7 +162,8 @@ Status await_socket(const Layout& layout, const std::string& endpoint, Nanos pat
                 "the engine of " + layout.named() +
                 " takes no commands, as with ship = \"thread\"; end that program, and repeat this");
         }
-        const bool is_stuck = control && (*control)->problem_topic == Topic::start;
+        const bool is_stuck = control && (*control)->problem_topic == Topic::start &&
+                              engine_sign(**control) != EngineSign::at_work;
         const Nanos longest = is_stuck ? kListensWithin : patience;
         if (now - lived >= kPollEvery || (!runs && now - began >= longest))
             return not_started(layout, control ? control->problem() : "");
