@@ -292,7 +292,10 @@ void Handover::note_failed_change(std::string problem) {
 // The replica's own problems go first. The control block may have cut the sentence.
 void Handover::show_failed_change() {
     if (failed_change_.empty()) return;
-    if (role_.engine()) return failed_change_.clear();
+    if (role_.engine()) {  // it may also wait for its demotion
+        if (role_.file().superseded_by.value == 0) failed_change_.clear();
+        return;
+    }
     const std::string shown = site_.control.problem();
     const bool may_replace = failed_change_.starts_with(shown);
     if (site_.control->primary_heard_ns.load() > change_failed_at_.ns) failed_change_.clear();
