@@ -124,7 +124,9 @@ void Archiver::report(std::string& failure, const Status& outcome) {
 }
 
 void Archiver::publish() {
-    const std::string& failure = log_failure_.empty() ? base_failure_ : log_failure_;
+    const std::string& failure = !log_failure_.empty()    ? log_failure_
+                                 : !base_failure_.empty() ? base_failure_
+                                                          : survey_failure_;
     const std::string conflict =
         has_met_copy_ ? "a copy of this node writes to the same archive, so a restore may give its "
                         "data; stop the copy, then restart this daemon"

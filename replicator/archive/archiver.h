@@ -131,7 +131,8 @@ class Archiver {
     bool has_met_copy_ = false;
     std::string log_failure_;  // "": the last try succeeded
     std::string base_failure_;
-    Instant due_since_;  // see ArchiveReport::due
+    std::string survey_failure_;  // of the last survey during a base
+    Instant due_since_;           // see ArchiveReport::due
     uint64_t files_ = 0;
     uint64_t failures_ = 0;
     uint64_t lost_ = 0;  // records that left the log before they were archived

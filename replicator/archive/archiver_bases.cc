@@ -51,6 +51,7 @@ void Archiver::run_bases() {
         const bool excused =
             !done && done.error().code == Errc::busy && (!options_.primary || count_gaps() != gaps);
         lock.lock();
+        survey_failure_.clear();
         report(base_failure_, excused ? ok_status() : done);
         changed_.wait_for(lock, done ? interval : std::min(retry, interval),
                           [&] { return stopping_ || breaks_ != breaks; });
@@ -177,7 +178,7 @@ Result<Survey> Archiver::survey_and_publish() {
 }
 
 // A base may take hours, and the status must not show the archive as it was before. An archive that
-// has lost files, or has another writer, ends the work. Other errors are shown until the base ends.
+// has lost files, or has another writer, ends the work. Other errors are only shown.
 Status Archiver::survey_if_due() {
     if (!options_.primary || boot_now() < survey_due_) return ok_status();
     const Result<Survey> found = survey_and_publish();
@@ -185,7 +186,7 @@ Status Archiver::survey_if_due() {
     survey_due_ = boot_now() + survey_interval(options_.settings);
     if (found || (found.error().code != Errc::corrupt && found.error().code != Errc::stale_epoch)) {
         const Lock lock(mutex_);
-        if (!done) report(base_failure_, done);
+        report(survey_failure_, done);
         return ok_status();
     }
     return Error{Errc::busy, found.error().message};  // a lasting error would reject an offer
