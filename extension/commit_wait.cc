@@ -292,7 +292,7 @@ int CommitWait::write(DatabaseFile& file, sqlite3_file* real, ByteView bytes, in
         return kNotConfirmed;
     }
     if (ends && writing_ && file.follows_pack()) {
-        file.last_error = "rolled back: this node has been a replica since the transaction began";
+        file.last_error = "rolled back: the database is behind its pack, as after a change of role";
         return kNotConfirmed;
     }
     if (ends && writing_ && !ended_ && file.gate.has_lost_wal(file)) return kNotConfirmed;

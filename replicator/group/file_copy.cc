@@ -5,6 +5,7 @@
 #include <filesystem>
 #include "replicator/apply/wal_writer.h"
 #include "replicator/os/clock.h"
+#include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/random.h"
 #include "replicator/shm/outdated_schemas.h"
@@ -308,6 +309,11 @@ Result<bool> FileCopy::repair(Pack& pack, const PackedFile& packed, uint64_t byt
 
 Status FileCopy::save(FileView& view, const std::string& folder) {
     const std::string path = TANIST_TRY(dated_path(folder, name_));
+    // Each try would fill the disk, on which the other databases commit.
+    if (const Result<uint64_t> room = free_bytes(folder); room && *room < view.bytes()) {
+        return Error{Errc::no_space, "saving " + path_ + " needs " + size_text(view.bytes()) +
+                                         "; make room on the disk of " + layout_.directory};
+    }
     PageList all;
     add_range(all, 0, view.pages());
     TANIST_TRY(write_new_file(path, true, [&](File& out) { return view.copy_to(out, all); }));

@@ -60,6 +60,7 @@ class FileView {
     Status refresh();
     // Also pins an open file, and recovers what a killed program left.
     Status refresh_steadily();
+    const std::string& path() const { return path_; }
     const FilePlace& place() const { return place_; }
     uint32_t page_bytes() const { return page_bytes_; }
     uint32_t pages() const { return pages_; }

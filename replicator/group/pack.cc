@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <bit>
+#include <cinttypes>
+#include <cstdio>
 
 #include "replicator/base/limits.h"
 #include "replicator/os/file.h"
@@ -220,6 +222,14 @@ Result<std::vector<std::string>> Pack::select_names(const char* sql, uint64_t tr
     return names;
 }
 
+Result<std::vector<std::string>> Pack::names_with_wal_identity() {
+    std::vector<std::string> names;
+    TANIST_TRY(sql_.run("SELECT name FROM files WHERE name NOT NULL AND typeof(modified) = 'blob'",
+                        {}, [&](const SqlRow& row) { names.push_back(row.text(0)); }));
+    for (const std::string& name : names) TANIST_TRY(check_name(name));
+    return names;
+}
+
 Result<std::optional<PackedFile>> Pack::find(const std::string& name) {
     std::optional<PackedFile> file;
     TANIST_TRY(
@@ -236,6 +246,8 @@ Result<std::optional<PackedFile>> Pack::find(const std::string& name) {
                              .identity = row.integer(7),
                              .modified_ns = row.integer(8),
                              .wal_end = row.integer(9)};
+                     std::sscanf(row.text(8).c_str(), "%*s %" SCNd64 " %" SCNd64, &file->changed_ns,
+                                 &file->wal_identity);
                  }));
     if (!file) return file;
     const int64_t own_bytes = TANIST_TRY(
@@ -405,11 +417,23 @@ Status Pack::publish(const std::string& name, PackedFile& file, const PageList& 
     for (size_t i = 0; is_listed && i < changed.size(); ++i) ByteWriter(list).u32(changed[i]);
     file.change = TANIST_TRY(add_change({0, name, ""}, is_listed ? file : PackedFile{}, list));
     file.tag = static_cast<int64_t>(random_u64() | 1);
+    // An earlier version would refuse new columns. It reads this list as its first number.
+    std::variant<int64_t, ByteView> modified = file.modified_ns;
+    std::string numbers;
+    if (file.wal_identity != 0) {
+        numbers = std::to_string(file.modified_ns) + " " + std::to_string(file.changed_ns) + " " +
+                  std::to_string(file.wal_identity);
+        modified = view_of(numbers);
+    }
     return sql_.run(
         "UPDATE files SET pages = ?, tag = ?, change = ?, txn = ?, merging = ?, life = ?, identity "
         "= ?, modified = ?, wal_end = ? WHERE id = ?",
         {int64_t{file.pages}, file.tag, file.change, transaction_, int64_t{file.merging}, file.life,
-         file.identity, file.modified_ns, file.wal_end, file.id});
+         file.identity, modified, file.wal_end, file.id});
+}
+
+Status Pack::forget_wal(const std::string& name) {
+    return sql_.run("UPDATE files SET modified = 0 WHERE name = ?", {view_of(name)});
 }
 
 Status Pack::rename(int64_t id, const std::string& from, const std::string& to) {

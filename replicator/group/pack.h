@@ -52,6 +52,9 @@ struct PackedFile {
     int64_t identity = 0;     // of its FileStamp
     int64_t modified_ns = 0;  // of the file, if only the WAL had some of the commits; else 0
     int64_t wal_end = 0;      // salt-1 << 32 | last frame
+    // With `modified_ns`, if commits waited for replicas; else 0. See is_only_wal_removed().
+    int64_t changed_ns = 0;
+    int64_t wal_identity = 0;
 };
 
 // The patch for a page's new image, from the `base` of Pack::read(). It is valid until fold() or a
@@ -84,6 +87,7 @@ class Pack {
 
     Result<Patterns> patterns();
     Result<std::vector<std::string>> names();
+    Result<std::vector<std::string>> names_with_wal_identity();
     // At least the files that the last `transactions` have changed.
     Result<std::vector<std::string>> names_changed_by(uint64_t transactions);
     // The names that they have deleted, as far as the list of changes reaches back.
@@ -110,6 +114,7 @@ class Pack {
     Result<bool> stage(const PackedFile& file, uint32_t pgno, ByteView image);
     // Stores `file` under the name, in place of any other, and gives it a new tag.
     Status publish(const std::string& name, PackedFile& file, const PageList& changed);
+    Status forget_wal(const std::string& name);  // the file needs the recorded WAL no more
     Status rename(int64_t id, const std::string& from, const std::string& to);
     Status remove(const std::string& name);
 

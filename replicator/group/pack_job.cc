@@ -26,6 +26,27 @@ bool has_lost_wal(const PackedFile& packed, const FilePlace& now) {
 
 }  // namespace
 
+// A power cut may keep a checkpoint's pages and lose its times. So other salts in the same file
+// prove nothing. Another file with the same salts is a copy that somebody has put there.
+bool is_only_wal_removed(const PackedFile& packed, const std::string& path) {
+    if (packed.wal_identity == 0) return false;
+    // The database is looked at last, because a last close writes it before it deletes the WAL.
+    const Result<FileStamp> wal = stamp_of(path + "-wal");
+    if (!wal && wal.error().code != Errc::not_found) return false;
+    if (wal && wal->bytes != 0) {
+        if (wal->identity() == packed.wal_identity) return false;
+        uint8_t bytes[kWalHeaderBytes] = {};
+        const Result<File> other = File::open_unchecked(path + "-wal", File::Mode::read);
+        if (!other || !other->read_at(0, bytes)) return false;
+        const Result<WalHeader> header = decode_wal_header(bytes);
+        if (header && header->salt.salt1 == static_cast<uint32_t>(packed.wal_end >> 32))
+            return false;
+    }
+    const Result<FileStamp> file = stamp_of(path);
+    return file && file->identity() == packed.identity && file->modified_ns == packed.modified_ns &&
+           file->changed_ns == packed.changed_ns;
+}
+
 Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name, const KnownFile& known,
                                const Suspects& earlier) {
     const auto packed = TANIST_TRY(pack.find(name));
@@ -132,18 +153,29 @@ Result<bool> PackJob::step(Pack& pack, FileView& view) {
     return true;
 }
 
+void PackJob::record_place(const FileView& view) {
+    const FilePlace& place = view.place();
+    const bool is_same_wal = file_.wal_end >> 32 == wal_end_of(place) >> 32;
+    file_.identity = place.stamp.identity();
+    const bool needs_wal = place.stamp_counts && place.wal.max_frame > place.backfill_attempted;
+    file_.modified_ns = needs_wal ? place.stamp.modified_ns : 0;
+    file_.wal_end = wal_end_of(place);
+    // If a file was restored beside a WAL, the removal of that WAL completes the restore.
+    const bool is_protected = needs_wal && !(is_other_ && is_same_wal) &&
+                              (is_awaited_ || (is_same_wal && file_.wal_identity != 0));
+    const Result<FileStamp> wal = is_protected ? stamp_of(view.path() + "-wal") : FileStamp();
+    file_.wal_identity = wal ? wal->identity() : 0;
+    file_.changed_ns = file_.wal_identity != 0 ? place.stamp.changed_ns : 0;
+}
+
 Status PackJob::publish(Pack& pack, const FileView& view) {
     if (file_.id == 0) file_ = TANIST_TRY(pack.add(file_.page_bytes));
     for (const auto& [pgno, image] : images_) TANIST_TRY(pack.write(file_, pgno, image));
     for (const auto& [pgno, patch] : patches_) TANIST_TRY(pack.write_patch(file_, pgno, patch));
     file_.merging |= has_staged_ || view.pages() < file_.pages;
     file_.pages = view.pages();
-    const FilePlace& place = view.place();
     if (is_new_ || is_other_) file_.life = static_cast<int64_t>(random_u64());
-    file_.identity = place.stamp.identity();
-    const bool needs_wal = place.stamp_counts && place.wal.max_frame > place.backfill_attempted;
-    file_.modified_ns = needs_wal ? place.stamp.modified_ns : 0;
-    file_.wal_end = wal_end_of(place);
+    record_place(view);
     return pack.publish(name_, file_, changed_);
 }
 

@@ -13,6 +13,10 @@ struct Suspects {
     PageList pages;
 };
 
+// True if the WAL with the last packed commits is gone, and nobody has touched the database at
+// `path`. That is no restore, because even `cp -p` and `mv` change the time of the inode.
+bool is_only_wal_removed(const PackedFile& packed, const std::string& path);
+
 class PackJob {
   public:
     // Requires: view.refresh() has succeeded, and the view stays at that state until the last step.
@@ -34,6 +38,7 @@ class PackJob {
     // sound one. No step both finds this out and publishes.
     bool is_damaged() const { return is_damaged_; }
     void take_for_other() { is_other_ = true; }
+    void take_for_awaited() { is_awaited_ = true; }  // replicas may confirm the view's commits
     bool is_new() const { return is_new_; }
     // The view is not known to continue the packed state.
     bool is_other() const { return is_other_; }
@@ -49,6 +54,7 @@ class PackJob {
     void keep(uint32_t pgno, ByteView base, const Bytes& image);
     Result<bool> tidy(Pack& pack);
     Status stage(Pack& pack);
+    void record_place(const FileView& view);
     Status publish(Pack& pack, const FileView& view);
 
     std::string name_;
@@ -59,6 +65,7 @@ class PackJob {
     bool is_unwritten_ = false;
     bool is_touched_ = false;  // beside its WAL: by a foreign write, or only by chmod or touch
     bool is_other_ = false;
+    bool is_awaited_ = false;
     bool is_tidy_ = false;
     bool has_staged_ = false;
     PageList suspects_;

@@ -79,7 +79,8 @@ Status Packer::start(Gate gate) {
 }
 
 Status Packer::take_files_over() {
-    if (TANIST_TRY(is_there(layout_.follows()))) {
+    const bool is_promoted = TANIST_TRY(is_there(layout_.follows()));
+    if (is_promoted) {
         TANIST_TRY(write_names(layout_.unsaved(), {}));  // the files get those states back
         TANIST_TRY(Unpacker(api_, layout_, control_).hand_over());
         ledger_ = Ledger(layout_);
@@ -90,7 +91,11 @@ Status Packer::take_files_over() {
     behind_ = *behind;
     directories_ = *directories;
     unsaved_tags_ = recorded_tags_ = TANIST_TRY(read_names(layout_.unsaved()));
-    // The first scan tries again for a file that keeps its mark, and reports it.
+    // After a failure of the next two steps, the first scan tries again and reports the file.
+    if (is_writable() && !is_promoted) {
+        for (const auto& [name, packed] : find_removed_wals())
+            static_cast<void>(leave_behind(name, packed));
+    }
     if (is_writable()) static_cast<void>(mark_all());
     control_->group.name_changes.fetch_add(1);
     control_->group.files_lead.store(behind_.empty());
@@ -365,6 +370,10 @@ Status Packer::tidy() {
     return ok_status();
 }
 
+bool Packer::commits_wait() const {
+    return policy_of_node(control_).rule.waits() || !rules_in_force(control_, boot_now()).empty();
+}
+
 // A slow job keeps its file's commits from the archive, and lets its WAL grow. So jobs wait for the
 // link only while commits do. An interrupted job hurries, because a slow one might never end.
 void Packer::pace_long_steps() {
@@ -377,9 +386,7 @@ void Packer::pace_long_steps() {
         const Work& work = one.second;
         return work.job && work.broken_reads > 0 && (!work.job->is_new() || work.releases);
     };
-    const bool commits_wait =
-        policy_of_node(control_).rule.waits() || !rules_in_force(control_, now).empty();
-    if (!commits_wait || std::ranges::any_of(work_, is_urgent)) long_steps_.hurry(now);
+    if (!commits_wait() || std::ranges::any_of(work_, is_urgent)) long_steps_.hurry(now);
 }
 
 bool Packer::has_streaming_replica() const {
@@ -544,7 +551,9 @@ Status Packer::mark_all() {
     for (const std::string& directory : watch_.patterns().directories()) {
         if (const Status listed = watch_.list(directory, "", names); !listed) outcome = listed;
     }
+    if (gate_ != Gate::closed) ledger_.set_problem(".wals", ok_status());
     if (is_writable() && names.size() > kUnmarkedAtOnce) return outcome;
+    if (!draining_) spare_removed_wals(names);
     for (const std::string& name : names) {
         // The close of a second view would drop the locks of the first.
         const auto work = work_.find(name);

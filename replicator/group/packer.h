@@ -103,6 +103,7 @@ class Packer {
     Status pack_what_is_due();
     std::set<int64_t> files_with_job() const;
     Status tidy();
+    bool commits_wait() const;
     void pace_long_steps();
     bool has_streaming_replica() const;
     void answer();
@@ -114,6 +115,9 @@ class Packer {
     Status refuse_unpacked_commits();
     Status take_backlog();
     void compare_stamps();
+    std::map<std::string, PackedFile> find_removed_wals() const;
+    void spare_removed_wals(std::vector<std::string>& to_mark);
+    Status leave_behind(const std::string& name, const PackedFile& packed);
     Status keep_behind(const std::string& from, const std::string& to);
     Status find_renames();
     // packer_file.cc

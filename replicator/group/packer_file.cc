@@ -127,8 +127,8 @@ Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
     return !job.outcome.valid();
 }
 
-// The promotion could not make this file equal to the pack, so it has taken no write since. False:
-// it must wait.
+// A promotion or a removed WAL has left this file behind the pack, with a closed gate. False: it
+// must wait.
 Result<bool> Packer::catch_up(const std::string& name) {
     NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
     const bool is_doubted = doubted.erase(name) != 0;
@@ -139,6 +139,7 @@ Result<bool> Packer::catch_up(const std::string& name) {
     TANIST_TRY(updated);
     TANIST_TRY(sync_directory(directory_of(layout_.path_of(name))));
     TANIST_TRY(write_names(layout_.doubted(), doubted));
+    TANIST_TRY(pack_->forget_wal(name));  // a reader may have kept the update out of the file
     NameSet rest = behind_;
     rest.erase(name);
     TANIST_TRY(write_names(layout_.behind(), rest));
@@ -230,6 +231,16 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     Result<PackJob> job = PackJob::begin(*pack_, view, name, known, work.suspects);
     if (!job) return job.error();
     remember_loss(work, *job);
+    if (job->is_damaged() && !work.overwritten && is_only_wal_removed(job->file(), view.path())) {
+        // A restore or a deletion may begin with the WAL, and must not meet the update.
+        const bool waits =
+            !view.is_open() && !draining_ && boot_now() - work.changed_at < kAbsentFor;
+        if (!waits) TANIST_TRY(leave_behind(name, job->file()));
+        view.close();
+        work.changed = true;
+        work.due = waits ? work.changed_at + kAbsentFor : boot_now();
+        return ok_status();
+    }
     // A long change is followed by a checkpoint and a new WAL, which no longer names its pages.
     if (job->is_long() && view.check())
         work.suspects = {job->file().tag, view.place(), job->suspects()};
@@ -247,6 +258,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     // With journal_mode MEMORY or OFF, each commit looks like a cp.
     if (work.overwritten && (view.is_wal_mode() || !known.place.in_rollback_mode))
         job->take_for_other();
+    if (commits_wait()) job->take_for_awaited();
     job->reuse(work.unfinished);
     drop_job(work);
     work.job = std::move(*job);

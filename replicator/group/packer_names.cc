@@ -176,6 +176,59 @@ void Packer::compare_stamps() {
     }
 }
 
+// Runs between the rounds. The next round meets any error of the pack, and reports it.
+std::map<std::string, PackedFile> Packer::find_removed_wals() const {
+    std::map<std::string, PackedFile> found;
+    const auto pack = Pack::open(api_, layout_.db);
+    if (!pack || !(*pack)->begin_read()) return found;
+    const auto names = (*pack)->names_with_wal_identity();
+    for (const std::string& name : names ? *names : std::vector<std::string>()) {
+        const auto packed = (*pack)->find(name);
+        if (packed && *packed && is_only_wal_removed(**packed, layout_.path_of(name)) &&
+            watch_.patterns().match(name) && check_directory(directory_part(name)) &&
+            ledger_.refuse_if_served(name))
+            found[name] = **packed;
+    }
+    return found;
+}
+
+// After a change of its mark, such a file would pass for a restored one.
+void Packer::spare_removed_wals(std::vector<std::string>& to_mark) {
+    const auto found = find_removed_wals();
+    std::erase_if(to_mark, [&](const std::string& name) { return found.contains(name); });
+    if (found.empty() || gate_ != Gate::closed) return ledger_.set_problem(".wals", ok_status());
+    ledger_.set_problem(
+        ".wals", corrupt(found.begin()->first +
+                         " has lost commits with its -wal, and may lack the read-only mark; leave "
+                         "it alone: it gets them back when this node leads or follows"));
+}
+
+// Closes the gate of a file whose WAL was removed. catch_up() saves it, and gives it the pack's
+// state. Until then this call may be repeated.
+Status Packer::leave_behind(const std::string& name, const PackedFile& packed) {
+    const std::string path = layout_.path_of(name);
+    KnownFile known{.tag = tag_of_earlier_boot(packed.tag), .place = {}, .life = packed.life};
+    known.place.stamp = TANIST_TRY(stamp_of(path));
+    NameSet behind = behind_;
+    behind.insert(name);
+    TANIST_TRY(write_names(layout_.behind(), behind));
+    behind_ = std::move(behind);
+    control_->group.files_lead.store(0);
+    ledger_.set(name, known);
+    unsaved_tags_.erase(std::to_string(packed.tag));
+    const std::string sentence = name +
+                                 " has lost commits with its -wal, and gets them back from the "
+                                 "pack; for any writes since, see: tanist diverged list";
+    note(NoteLevel::error, "a database has lost its WAL", {{"reason", sentence}});
+    control_.set_notice(sentence);
+    if (is_missing_or_empty(path + "-wal") && is_only_wal_removed(packed, path)) return ok_status();
+    // The commits since the loss are taken back, so no later answer may confirm one of them.
+    control_->installs.fetch_add(1);
+    NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
+    doubted.insert(name);
+    return write_names(layout_.doubted(), doubted);
+}
+
 // A file that lacks commits takes its closed gate to the new name. catch_up() releases both names.
 Status Packer::keep_behind(const std::string& from, const std::string& to) {
     NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));

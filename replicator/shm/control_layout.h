@@ -431,7 +431,7 @@ struct ControlBlock {
     std::atomic<uint32_t> needed_at_primary;  // replica: needed_by_connections(), as last heard
     std::atomic<int64_t> expects_until_ns;    // engine, boot clock; see prepare_slot.h
     std::atomic<uint32_t> file_changes;  // a replica adds 1 if its database may be another file
-    std::atomic<uint32_t> installs;      // a replica adds 1 before a sync may take commits back
+    std::atomic<uint32_t> installs;      // grows before a sync or the pack may take commits back
     std::atomic<LogSeal> log_seal;
     struct alignas(8) SettingsRead {
         uint32_t pid;        // of the daemon; an older one writes nothing here

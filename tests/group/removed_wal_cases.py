@@ -1,4 +1,6 @@
-"""After a crash of a group's primary, somebody removes every -wal, that of the pack included."""
+"""Somebody removes the -wal of a group's database, or every -wal."""
+import shutil
+
 from groups import *
 from voter_cases import elect
 
@@ -48,3 +50,81 @@ def a_new_pack_starts_although_the_clock_has_gone_back(lab):
 def a_fence_says_why_its_daemon_does_not_start(lab):
     create('a/x.db'), lab.cluster(), crash_and_remove_wals(lab), (said := lab.tanist('fence', 'a')['error'])
     assert said['code'] == 'unreachable' and 'the databases may have lost them' in said['message'], said
+
+
+def commit_and_crash(lab, *daemons, path='a/x.db'):
+    lab.program(path, "PRAGMA tanist_ack='durable:1'; INSERT INTO t VALUES(1); INSERT INTO t VALUES(2)")
+    lab.kill(*daemons), lab.processes[-1].kill(), lab.processes[-1].wait()
+
+
+def goes_on_with_all_commits(lab, primary='a', replica='b'):
+    shows(primary + '/x.db', 1, 2), insert(lab.waiting(primary + '/x.db'), 3), shows(replica + '/x.db', 1, 2, 3)
+    assert not removed(replica)
+
+
+@case
+def a_removed_wal_costs_a_voter_no_commit(lab):
+    elect(lab, 'abw', 'durable:1'), commit_and_crash(lab, 'a', 'b'), os.remove('a/x.db-wal')
+    lab.start('a'), lab.leader(), lab.start('b'), goes_on_with_all_commits(lab)
+
+
+@case
+def a_removed_wal_costs_no_commit_after_a_boot(lab):
+    lab.own_machine('a'), create('a/x.db', megabytes=6), lab.cluster(), subprocess.run(['sync', '-f', 'a'])
+    commit_and_crash(lab, 'a'), lab.cut_power('a'), os.remove('a/x.db-wal'), (mode := os.stat('a/x.db').st_mode)
+    lab.start('a'), lab.streams('a')
+    assert values('a/x.db') == values('b/x.db') == [1, 2] and os.stat('a/x.db').st_mode == mode
+
+
+@case
+def a_removed_wal_costs_no_commit_beside_a_running_daemon(lab):
+    create('a/x.db'), lab.cluster(), commit_and_crash(lab), os.remove('a/x.db-wal')
+    eventually(lambda: lab.saved('a')), goes_on_with_all_commits(lab)
+
+
+@case
+def a_removed_wal_costs_no_commit_if_it_had_the_end_of_the_mark(lab):
+    create('a/x.db'), lab.cluster(), lab.program('b/x.db', 'SELECT * FROM t'), (reader := lab.processes[-1])
+    lab.must('switchover', 'a'), commit_and_crash(lab, 'b', path='b/x.db'), reader.kill(), reader.wait()
+    os.remove('b/x.db-wal'), lab.start('b'), goes_on_with_all_commits(lab, 'b', 'a')
+
+
+@case
+def a_removed_wal_costs_no_commit_behind_a_fence(lab):
+    create('a/x.db'), lab.cluster(), lab.program('a/x.db', 'SELECT * FROM t'), (reader := lab.processes[-1])
+    commit_and_crash(lab), lab.must('fence', 'a'), lab.kill('a'), reader.kill(), reader.wait(), os.remove('a/x.db-wal')
+    lab.start('a'), eventually(lambda: 'x.db has lost commits' in lab.problems('a'))
+    lab.must('unfence', 'a'), goes_on_with_all_commits(lab), eventually(lambda: not lab.problems('a'))
+
+
+@case
+def a_removed_wal_is_made_up_for_only_once_beside_a_reader(lab):
+    create('a/x.db'), lab.cluster(), commit_and_crash(lab, 'a'), os.remove('a/x.db-wal')
+    lab.program('a/x.db', 'BEGIN; SELECT * FROM t'), lab.start('a'), goes_on_with_all_commits(lab)
+    assert lab.saved('a') == [[]]
+
+
+@case
+def a_commit_after_a_removed_wal_is_saved_and_not_confirmed(lab):
+    create('a/x.db'), lab.cluster(), commit_and_crash(lab)
+    with lab.hanging_thread('a', 'pack'):
+        os.remove('a/x.db-wal'), (error := beside(lambda: failure(lab.waiting('a/x.db'), 'INSERT INTO t VALUES(9)')))
+        shows('a/x.db', 9)
+    assert error.result() == UNCONFIRMED
+    goes_on_with_all_commits(lab)
+    assert lab.saved('a') == [[9]]
+
+
+@case
+def a_removed_wal_on_a_full_disk_stops_only_its_own_writers(lab):
+    lab.small_disk('a'), create('a/x.db', megabytes=16), create('a/y.db'), lab.cluster('ab', '--log-bytes-max', '4MiB')
+    commit_and_crash(lab), pathlib.Path('a/filler').write_bytes(bytes(shutil.disk_usage('a').free - (12 << 20)))
+    os.remove('a/x.db-wal'), eventually(lambda: 'make room' in str(lab.databases('a'))), insert(lab.waiting('a/y.db'), 1)
+    assert failure(lab.connect('a/x.db').execute('PRAGMA busy_timeout=0'), 'DELETE FROM t') == sqlite3.SQLITE_BUSY
+    os.remove('a/filler'), goes_on_with_all_commits(lab)
+
+
+@case
+def a_restore_with_the_former_times_is_no_removed_wal(lab):
+    create('a/x.db'), shutil.copy2('a/x.db', 'backup'), lab.cluster(), commit_and_crash(lab, 'a')
+    os.remove('a/x.db-wal'), shutil.copy2('backup', 'a/x.db'), lab.start('a'), shows('b/x.db')
