@@ -221,7 +221,7 @@ Result<bool> Packer::save_lost(const std::string& name, Work& work) {
                                  " has lost commits with its WAL, or was damaged; for its state "
                                  "before, see: tanist diverged list";
     note(NoteLevel::error, "a database went back", {{"reason", sentence}});
-    control_.set_notice(sentence);
+    control_.set_notice(sentence, Topic::loss);
     return true;
 }
 

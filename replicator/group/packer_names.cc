@@ -220,7 +220,7 @@ Status Packer::leave_behind(const std::string& name, const PackedFile& packed) {
                                  " has lost commits with its -wal, and gets them back from the "
                                  "pack; for any writes since, see: tanist diverged list";
     note(NoteLevel::error, "a database has lost its WAL", {{"reason", sentence}});
-    control_.set_notice(sentence);
+    control_.set_notice(sentence, Topic::loss);
     if (is_missing_or_empty(path + "-wal") && is_only_wal_removed(packed, path)) return ok_status();
     // The commits since the loss are taken back, so no later answer may confirm one of them.
     control_->installs.fetch_add(1);

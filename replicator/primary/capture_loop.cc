@@ -91,7 +91,8 @@ CaptureLoop::CaptureLoop(const SqliteApi& api, CaptureLoopOptions options, Log& 
 CaptureLoop::~CaptureLoop() { stop(); }
 
 Status CaptureLoop::start() {
-    control_.set_notice("");
+    // A voter finds a loss before its election, which starts another engine.
+    if (control_->notice_topic != Topic::loss || !options_.barrier) control_.set_notice("");
     control_.set_problem("");  // left by an earlier engine
     TANIST_TRY(attach({.create = true, .switch_to_wal = true, .busy_timeout_ms = 5000}));
     if (!watch_.works()) {

@@ -410,8 +410,8 @@ void add_group(Json& json, const ControlGroup& group, const Layout& layout) {
             peer["state"] != "streaming" || peer["applied"] >= peer["durable"] ||
             peer["late"] == true)
             continue;
-        json["notice"] = "a database is behind on " + peer["endpoint"].get<std::string>() +
-                         ", and `applied` waits for it; see the status there";
+        add_notice(json, "a database is behind on " + peer["endpoint"].get<std::string>() +
+                             ", and `applied` waits for it; see the status there");
     }
     json["databases"] = {{"count", group.databases.load()},
                          {"pending", group.pending.load()},

@@ -128,3 +128,10 @@ def a_removed_wal_on_a_full_disk_stops_only_its_own_writers(lab):
 def a_restore_with_the_former_times_is_no_removed_wal(lab):
     create('a/x.db'), shutil.copy2('a/x.db', 'backup'), lab.cluster(), commit_and_crash(lab, 'a')
     os.remove('a/x.db-wal'), shutil.copy2('backup', 'a/x.db'), lab.start('a'), shows('b/x.db')
+
+
+@case
+def the_notice_of_a_removed_wal_outlasts_the_election(lab):
+    elect(lab, 'abc', 'durable:1'), lab.kill('b'), commit_and_crash(lab, 'a', 'c'), os.remove('a/x.db-wal')
+    lab.start('a'), eventually(lambda: lab.saved('a')), lab.streams('a', 0), lab.start('b'), lab.leader()
+    assert 'x.db has lost commits' in lab.must('status', 'a')['notice']
