@@ -101,15 +101,6 @@ Status write_again(const std::string& path) {
     return file.write_again(UINT64_MAX);
 }
 
-// A new connection would begin a second WAL, and the readers' last close would write the first one
-// over it. A program that is just opening the file looks the same for a moment.
-Status refuse_readers_of_lost_wal(const std::string& path) {
-    if (path_exists(path + "-wal")) return ok_status();
-    const Result<File> file = File::open_unchecked(path, File::Mode::read);
-    if (!file || lock_on(*file, kDatabaseLocks) != LockKind::shared) return ok_status();
-    return Error{Errc::busy, path + " has readers, and their -wal is gone; let them close it"};
-}
-
 std::pair<uint64_t, uint64_t> wal_inodes_of(const std::string& path) {
     return {inode_at(path + "-wal"), inode_at(path + "-shm")};
 }
@@ -161,6 +152,23 @@ Status sync_database(const std::string& path) {
         return synced;
     }
     return ok_status();
+}
+
+// A new connection would begin a second WAL, and the readers' last close would write the first one
+// over it. A program that is just opening the file looks the same for a moment.
+Status refuse_readers_of_lost_wal(const std::string& path) {
+    if (path_exists(path + "-wal")) return ok_status();
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    if (!file || lock_on(*file, kDatabaseLocks) != LockKind::shared) return ok_status();
+    return Error{Errc::busy, path + " has readers, and their -wal is gone; let them close it"};
+}
+
+// SQLite creates the -wal before the -shm.
+bool may_have_readers_of_lost_wal(const std::string& path) {
+    const Result<FileStamp> wal = stamp_of(path + "-wal");
+    if (!wal) return !refuse_readers_of_lost_wal(path);
+    const Result<FileStamp> index = stamp_of(path + "-shm");
+    return index && index->born_ns < wal->born_ns;
 }
 
 FileCopy::FileCopy(const SqliteApi& api, const Layout& layout, const std::string& name,

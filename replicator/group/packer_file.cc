@@ -7,6 +7,7 @@
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/bypass.h"
+#include "replicator/sqlite/foreign_writers.h"
 
 namespace tanist {
 namespace {
@@ -53,6 +54,8 @@ Result<int64_t> save(const SqliteApi& api, const Layout& layout, const std::stri
 // Makes a file equal to the pack, and durable. Updates `known` after a failure, too.
 Status update_durably(const SqliteApi& api, const Layout& layout, Pack& pack,
                       const std::string& name, KnownFile& known, bool doubted) {
+    if (Status alone = refuse_readers_of_lost_wal(layout.path_of(name)); !alone)
+        return std::move(alone).error().in(name + " takes no writes yet");
     FileCopy copy(api, layout, name, known, doubted);
     Result<bool> updated = copy.update(pack, UINT64_MAX);
     copy.close();
@@ -92,8 +95,9 @@ Status Packer::advance(const std::string& name, Work& work) {
     return done ? finish_job(name, work) : ok_status();
 }
 
-// Updates a large file beside the rounds. True: catch_up() has little left to do. Files take turns,
-// because after a rename two threads would write one file.
+// Updates a file beside the rounds if it is large, or if its readers must be searched. True:
+// catch_up() has little left to do. Files take turns, because after a rename two threads would
+// write one file.
 Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
     auto& job = long_catch_up_;
     if (job.outcome.valid() && job.name == name) {
@@ -108,13 +112,17 @@ Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
     const bool is_same_file = job.outcome.valid() && packed.tag == job.tag;
     const uint64_t bytes =
         std::max(uint64_t{packed.pages} * packed.page_bytes, file ? file->bytes : 0);
-    if (bytes <= limits::kLargeFileBytes && !is_same_file) return true;
+    const bool has_wal = path_exists(layout_.path_of(name) + "-wal");
+    if (bytes <= limits::kLargeFileBytes && !is_same_file && !has_wal) return true;
     if (job.outcome.valid()) return false;
     job.name = name;
     job.tag = packed.tag;
     job.known = ledger_.get(name);
     ledger_.distrust(name);  // a stop or a rename may miss a failed sync
-    job.outcome = run_in_background([this, &job, doubted]() -> Status {
+    job.outcome = run_in_background([this, &job, doubted, has_wal]() -> Status {
+        Status alone =
+            has_wal ? refuse_users_of_removed_wal(layout_.path_of(job.name)) : ok_status();
+        if (!alone) return std::move(alone).error().in(job.name + " takes no writes yet");
         const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
         pack->interrupt_at(stopping_);
         TANIST_TRY(pack->begin_read());

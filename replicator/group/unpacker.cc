@@ -150,6 +150,7 @@ Status Unpacker::hand_over() {
         if (control_->file_system_failed.load() != 0 || unsynced.contains(directory_part(name)) ||
             (singly && !sync_database(layout_.path_of(name))))
             failed.insert(name);
+        if (may_have_readers_of_lost_wal(layout_.path_of(name))) behind.insert(name);
     }
     for (const std::string& name : failed) ledger_.distrust(name);
     ledger_.save();

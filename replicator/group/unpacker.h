@@ -27,7 +27,7 @@ class Unpacker {
     // Layout::differing() names each file that differs, until a later comparison finds it equal.
     void compare_all();
     // Makes the files the truth: finishes, closes and syncs them, then removes Layout::follows().
-    // Layout::behind() names the files that are not equal to the pack.
+    // Layout::behind() names the files that are not equal to the pack, or may not stay so.
     Status hand_over();
 
   private:

@@ -26,6 +26,10 @@ ForeignWriters find_foreign_writers_of(const std::vector<std::string>& dbs, bool
 // the database: the first connection creates a new wal-index, and the last one deletes the WAL.
 Status refuse_foreign_writers(const std::string& db, bool other_names = false);
 
+// busy: another process has a removed WAL of this database open. Its close may write that WAL over
+// the file, and delete the present one. The search has the cost and limits of those above.
+Status refuse_users_of_removed_wal(const std::string& db);
+
 // Returns "process 123 (bindfs) writes app.db without ...", with the remedy.
 std::string describe_foreign_writers(const std::string& db, const std::string& writers);
 

@@ -131,6 +131,29 @@ std::string find_foreign_writers(const std::string& db, bool other_names) {
     return find_foreign_writers_of({db}, other_names)[db];
 }
 
+Status refuse_users_of_removed_wal(const std::string& db) {
+    const std::optional<FileId> file = id_of(db);
+    const std::string name = "/" + base_name(db);
+    const std::string removed = name + "-wal (deleted)";
+    const std::string self = "/proc/" + std::to_string(::getpid());
+    for (const std::string& process : process_directories()) {
+        if (!file || process == self) continue;
+        bool has_file = false;
+        bool has_removed_wal = false;
+        for (const std::string& descriptor : or_none(list_directory(process + "/fd"))) {
+            const std::string link = process + "/fd/" + descriptor;
+            const std::string target = link_target(link);
+            has_file |= target.ends_with(name) && id_of(link) == file;
+            has_removed_wal |= target.ends_with(removed) &&
+                               id_of(process + "/root" + directory_of(target) + name) == file;
+        }
+        if (has_file && has_removed_wal)
+            return Error{Errc::busy, name_of_process(process) + " has " + db +
+                                         " open, and its -wal is gone; let all programs close it"};
+    }
+    return ok_status();
+}
+
 std::string describe_foreign_writers(const std::string& db, const std::string& writers) {
     return writers + " writes " + db +
            " without SQLite's shared memory, so its commits cannot be captured; let all programs "

@@ -135,3 +135,31 @@ def the_notice_of_a_removed_wal_outlasts_the_election(lab):
     elect(lab, 'abc', 'durable:1'), lab.kill('b'), commit_and_crash(lab, 'a', 'c'), os.remove('a/x.db-wal')
     lab.start('a'), eventually(lambda: lab.saved('a')), lab.streams('a', 0), lab.start('b'), lab.leader()
     assert 'x.db has lost commits' in lab.must('status', 'a')['notice']
+
+
+def promote_beside_reader(lab, *ends, then=lambda: None):
+    create('a/x.db'), lab.cluster()
+    reader = lab.spawn(['sqlite3', 'b/x.db'], 'reader.log', stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    print('SELECT count(*) FROM t;', file=reader.stdin, flush=True), reader.stdout.readline()
+    [insert(lab.waiting('a/x.db', 'applied:1'), value) for value in (1, 2)]
+    eventually(lambda: lab.folder + '/b/x.db' not in lab.open_files('b')), run('b/x.db', 'PRAGMA wal_checkpoint(TRUNCATE)')
+    [os.remove('b/x.db' + end) for end in ends], then(), lab.fail_over(), lab.start('a')
+    (db := lab.waiting('b/x.db')).execute('PRAGMA busy_timeout=0')
+    assert failure(db, 'INSERT INTO t VALUES(9)') == sqlite3.SQLITE_BUSY
+    eventually(lambda: f'process {reader.pid} ' in str(lab.databases('b')))
+    reader.communicate(), goes_on_with_all_commits(lab, 'b', 'a')
+
+
+@case
+def a_promoted_file_waits_for_the_reader_of_a_removed_wal(lab):
+    promote_beside_reader(lab, '-wal')
+
+
+@case
+def a_promoted_file_waits_for_the_reader_of_a_removed_wal_and_index(lab):
+    promote_beside_reader(lab, '-wal', '-shm')
+
+
+@case
+def a_promoted_file_waits_for_the_reader_of_a_removed_wal_beside_a_new_one(lab):
+    promote_beside_reader(lab, '-wal', then=lambda: values('b/x.db'))
