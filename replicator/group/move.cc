@@ -162,9 +162,12 @@ struct MoveSide {
             return refused(file.group.root() + " is fenced; see: tanist status");
         if (control && engine_lives(file.group.ship_lock()) && control->epoch.load() == epoch &&
             static_cast<Role>(control->role.load()) == Role::primary &&
-            (control->group.files_lead.load() != 0 || !follows_pack(file.group, file.name)) &&
-            lease_gate(*control, boot_now()) == LeaseGate::open)
-            return ok_status();
+            lease_gate(*control, boot_now()) == LeaseGate::open) {
+            if (control->group.files_lead.load() != 0 || !follows_pack(file.group, file.name))
+                return ok_status();
+            return refused(file.group.path_of(file.name) +
+                           " takes no writes yet; see: tanist status");
+        }
         return refused("no primary of " + file.group.root() +
                        " runs here; start it, or switch the group over to here");
     }

@@ -259,4 +259,4 @@ def a_move_goes_on_beside_a_database_that_a_promotion_has_left_behind(lab):
         insert(lab.waiting('a/late.db'), 1), lab.fail_over(), lab.start('a')
         eventually(lambda: not failure(lab.connect('b/x.db'), 'INSERT INTO t VALUES(2)')), shows('a/x.db', 1, 2)
         lab.must('move', 'b/x.db', '--to', 'c'), shows('d/x.db', 1, 2)
-        assert 'error' in lab.tanist('move', 'b/late.db', '--to', 'c')
+        assert 'late.db takes no writes yet' in str(lab.tanist('move', 'b/late.db', '--to', 'c')['error'])
