@@ -124,6 +124,7 @@ class Packer {
     Result<bool> prepare_catch_up(const std::string& name, bool doubted);
     Result<bool> catch_up(const std::string& name);
     void remember_loss(const Work& work, const PackJob& job);
+    void drop_former_losses(const std::vector<std::string>& packed_names);
     void record_losses();
     Result<bool> save_lost(const std::string& name, Work& work);
     Status advance_or_retry(const std::string& name, Work& work);

@@ -199,6 +199,17 @@ void Packer::remember_loss(const Work& work, const PackJob& job) {
         unsaved_tags_.insert(std::to_string(job.file().tag));
 }
 
+// A state leaves the pack unsaved if its file is deleted or replaced. The replicas keep a copy.
+void Packer::drop_former_losses(const std::vector<std::string>& packed_names) {
+    NameSet former = unsaved_tags_;
+    for (auto name = packed_names.begin(); name != packed_names.end() && !former.empty(); ++name) {
+        const auto packed = pack_->find(*name);
+        if (!packed) return;  // the job of that file reports the error
+        if (*packed) former.erase(std::to_string((*packed)->tag));
+    }
+    for (const std::string& tag : former) unsaved_tags_.erase(tag);
+}
+
 // A save may wait for room until after a restart.
 void Packer::record_losses() {
     const Status written = unsaved_tags_ == recorded_tags_

@@ -23,6 +23,7 @@ constexpr const char* kAccept = ".group-accept";
 Status Packer::scan() {
     std::vector<std::string> names = TANIST_TRY(pack_->names());
     const std::vector<std::string> packed = names;
+    drop_former_losses(packed);
     const bool is_routine = std::exchange(scan_due_, boot_now() + kScanEvery).ns != 0;
     for (const std::string& directory : watch_.patterns().directories()) {
         Status listed = watch_.list(directory, "", names);

@@ -98,6 +98,13 @@ def the_commit_after_lost_commits_is_no_second_loss(lab):
 
 
 @case
+def the_lost_commits_of_a_deleted_database_wait_for_no_save(lab):
+    hang_in_save(lab), insert(lab.waiting('a/x.db'), 2), lab.kill('a'), os.remove('hang'), os.remove('a/z.db')
+    lab.start('a'), eventually(lambda: removed('b') == [[1, 3]]), lab.kill('a'), lab.start('a')
+    eventually(lambda: not os.path.exists('a/.group-tanist/unsaved'))
+
+
+@case
 def lost_commits_are_saved_after_a_restart(lab):
     hang_in_save(lab), insert(lab.waiting('a/x.db'), 2), lab.kill('a'), os.remove('hang')
     run('a/z.db', 'INSERT INTO t VALUES(4)')  # its close hides the loss
