@@ -5,6 +5,7 @@
 
 #include "replicator/base/limits.h"
 #include "replicator/os/event.h"
+#include "replicator/os/file.h"
 #include "replicator/os/random.h"
 #include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/lock_holder.h"
@@ -50,6 +51,12 @@ void set_primary_page_1(MutableBytes page) {
 
 bool is_replica_page_1(ByteView page) {
     return is_plain_page_1(page) && page[kWriteVersionAt] == kWriteVersionReplica;
+}
+
+Result<WalInodes> wal_inodes(const std::string& db) {
+    const FileStat wal = TANIST_TRY(stat_if_there(db + "-wal"));
+    const FileStat index = TANIST_TRY(stat_if_there(db + "-shm"));
+    return WalInodes{wal.inode, index.inode};
 }
 
 WalWriter::WalWriter(SqliteHandle& handle, SqliteHandle& checkpoints)

@@ -6,6 +6,7 @@
 // every write to a replica, even if no daemon runs.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <optional>
 #include <vector>
@@ -21,6 +22,10 @@ namespace tanist {
 void set_replica_page_1(MutableBytes page);
 void set_primary_page_1(MutableBytes page);
 bool is_replica_page_1(ByteView page);
+
+// Of -wal and -shm; 0: missing. If they change under a connection, no new reader sees its commits.
+using WalInodes = std::array<uint64_t, 2>;
+Result<WalInodes> wal_inodes(const std::string& db);
 
 // The pages of one local commit: each page once, none beyond db_pages.
 class PageSource {

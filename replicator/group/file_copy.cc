@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include <filesystem>
-#include "replicator/apply/wal_writer.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
@@ -101,10 +100,6 @@ Status write_again(const std::string& path) {
     return file.write_again(UINT64_MAX);
 }
 
-std::pair<uint64_t, uint64_t> wal_inodes_of(const std::string& path) {
-    return {inode_at(path + "-wal"), inode_at(path + "-shm")};
-}
-
 Result<bool> outdates_schemas(FileView& view, Pack& pack, const PackedFile& packed) {
     const auto present = [&](uint32_t pgno, MutableBytes out) { return view.read(pgno, out); };
     const auto next = [&](uint32_t pgno, MutableBytes out) { return pack.read(packed, pgno, out); };
@@ -195,7 +190,7 @@ Result<bool> FileCopy::update(Pack& pack, uint64_t bytes_max) {
 
 Result<bool> FileCopy::follow(Pack& pack, uint64_t bytes_max) {
     // No new reader would see a commit to a removed WAL.
-    if (handle_ && wal_inodes_ != wal_inodes_of(path_)) close();
+    if (handle_ && wal_inodes_ != TANIST_TRY(wal_inodes(path_))) close();
     const auto found = TANIST_TRY(pack.find(name_));
     if (found && known_.tag != 0 && known_.life == found->life && is_untouched()) {
         const PackedFile& packed = *found;
@@ -375,8 +370,8 @@ Status FileCopy::write(Pack& pack, const PackedFile& packed, PageList pages, uin
         if (!opened) return is_no_database(opened.error()) ? create(pack, packed) : opened.error();
         TANIST_TRY((*opened)->run("PRAGMA synchronous=OFF"));
         const FileStamp stamp = TANIST_TRY(stamp_of(path_));
+        wal_inodes_ = TANIST_TRY(wal_inodes(path_));
         handle_ = std::move(*opened);
-        wal_inodes_ = wal_inodes_of(path_);
         if (stamp != known_.place.stamp) known_ = {.place = {}, .life = packed.life};
         known_.place.stamp = stamp;
     }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "replicator/apply/restart_wait.h"
+#include "replicator/apply/wal_writer.h"
 #include "replicator/group/ledger.h"
 #include "replicator/group/saved_copies.h"
 
@@ -79,7 +80,7 @@ class FileCopy {
     RestartWait restart_wait_;
     Instant write_back_failed_at_;
     std::unique_ptr<SqliteHandle> handle_;
-    std::pair<uint64_t, uint64_t> wal_inodes_;  // of the -wal and -shm that `handle_` has open
+    WalInodes wal_inodes_{};  // of the -wal and -shm that `handle_` has open
 };
 
 }  // namespace tanist

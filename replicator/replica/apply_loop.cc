@@ -38,13 +38,6 @@ constexpr const char* kLostPages = "has lost pages that its disk did not take";
 // lacks permissions.
 bool means_damaged_file(const Error& error) { return error.code == Errc::corrupt; }
 
-// Of -wal and -shm; 0: missing.
-Result<std::array<uint64_t, 2>> wal_inodes(const std::string& db) {
-    const FileStat wal = TANIST_TRY(stat_if_there(db + "-wal"));
-    const FileStat index = TANIST_TRY(stat_if_there(db + "-shm"));
-    return std::array{wal.inode, index.inode};
-}
-
 // True if the WAL lacks its header or its last frame. A reader's checkpoint may truncate the WAL,
 // but resets the wal-index first.
 bool is_wal_cut(SqliteHandle& database) {

@@ -84,11 +84,11 @@ class ApplyLoop {
     std::unique_ptr<Unpacker> unpacker_;     // of a group, while its pack is at a known point
     std::atomic<bool> has_database_{false};  // an applier was opened
     std::unique_ptr<SyncSink> sink_;
-    std::string not_ours_;  // why only a sync can continue: the database is another one
-    FileStat database_;     // as of the last check
-    std::array<uint64_t, 2> wal_inodes_{};  // of the applier's -wal and -shm
-    bool wal_is_lost_ = false;              // they were removed, and no sync has begun since
-    SharedLock file_;                       // of the applier; it shows readers, and is never taken
+    std::string not_ours_;      // why only a sync can continue: the database is another one
+    FileStat database_;         // as of the last check
+    WalInodes wal_inodes_{};    // of the applier's -wal and -shm
+    bool wal_is_lost_ = false;  // they were removed, and no sync has begun since
+    SharedLock file_;           // of the applier; it shows readers, and is never taken
     OutsideWrites outside_{shared_.control};
     SharedLock former_file_;  // was replaced, and has readers
     Instant maintained_at_;
