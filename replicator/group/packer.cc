@@ -92,10 +92,7 @@ Status Packer::take_files_over() {
     directories_ = *directories;
     unsaved_tags_ = recorded_tags_ = TANIST_TRY(read_names(layout_.unsaved()));
     // After a failure of the next two steps, the first scan tries again and reports the file.
-    if (is_writable() && !is_promoted) {
-        for (const auto& [name, packed] : find_removed_wals())
-            static_cast<void>(leave_behind(name, packed));
-    }
+    if (is_writable() && !is_promoted) static_cast<void>(leave_behind(find_removed_wals()));
     if (is_writable()) static_cast<void>(mark_all());
     control_->group.name_changes.fetch_add(1);
     control_->group.files_lead.store(behind_.empty());

@@ -117,7 +117,7 @@ class Packer {
     void compare_stamps();
     std::map<std::string, PackedFile> find_removed_wals() const;
     void spare_removed_wals(std::vector<std::string>& to_mark);
-    Status leave_behind(const std::string& name, const PackedFile& packed);
+    Status leave_behind(const std::map<std::string, PackedFile>& files);
     Status keep_behind(const std::string& from, const std::string& to);
     Status find_renames();
     // packer_file.cc

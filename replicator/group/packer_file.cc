@@ -254,7 +254,7 @@ Status Packer::begin_job(const std::string& name, Work& work) {
         // A restore or a deletion may begin with the WAL, and must not meet the update.
         const bool waits =
             !view.is_open() && !draining_ && boot_now() - work.changed_at < kAbsentFor;
-        if (!waits) TANIST_TRY(leave_behind(name, job->file()));
+        if (!waits) TANIST_TRY(leave_behind({{name, job->file()}}));
         view.close();
         work.changed = true;
         work.due = waits ? work.changed_at + kAbsentFor : boot_now();

@@ -204,29 +204,34 @@ void Packer::spare_removed_wals(std::vector<std::string>& to_mark) {
                          "it alone: it gets them back when this node leads or follows"));
 }
 
-// Closes the gate of a file whose WAL was removed. catch_up() saves it, and gives it the pack's
-// state. Until then this call may be repeated.
-Status Packer::leave_behind(const std::string& name, const PackedFile& packed) {
-    const std::string path = layout_.path_of(name);
-    KnownFile known{.tag = tag_of_earlier_boot(packed.tag), .place = {}, .life = packed.life};
-    known.place.stamp = TANIST_TRY(stamp_of(path));
+// Closes the gates of files whose WALs were removed. catch_up() saves each file, and gives it the
+// pack's state. Until then this call may be repeated.
+Status Packer::leave_behind(const std::map<std::string, PackedFile>& files) {
+    if (files.empty()) return ok_status();
+    NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
     NameSet behind = behind_;
-    behind.insert(name);
+    for (const auto& [name, packed] : files) behind.insert(name);
     TANIST_TRY(write_names(layout_.behind(), behind));
     behind_ = std::move(behind);
     control_->group.files_lead.store(0);
-    ledger_.set(name, known);
-    unsaved_tags_.erase(std::to_string(packed.tag));
-    const std::string sentence = name +
-                                 " has lost commits with its -wal, and gets them back from the "
-                                 "pack; for any writes since, see: tanist diverged list";
-    note(NoteLevel::error, "a database has lost its WAL", {{"reason", sentence}});
-    control_.set_notice(sentence, Topic::loss);
-    if (is_missing_or_empty(path + "-wal") && is_only_wal_removed(packed, path)) return ok_status();
-    // The commits since the loss are taken back, so no later answer may confirm one of them.
-    control_->installs.fetch_add(1);
-    NameSet doubted = TANIST_TRY(read_names(layout_.doubted()));
-    doubted.insert(name);
+    for (const auto& [name, packed] : files) {
+        const std::string path = layout_.path_of(name);
+        if (!is_missing_or_empty(path + "-wal") || !is_only_wal_removed(packed, path)) {
+            // The commits since the loss are taken back, so no later answer may confirm them.
+            control_->installs.fetch_add(1);
+            doubted.insert(name);
+        }
+        KnownFile known{.tag = tag_of_earlier_boot(packed.tag), .place = {}, .life = packed.life};
+        if (const Result<FileStamp> stamp = stamp_of(path)) known.place.stamp = *stamp;
+        ledger_.set(name, known);
+        unsaved_tags_.erase(std::to_string(packed.tag));
+        const std::string sentence = name +
+                                     " has lost commits with its -wal, and gets them back from the "
+                                     "pack; for any writes since, see: tanist diverged list";
+        note(NoteLevel::error, "a database has lost its WAL", {{"reason", sentence}});
+        control_.set_notice(sentence, Topic::loss);
+    }
+    ledger_.save();
     return write_names(layout_.doubted(), doubted);
 }
 

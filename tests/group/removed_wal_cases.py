@@ -64,8 +64,8 @@ def goes_on_with_all_commits(lab, primary='a', replica='b'):
 
 @case
 def a_removed_wal_costs_a_voter_no_commit(lab):
-    elect(lab, 'abw', 'durable:1'), commit_and_crash(lab, 'a', 'b'), os.remove('a/x.db-wal')
-    lab.start('a'), lab.leader(), lab.start('b'), goes_on_with_all_commits(lab)
+    elect(lab, 'abc', 'durable:1'), lab.kill('b'), commit_and_crash(lab, 'a', 'c'), os.remove('a/x.db-wal')
+    lab.start('a'), lab.start('b'), lab.leader(), goes_on_with_all_commits(lab)
 
 
 @case
