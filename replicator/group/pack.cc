@@ -222,7 +222,7 @@ Result<std::vector<std::string>> Pack::select_names(const char* sql, uint64_t tr
     return names;
 }
 
-Result<std::vector<std::string>> Pack::names_with_wal_identity() {
+Result<std::vector<std::string>> Pack::names_with_awaited_wal() {
     std::vector<std::string> names;
     TANIST_TRY(sql_.run("SELECT name FROM files WHERE name NOT NULL AND typeof(modified) = 'blob'",
                         {}, [&](const SqlRow& row) { names.push_back(row.text(0)); }));
@@ -246,8 +246,7 @@ Result<std::optional<PackedFile>> Pack::find(const std::string& name) {
                              .identity = row.integer(7),
                              .modified_ns = row.integer(8),
                              .wal_end = row.integer(9)};
-                     std::sscanf(row.text(8).c_str(), "%*s %" SCNd64 " %" SCNd64, &file->changed_ns,
-                                 &file->wal_identity);
+                     std::sscanf(row.text(8).c_str(), "%*s %" SCNd64, &file->changed_ns);
                  }));
     if (!file) return file;
     const int64_t own_bytes = TANIST_TRY(
@@ -420,9 +419,8 @@ Status Pack::publish(const std::string& name, PackedFile& file, const PageList& 
     // An earlier version would refuse new columns. It reads this list as its first number.
     std::variant<int64_t, ByteView> modified = file.modified_ns;
     std::string numbers;
-    if (file.wal_identity != 0) {
-        numbers = std::to_string(file.modified_ns) + " " + std::to_string(file.changed_ns) + " " +
-                  std::to_string(file.wal_identity);
+    if (file.changed_ns != 0) {
+        numbers = std::to_string(file.modified_ns) + " " + std::to_string(file.changed_ns);
         modified = view_of(numbers);
     }
     return sql_.run(

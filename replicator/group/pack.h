@@ -54,7 +54,6 @@ struct PackedFile {
     int64_t wal_end = 0;      // salt-1 << 32 | last frame
     // With `modified_ns`, if commits waited for replicas; else 0. See is_only_wal_removed().
     int64_t changed_ns = 0;
-    int64_t wal_identity = 0;
 };
 
 // The patch for a page's new image, from the `base` of Pack::read(). It is valid until fold() or a
@@ -87,7 +86,7 @@ class Pack {
 
     Result<Patterns> patterns();
     Result<std::vector<std::string>> names();
-    Result<std::vector<std::string>> names_with_wal_identity();
+    Result<std::vector<std::string>> names_with_awaited_wal();  // those with `changed_ns`
     // At least the files that the last `transactions` have changed.
     Result<std::vector<std::string>> names_changed_by(uint64_t transactions);
     // The names that they have deleted, as far as the list of changes reaches back.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "replicator/group/file_copy.h"
 #include "replicator/os/random.h"
 
 namespace tanist {
@@ -26,25 +27,20 @@ bool has_lost_wal(const PackedFile& packed, const FilePlace& now) {
 
 }  // namespace
 
-// A power cut may keep a checkpoint's pages and lose its times. So other salts in the same file
-// prove nothing. Another file with the same salts is a copy that somebody has put there.
+// A power cut can empty a WAL, too. So a file with later commits stays the truth, and so does one
+// whose program may still be writing the removed WAL.
 bool is_only_wal_removed(const PackedFile& packed, const std::string& path) {
-    if (packed.wal_identity == 0) return false;
-    // The database is looked at last, because a last close writes it before it deletes the WAL.
-    const Result<FileStamp> wal = stamp_of(path + "-wal");
-    if (!wal && wal.error().code != Errc::not_found) return false;
-    if (wal && wal->bytes != 0) {
-        if (wal->identity() == packed.wal_identity) return false;
-        uint8_t bytes[kWalHeaderBytes] = {};
-        const Result<File> other = File::open_unchecked(path + "-wal", File::Mode::read);
-        if (!other || !other->read_at(0, bytes)) return false;
-        const Result<WalHeader> header = decode_wal_header(bytes);
-        if (header && header->salt.salt1 == static_cast<uint32_t>(packed.wal_end >> 32))
-            return false;
-    }
-    const Result<FileStamp> file = stamp_of(path);
-    return file && file->identity() == packed.identity && file->modified_ns == packed.modified_ns &&
-           file->changed_ns == packed.changed_ns;
+    if (packed.changed_ns == 0) return false;
+    const Result<FileStat> wal = stat_if_there(path + "-wal");
+    const auto is_untouched = [&] {
+        const Result<FileStamp> file = stamp_of(path);
+        return file && file->identity() == packed.identity &&
+               file->modified_ns == packed.modified_ns && file->changed_ns == packed.changed_ns;
+    };
+    // The database is also looked at last, because a last close writes it before the program
+    // leaves.
+    return wal && wal->bytes == 0 && is_untouched() && refuse_readers_of_lost_wal(path) &&
+           is_untouched();
 }
 
 Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name, const KnownFile& known,
@@ -153,8 +149,7 @@ Result<bool> PackJob::step(Pack& pack, FileView& view) {
     return true;
 }
 
-void PackJob::record_place(const FileView& view) {
-    const FilePlace& place = view.place();
+void PackJob::record_place(const FilePlace& place) {
     const bool is_same_wal = file_.wal_end >> 32 == wal_end_of(place) >> 32;
     file_.identity = place.stamp.identity();
     const bool needs_wal = place.stamp_counts && place.wal.max_frame > place.backfill_attempted;
@@ -162,10 +157,8 @@ void PackJob::record_place(const FileView& view) {
     file_.wal_end = wal_end_of(place);
     // If a file was restored beside a WAL, the removal of that WAL completes the restore.
     const bool is_protected = needs_wal && !(is_other_ && is_same_wal) &&
-                              (is_awaited_ || (is_same_wal && file_.wal_identity != 0));
-    const Result<FileStamp> wal = is_protected ? stamp_of(view.path() + "-wal") : FileStamp();
-    file_.wal_identity = wal ? wal->identity() : 0;
-    file_.changed_ns = file_.wal_identity != 0 ? place.stamp.changed_ns : 0;
+                              (is_awaited_ || (is_same_wal && file_.changed_ns != 0));
+    file_.changed_ns = is_protected ? place.stamp.changed_ns : 0;
 }
 
 Status PackJob::publish(Pack& pack, const FileView& view) {
@@ -175,7 +168,7 @@ Status PackJob::publish(Pack& pack, const FileView& view) {
     file_.merging |= has_staged_ || view.pages() < file_.pages;
     file_.pages = view.pages();
     if (is_new_ || is_other_) file_.life = static_cast<int64_t>(random_u64());
-    record_place(view);
+    record_place(view.place());
     return pack.publish(name_, file_, changed_);
 }
 

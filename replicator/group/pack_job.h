@@ -13,8 +13,8 @@ struct Suspects {
     PageList pages;
 };
 
-// True if the WAL with the last packed commits is gone, and nobody has touched the database at
-// `path`. That is no restore, because even `cp -p` and `mv` change the time of the inode.
+// True if the WAL with the last packed commits is gone, and nobody has written the database at
+// `path` since. A restore by `cp -p` or `mv` changes the time of the inode.
 bool is_only_wal_removed(const PackedFile& packed, const std::string& path);
 
 class PackJob {
@@ -54,7 +54,7 @@ class PackJob {
     void keep(uint32_t pgno, ByteView base, const Bytes& image);
     Result<bool> tidy(Pack& pack);
     Status stage(Pack& pack);
-    void record_place(const FileView& view);
+    void record_place(const FilePlace& place);
     Status publish(Pack& pack, const FileView& view);
 
     std::string name_;

@@ -182,7 +182,7 @@ std::map<std::string, PackedFile> Packer::find_removed_wals() const {
     std::map<std::string, PackedFile> found;
     const auto pack = Pack::open(api_, layout_.db);
     if (!pack || !(*pack)->begin_read()) return found;
-    const auto names = (*pack)->names_with_wal_identity();
+    const auto names = (*pack)->names_with_awaited_wal();
     for (const std::string& name : names ? *names : std::vector<std::string>()) {
         const auto packed = (*pack)->find(name);
         if (packed && *packed && is_only_wal_removed(**packed, layout_.path_of(name)) &&
@@ -216,8 +216,8 @@ Status Packer::leave_behind(const std::map<std::string, PackedFile>& files) {
     control_->group.files_lead.store(0);
     for (const auto& [name, packed] : files) {
         const std::string path = layout_.path_of(name);
-        if (!is_missing_or_empty(path + "-wal") || !is_only_wal_removed(packed, path)) {
-            // The commits since the loss are taken back, so no later answer may confirm them.
+        if (!is_only_wal_removed(packed, path)) {
+            // A commit has slipped in. It is taken back, so no later answer may confirm it.
             control_->installs.fetch_add(1);
             doubted.insert(name);
         }
@@ -225,9 +225,10 @@ Status Packer::leave_behind(const std::map<std::string, PackedFile>& files) {
         if (const Result<FileStamp> stamp = stamp_of(path)) known.place.stamp = *stamp;
         ledger_.set(name, known);
         unsaved_tags_.erase(std::to_string(packed.tag));
-        const std::string sentence = name +
-                                     " has lost commits with its -wal, and gets them back from the "
-                                     "pack; for any writes since, see: tanist diverged list";
+        const std::string sentence =
+            name +
+            " has lost commits with its -wal, and gets them back from the "
+            "pack; if that undoes a restore, copy the file again, or see: tanist diverged list";
         note(NoteLevel::error, "a database has lost its WAL", {{"reason", sentence}});
         control_.set_notice(sentence, Topic::loss);
     }

@@ -105,14 +105,19 @@ def a_removed_wal_is_made_up_for_only_once_beside_a_reader(lab):
 
 
 @case
-def a_commit_after_a_removed_wal_is_saved_and_not_confirmed(lab):
-    create('a/x.db'), lab.cluster(), commit_and_crash(lab)
-    with lab.hanging_thread('a', 'pack'):
-        os.remove('a/x.db-wal'), (error := beside(lambda: failure(lab.waiting('a/x.db'), 'INSERT INTO t VALUES(9)')))
-        shows('a/x.db', 9)
-    assert error.result() == UNCONFIRMED
-    goes_on_with_all_commits(lab)
-    assert lab.saved('a') == [[9]]
+def a_commit_after_a_removed_wal_is_not_taken_back(lab):
+    create('a/x.db'), lab.cluster(), commit_and_crash(lab, 'a'), os.remove('a/x.db-wal')
+    lab.program('a/x.db', 'INSERT INTO t VALUES(9)'), lab.start('a'), shows('b/x.db', 9)
+    assert lab.saved('a') == [[1, 2]]
+
+
+@case
+def a_commit_into_a_removed_wal_is_not_taken_back(lab):
+    create('a/x.db'), lab.cluster()
+    with stock('a/x.db') as db:
+        insert(db, 0), commit_and_crash(lab, 'a'), os.remove('a/x.db-wal'), insert(db, 3)
+        lab.start('a'), eventually(lambda: lab.databases('a')['with_problem'])
+    shows('b/x.db', 0, 1, 2, 3)
 
 
 @case
