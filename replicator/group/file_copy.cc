@@ -158,14 +158,6 @@ Status refuse_readers_of_lost_wal(const std::string& path) {
     return Error{Errc::busy, path + " has readers, and their -wal is gone; let them close it"};
 }
 
-// SQLite creates the -wal before the -shm.
-bool may_have_readers_of_lost_wal(const std::string& path) {
-    const Result<FileStamp> wal = stamp_of(path + "-wal");
-    if (!wal) return !refuse_readers_of_lost_wal(path);
-    const Result<FileStamp> index = stamp_of(path + "-shm");
-    return index && index->born_ns < wal->born_ns;
-}
-
 FileCopy::FileCopy(const SqliteApi& api, const Layout& layout, const std::string& name,
                    KnownFile known, bool doubted)
     : api_(api),

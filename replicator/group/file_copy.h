@@ -22,10 +22,8 @@ Status extract(Pack& pack, const PackedFile& packed, const Extraction& how);
 // kernel may have dropped pages, so call Ledger::distrust() and compare the file before the next
 // sync.
 Status sync_database(const std::string& path);
-// Both require that this process has no connection to the database. The second also notices that a
-// later reader has made a new -wal beside the old -shm.
+// busy: the database is open and has no -wal. Requires: this process has no connection to it.
 Status refuse_readers_of_lost_wal(const std::string& path);
-bool may_have_readers_of_lost_wal(const std::string& path);
 
 class FileCopy {
   public:

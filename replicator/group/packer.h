@@ -15,6 +15,7 @@
 #include "replicator/group/pack_job.h"
 #include "replicator/group/step_window.h"
 #include "replicator/shm/pack_request.h"
+#include "replicator/sqlite/foreign_writers.h"
 
 namespace tanist {
 
@@ -121,6 +122,7 @@ class Packer {
     Status keep_behind(const std::string& from, const std::string& to);
     Status find_renames();
     // packer_file.cc
+    Result<bool> check_readers(const std::string& name);
     Result<bool> prepare_catch_up(const std::string& name, bool doubted);
     Result<bool> catch_up(const std::string& name);
     void remember_loss(const Work& work, const PackJob& job);
@@ -183,6 +185,11 @@ class Packer {
         KnownFile known;  // belongs to the thread of `outcome`
         std::future<Status> outcome;
     } long_catch_up_;
+    struct {
+        std::future<UsersOfRemovedWals> outcome;
+        UsersOfRemovedWals found;
+        Instant expires;
+    } reader_search_;
     std::thread thread_;
 };
 

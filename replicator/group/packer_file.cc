@@ -7,7 +7,6 @@
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/bypass.h"
-#include "replicator/sqlite/foreign_writers.h"
 
 namespace tanist {
 namespace {
@@ -95,9 +94,28 @@ Status Packer::advance(const std::string& name, Work& work) {
     return done ? finish_job(name, work) : ok_status();
 }
 
-// Updates a file beside the rounds if it is large, or if its readers must be searched. True:
-// catch_up() has little left to do. Files take turns, because after a rename two threads would
-// write one file.
+// Fails while another process has a removed WAL of this file open. One search serves all files for
+// a second. False: it has not ended yet.
+Result<bool> Packer::check_readers(const std::string& name) {
+    auto& search = reader_search_;
+    const std::string path = layout_.path_of(name);
+    if (!path_exists(path + "-wal")) return true;  // update_durably() asks the locks then
+    if (!search.outcome.valid() && boot_now() >= search.expires) {
+        search.outcome = run_in_background([] { return UsersOfRemovedWals::find(); });
+        if (!search.outcome.valid()) return needs_thread(name);
+    }
+    if (is_running(search.outcome)) return false;
+    if (search.outcome.valid()) {
+        search.found = search.outcome.get();
+        search.expires = boot_now() + 1s;
+    }
+    Status alone = search.found.refuse(path);
+    if (!alone) return std::move(alone).error().in(name + " takes no writes yet");
+    return true;
+}
+
+// Updates a large file beside the rounds. True: catch_up() has little left to do. Files take turns,
+// because after a rename two threads would write one file.
 Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
     auto& job = long_catch_up_;
     if (job.outcome.valid() && job.name == name) {
@@ -107,22 +125,19 @@ Result<bool> Packer::prepare_catch_up(const std::string& name, bool doubted) {
         TANIST_TRY(outcome);
         return true;
     }
+    if (!TANIST_TRY(check_readers(name))) return false;
     const PackedFile packed = TANIST_TRY(pack_->find(name)).value_or(PackedFile{});
     const Result<FileStamp> file = stamp_of(layout_.path_of(name));
     const bool is_same_file = job.outcome.valid() && packed.tag == job.tag;
     const uint64_t bytes =
         std::max(uint64_t{packed.pages} * packed.page_bytes, file ? file->bytes : 0);
-    const bool has_wal = path_exists(layout_.path_of(name) + "-wal");
-    if (bytes <= limits::kLargeFileBytes && !is_same_file && !has_wal) return true;
+    if (bytes <= limits::kLargeFileBytes && !is_same_file) return true;
     if (job.outcome.valid()) return false;
     job.name = name;
     job.tag = packed.tag;
     job.known = ledger_.get(name);
     ledger_.distrust(name);  // a stop or a rename may miss a failed sync
-    job.outcome = run_in_background([this, &job, doubted, has_wal]() -> Status {
-        Status alone =
-            has_wal ? refuse_users_of_removed_wal(layout_.path_of(job.name)) : ok_status();
-        if (!alone) return std::move(alone).error().in(job.name + " takes no writes yet");
+    job.outcome = run_in_background([this, &job, doubted]() -> Status {
         const auto pack = TANIST_TRY(Pack::open(api_, layout_.db));
         pack->interrupt_at(stopping_);
         TANIST_TRY(pack->begin_read());

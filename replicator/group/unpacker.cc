@@ -5,6 +5,7 @@
 #include "replicator/os/clock.h"
 #include "replicator/os/event.h"
 #include "replicator/os/notes.h"
+#include "replicator/sqlite/foreign_writers.h"
 
 namespace tanist {
 namespace {
@@ -20,6 +21,17 @@ constexpr Nanos kLongWorkPoll = 5ms;
 constexpr Nanos kLockedFilePatience = 1s;
 // Making a file system durable may take seconds, for the data of other programs.
 constexpr size_t kFilesSyncedSingly = 200;
+
+// SQLite creates the -wal before the -shm. If the -wal is newer, a later reader may have made it.
+// Only then are the processes searched, and only once.
+bool has_readers_of_lost_wal(const std::string& path, std::optional<UsersOfRemovedWals>& users) {
+    const Result<FileStamp> wal = stamp_of(path + "-wal");
+    if (!wal) return !refuse_readers_of_lost_wal(path);
+    const Result<FileStamp> index = stamp_of(path + "-shm");
+    if (!index || index->born_ns >= wal->born_ns) return false;
+    if (!users) users = UsersOfRemovedWals::find();
+    return !users->refuse(path);
+}
 
 }  // namespace
 
@@ -140,6 +152,7 @@ Status Unpacker::hand_over() {
     for (const auto& [name, unused] : behind_) behind.insert(name);
     NameSet unsynced;
     NameSet failed;
+    std::optional<UsersOfRemovedWals> users;
     for (const std::string& directory : watch_->patterns().directories()) {
         if ((singly ? sync_directory : sync_file_system)(layout_.path_of(directory))) continue;
         unsynced.insert(directory);
@@ -150,7 +163,7 @@ Status Unpacker::hand_over() {
         if (control_->file_system_failed.load() != 0 || unsynced.contains(directory_part(name)) ||
             (singly && !sync_database(layout_.path_of(name))))
             failed.insert(name);
-        if (may_have_readers_of_lost_wal(layout_.path_of(name))) behind.insert(name);
+        if (has_readers_of_lost_wal(layout_.path_of(name), users)) behind.insert(name);
     }
     for (const std::string& name : failed) ledger_.distrust(name);
     ledger_.save();

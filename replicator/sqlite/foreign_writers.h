@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "replicator/base/result.h"
+#include "replicator/os/file.h"
 
 namespace tanist {
 
@@ -26,9 +27,16 @@ ForeignWriters find_foreign_writers_of(const std::vector<std::string>& dbs, bool
 // the database: the first connection creates a new wal-index, and the last one deletes the WAL.
 Status refuse_foreign_writers(const std::string& db, bool other_names = false);
 
-// busy: another process has a removed WAL of this database open. Its close may write that WAL over
-// the file, and delete the present one. The search has the cost and limits of those above.
-Status refuse_users_of_removed_wal(const std::string& db);
+// The other processes that have a database open with a removed WAL. Their close may write that WAL
+// over the file, and delete the present one.
+class UsersOfRemovedWals {
+  public:
+    static UsersOfRemovedWals find();            // with the cost and limits of the searches above
+    Status refuse(const std::string& db) const;  // busy: names such a process
+
+  private:
+    std::map<FileId, std::string> by_database_;
+};
 
 // Returns "process 123 (bindfs) writes app.db without ...", with the remedy.
 std::string describe_foreign_writers(const std::string& db, const std::string& writers);

@@ -131,27 +131,32 @@ std::string find_foreign_writers(const std::string& db, bool other_names) {
     return find_foreign_writers_of({db}, other_names)[db];
 }
 
-Status refuse_users_of_removed_wal(const std::string& db) {
-    const std::optional<FileId> file = id_of(db);
-    const std::string name = "/" + base_name(db);
-    const std::string removed = name + "-wal (deleted)";
+UsersOfRemovedWals UsersOfRemovedWals::find() {
+    constexpr std::string_view kRemoved = "-wal (deleted)";
+    UsersOfRemovedWals users;
     const std::string self = "/proc/" + std::to_string(::getpid());
     for (const std::string& process : process_directories()) {
-        if (!file || process == self) continue;
-        bool has_file = false;
-        bool has_removed_wal = false;
+        if (process == self) continue;
+        std::map<std::string, std::string> links;  // by their targets
         for (const std::string& descriptor : or_none(list_directory(process + "/fd"))) {
             const std::string link = process + "/fd/" + descriptor;
-            const std::string target = link_target(link);
-            has_file |= target.ends_with(name) && id_of(link) == file;
-            has_removed_wal |= target.ends_with(removed) &&
-                               id_of(process + "/root" + directory_of(target) + name) == file;
+            links[link_target(link)] = link;
         }
-        if (has_file && has_removed_wal)
-            return Error{Errc::busy, name_of_process(process) + " has " + db +
-                                         " open, and its -wal is gone; let all programs close it"};
+        for (const auto& [target, link] : links) {
+            if (!target.ends_with(kRemoved)) continue;
+            const auto db = links.find(target.substr(0, target.size() - kRemoved.size()));
+            if (const auto id = db != links.end() ? id_of(db->second) : std::nullopt)
+                users.by_database_[*id] = name_of_process(process);
+        }
     }
-    return ok_status();
+    return users;
+}
+
+Status UsersOfRemovedWals::refuse(const std::string& db) const {
+    const auto user = by_database_.find(id_of(db).value_or(FileId{}));
+    if (user == by_database_.end()) return ok_status();
+    return Error{Errc::busy, user->second + " has " + db +
+                                 " open, and its -wal is gone; let all programs close it"};
 }
 
 std::string describe_foreign_writers(const std::string& db, const std::string& writers) {
