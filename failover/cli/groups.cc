@@ -29,7 +29,20 @@ bool is_moved_file(const std::string& path) {
            version == kWriteVersionMoved;
 }
 
-Status extract_copy(const GroupCopy& copy, const std::string& directory) {
+// Names the first databases, and gives the reason of the first one. Requires: there is one.
+std::string say_databases(const std::map<std::string, std::string>& reasons) {
+    constexpr size_t kNamedMax = 10;
+    std::string names;
+    size_t named = 0;
+    for (const auto& [name, why] : reasons) {
+        if (named++ < kNamedMax) names += (names.empty() ? "" : " ") + name;
+    }
+    if (reasons.size() > kNamedMax)
+        names += " and " + std::to_string(reasons.size() - kNamedMax) + " more";
+    return names + ": " + reasons.begin()->second;
+}
+
+Result<std::string> extract_copy(const GroupCopy& copy, const std::string& directory) {
     const std::string pack = directory + Layout::kPack;
     const auto names = TANIST_TRY(extract_all(linked_sqlite(), pack, directory, copy.only));
     if (!copy.only.empty() && is_moved_file(directory + "/" + copy.only)) {
@@ -38,16 +51,18 @@ Status extract_copy(const GroupCopy& copy, const std::string& directory) {
                        "there, or choose an earlier time");
     }
     std::string damaged;
+    std::map<std::string, std::string> unchecked;
     for (const std::string& name : copy.check ? names : std::vector<std::string>()) {
-        const auto damage = find_damage_in_copy(linked_sqlite(), directory + "/" + name);
-        if (!damage || !damage->empty()) damaged += " " + name;
+        const auto found = find_damage_in_copy(linked_sqlite(), directory + "/" + name);
+        if (!found || !found->damage.empty()) damaged += " " + name;
+        if (found && !found->unchecked.empty()) unchecked[name] = found->unchecked;
     }
     if (copy.only.empty()) TANIST_TRY(mark_restored_group(directory));
     TANIST_TRY(remove_path(pack));
     TANIST_TRY(copy.only.empty() ? rename_path(directory, copy.out)
                                  : rename_to_new(directory + "/" + copy.only, copy.out));
     TANIST_TRY(sync_directory(directory_of(copy.out)));
-    if (damaged.empty()) return ok_status();
+    if (damaged.empty()) return unchecked.empty() ? "" : say_databases(unchecked);
     return corrupt(copy.out + " was written, but integrity_check fails for:" + damaged);
 }
 
@@ -83,22 +98,26 @@ Result<Json> verify_files(const Layout& layout, const Options& options) {
     if (engine_lives(layout.ship_lock()))
         static_cast<void>(await_packer(linked_sqlite(), layout, options.only));
     FilesCompared files = TANIST_TRY(compare_files(linked_sqlite(), layout, options.only));
+    std::map<std::string, std::string> unchecked;
     for (const std::string& name : options.check ? files.names : std::vector<std::string>()) {
-        const Result<std::string> damage = find_damage(linked_sqlite(), layout.path_of(name));
-        const std::string found = damage ? *damage : damage.error().message;
-        if (!found.empty()) files.differing.try_emplace(name, "integrity_check: " + found);
+        const Result<Integrity> found = find_damage(linked_sqlite(), layout.path_of(name));
+        const std::string damage = found ? found->damage : found.error().message;
+        if (!damage.empty()) files.differing.try_emplace(name, "integrity_check: " + damage);
+        if (found && !found->unchecked.empty()) unchecked[name] = found->unchecked;
     }
     const size_t equal = files.names.size() - files.differing.size();
     std::map<std::string, std::string> locked;
     for (const std::string& name : files.locked) locked.insert(files.differing.extract(name));
     const Json json{{"compared", files.names.size() - locked.size()},
                     {"differing", files.differing},
-                    {"uncompared", locked}};
+                    {"uncompared", locked},
+                    {"unchecked", unchecked}};
     if (options.json) return json;
     print_line(std::to_string(equal) + " of " + std::to_string(files.names.size()) +
                " databases here equal the pack; run this on each node to check its files");
     for (const auto& [name, why] : files.differing) print_line("  " + name + "  DIFFERS: " + why);
     for (const auto& [name, why] : locked) print_line("  " + name + "  not compared: " + why);
+    for (const auto& [name, why] : unchecked) print_line("  " + name + "  not checked: " + why);
     return json;
 }
 
@@ -157,20 +176,13 @@ Exit list_saved_databases(const Options& options) {
 }
 
 Status refuse_stale_pack(const Layout& layout) {
-    constexpr size_t kNamedMax = 10;
     const auto late = TANIST_TRY(await_packer(linked_sqlite(), layout, ""));
     if (late.empty()) return ok_status();
-    std::string names;
-    size_t named = 0;
-    for (const auto& [name, why] : late) {
-        if (named++ < kNamedMax) names += " " + name;
-    }
-    if (late.size() > kNamedMax)
-        names += " and " + std::to_string(late.size() - kNamedMax) + " more";
-    return refused("the pack is behind" + names + ": " + late.begin()->second);
+    return refused("the pack is behind " + say_databases(late));
 }
 
-Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&)>& write_pack) {
+Result<std::string> unpack_copy(GroupCopy copy,
+                                const std::function<Status(const std::string&)>& write_pack) {
     while (copy.out.size() > 1 && copy.out.ends_with('/')) copy.out.pop_back();
     TANIST_TRY(refuse_taken_name(copy.out));
     const std::string prefix = real_path(copy.out) + ".unfinished-";
@@ -180,9 +192,9 @@ Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&
     TANIST_TRY(make_directory(directory));
     const File lock = TANIST_TRY(lock_directory(directory));
     owner.reset();
-    Status done = write_pack(directory + Layout::kPack);
+    const Status written = write_pack(directory + Layout::kPack);
     owner.emplace(directory_of(directory));
-    if (done) done = extract_copy(copy, directory);
+    Result<std::string> done = written ? extract_copy(copy, directory) : written.error();
     std::error_code left;  // ignored: a leftover is named "unfinished"
     std::filesystem::remove_all(directory, left);
     return done;

@@ -28,13 +28,15 @@ struct GroupCopy {
     bool check = false;
 };
 // `write_pack` makes a pack at the given path. `out` gets all its databases, also damaged ones,
-// or does not appear.
-Status unpack_copy(GroupCopy copy, const std::function<Status(const std::string&)>& write_pack);
+// or does not appear. Returns which databases could not be checked and why, or "".
+Result<std::string> unpack_copy(GroupCopy copy,
+                                const std::function<Status(const std::string&)>& write_pack);
 // The same, with the result of `write_pack`.
 template <class Write>
-auto copy_group(const GroupCopy& copy, Write write_pack) -> decltype(write_pack("")) {
+auto copy_group(const GroupCopy& copy, Write write_pack, std::string& unchecked)
+    -> decltype(write_pack("")) {
     decltype(write_pack("")) written = Error{};
-    TANIST_TRY(unpack_copy(copy, [&](const std::string& pack) {
+    unchecked = TANIST_TRY(unpack_copy(copy, [&](const std::string& pack) {
         written = write_pack(pack);
         return written ? ok_status() : written.error();
     }));

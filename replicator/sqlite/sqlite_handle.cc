@@ -7,6 +7,7 @@
 #include "replicator/os/file.h"
 #include "replicator/os/this_process/limits.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/integrity.h"
 #include "replicator/sqlite/sqlite_query.h"
 
 namespace tanist {
@@ -16,6 +17,7 @@ namespace {
 // unixWrite and unixRead support only lengths below 128 KiB (os_unix.c masks with 0x1ffff).
 constexpr size_t kTransferBytesMax = 126976;
 constexpr uint64_t kRoomToCreate = 1u << 20;
+constexpr const char* kReadWithoutSchema = "PRAGMA schema_version";
 constexpr int kIoErrorCorruptFs = SQLITE_IOERR | 33 << 8;  // a read's EIO, since SQLite 3.34
 
 Errc code_of(int rc) {
@@ -146,12 +148,12 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
 
 // Reads once, so that SQLite opens the WAL, recovers it if needed, and maps the wal-index.
 Status SqliteHandle::enter_wal_mode(const Options& options) {
-    const QueryResult read = query(*api_, db_, "SELECT count(*) FROM sqlite_schema");
-    if (read.rc != SQLITE_OK) return refusal(read.rc, path_, api_->errmsg(db_));
+    const LoadedSchema schema = load_schema(*api_, db_, path_);
+    if (schema.rc != SQLITE_OK) return refusal(schema.rc, path_, schema.complaint);
     QueryResult mode = query(*api_, db_, "PRAGMA journal_mode");
     if (mode.rc != SQLITE_OK) return refusal(mode.rc, path_, api_->errmsg(db_));
     if (mode.first() != "wal" && options.switch_to_wal) {
-        if (read.first() != "0") switched_from_ = mode.first();
+        if (!schema.is_empty) switched_from_ = mode.first();
         mode = query(*api_, db_, "PRAGMA journal_mode=WAL");
         if (mode.rc != SQLITE_OK) return refusal(mode.rc, path_, api_->errmsg(db_));
     }
@@ -164,7 +166,7 @@ Status SqliteHandle::enter_wal_mode(const Options& options) {
     TANIST_TRY(run("PRAGMA wal_autocheckpoint=0"));
     TANIST_TRY(run("PRAGMA mmap_size=0"));
     // After a switch to WAL, this read opens the WAL.
-    const QueryResult again = query(*api_, db_, "SELECT count(*) FROM sqlite_schema");
+    const QueryResult again = query(*api_, db_, kReadWithoutSchema);
     if (again.rc != SQLITE_OK) return refusal(again.rc, path_, api_->errmsg(db_));
     int persist = 1;
     api_->file_control(db_, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
@@ -229,7 +231,7 @@ Error SqliteHandle::last_error() const {
     return error_of(api_->extended_errcode(db_), path_ + ": " + api_->errmsg(db_));
 }
 
-Status SqliteHandle::touch() { return run("SELECT count(*) FROM sqlite_schema"); }
+Status SqliteHandle::touch() { return run(kReadWithoutSchema); }
 
 Result<SqliteHandle::Checkpointed> SqliteHandle::checkpoint_passive() {
     Checkpointed done;

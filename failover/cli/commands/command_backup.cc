@@ -72,14 +72,15 @@ std::string warning_of(const Layout& layout) {
 Exit run_backup(const Options& options) {
     TANIST_TRY(choose_user(options));
     const Layout layout(options.target);
-    const std::string warning = warning_of(layout);
+    std::string warning = warning_of(layout);
     const auto copy = [&](const std::string& out) {
         return back_up(linked_sqlite(), layout, {.out = out, .check = !options.no_check});
     };
     const Status current = layout.is_group() ? refuse_stale_pack(layout) : ok_status();
-    const Result<Backup> done = layout.is_group()
-                                    ? copy_group({options.out, "", !options.no_check}, copy)
-                                    : copy(options.out);
+    std::string unchecked;
+    const Result<Backup> done =
+        layout.is_group() ? copy_group({options.out, "", !options.no_check}, copy, unchecked)
+                          : copy(options.out);
     if (!done && done.error().code == Errc::invalid && find_group(layout)) {
         return invalid(layout.db +
                        " is no writable database in WAL mode; back up its "
@@ -88,16 +89,19 @@ Exit run_backup(const Options& options) {
     if (!done) return done.error();
     if (!current)
         return Error(current.error()).in(options.out + " was written, but is not complete");
+    if (!layout.is_group()) unchecked = done->unchecked;
+    if (!unchecked.empty()) warning += (warning.empty() ? "" : "; also, ") + unchecked;
+    const bool checked = !options.no_check && unchecked.empty();
     const std::string position = done->position ? to_string(*done->position) : "";
     return print_done({{"database", layout.db},
                        {"out", options.out},
                        {"bytes", done->bytes},
                        {"position", position.empty() ? Json() : Json(position)},
-                       {"checked", !options.no_check},
+                       {"checked", checked},
                        {"warning", warning}},
                       options.out + ": " + say_bytes(done->bytes) + ", " +
                           (position.empty() ? "position not known" : "at position " + position) +
-                          (options.no_check ? ", not checked" : ", integrity_check passed") +
+                          (checked ? ", integrity_check passed" : ", not checked") +
                           (warning.empty() ? "" : "\nwarning: " + warning),
                       options.json);
 }

@@ -122,26 +122,30 @@ Exit list_archive(const OpenArchive& archive, bool json) {
     return kExitDone;
 }
 
-Status check_integrity(const std::string& copy) {
+Status check_integrity(const std::string& copy, std::string& unchecked) {
     const ActingAsOwner owner(directory_of(copy));
-    const std::string damage = TANIST_TRY(find_damage_in_copy(linked_sqlite(), copy));
-    if (damage.empty()) return ok_status();
+    const Integrity found = TANIST_TRY(find_damage_in_copy(linked_sqlite(), copy));
+    unchecked = found.unchecked;
+    if (found.damage.empty()) return ok_status();
     return corrupt(
         "the primary's database was damaged at that position; try an "
         "earlier one. integrity_check: " +
-        damage);
+        found.damage);
 }
 
 Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
-                              const RestoreTarget& target) {
+                              const RestoreTarget& target, std::string& unchecked) {
     const HistoryFolder& history = span.history;
+    const auto accept = [&](const std::string& path) {
+        return options.check ? check_integrity(path, unchecked) : ok_status();
+    };
     const auto copy = [&](const std::string& out) {
-        return restore(history, {target, out, options.check ? check_integrity : nullptr});
+        return restore(history, {target, out, accept});
     };
     if (!options.dry_run) {
         const bool is_group = span.origin.database.ends_with(Layout::kPack) ||
                               !options.only.empty() || options.out.ends_with('/');
-        return is_group ? copy_group({options.out, options.only, options.check}, copy)
+        return is_group ? copy_group({options.out, options.only, options.check}, copy, unchecked)
                         : copy(options.out);
     }
     if (!options.out.empty()) TANIST_TRY(refuse_taken_name(options.out));
@@ -151,7 +155,8 @@ Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
     return plan;
 }
 
-void print_restored(const Options& options, const HistorySpan& span, const RestorePlan& plan) {
+void print_restored(const Options& options, const HistorySpan& span, const RestorePlan& plan,
+                    bool checked) {
     std::vector<std::string> rivals;
     for (const Position position : plan.rivals) rivals.push_back(to_string(position));
     if (options.json) {
@@ -164,13 +169,13 @@ void print_restored(const Options& options, const HistorySpan& span, const Resto
                            {"remarks", plan.remarks},
                            {"base", moment_json(plan.base)},
                            {"log_files", plan.logs.size()},
-                           {"checked", options.check}});
+                           {"checked", checked}});
     }
     std::string source = span.origin.database.empty() ? "the database" : span.origin.database;
     if (source.ends_with(Layout::kPack)) source = directory_of(source) + "/" + options.only;
     print_line((options.dry_run ? "A restore would give " : options.out + " is ") + source +
                " at position " + to_string(plan.target) + ", " + to_string(plan.time) +
-               (options.check ? "; integrity_check passed" : ""));
+               (checked ? "; integrity_check passed" : ""));
     print_line("  base       " + to_string(plan.base.last.position) + ", " +
                say_bytes(plan.base.bytes));
     print_line("  log files  " + std::to_string(plan.logs.size()));
@@ -194,7 +199,8 @@ Exit run_restore(const Options& options) {
     const OpenArchive archive = TANIST_TRY(open_source(options));
     if (options.list) return list_archive(archive, options.json);
     const HistorySpan* const span = TANIST_TRY(history_for(archive.histories, *target));
-    Result<RestorePlan> plan = carry_out(options, *span, *target);
+    std::string unchecked;
+    Result<RestorePlan> plan = carry_out(options, *span, *target, unchecked);
     const std::string list = "tanist restore --list '" + options.target + "'";
     if (!plan && plan.error().code == Errc::not_found) {
         return refused(plan.error().message + "; choose a moment from: " + list);
@@ -211,11 +217,12 @@ Exit run_restore(const Options& options) {
             "time. "
             "To choose, restore from the folder of a history.");
     }
-    print_restored(options, *span, *plan);
+    if (!unchecked.empty()) plan->remarks.push_back("Not checked: " + unchecked);
+    print_restored(options, *span, *plan, options.check && !options.dry_run && unchecked.empty());
     if (archive.histories.size() > 1 && !options.json) {
         print_line("The archive has the histories of other clusters, too: " + list);
     }
-    return kExitDone;
+    return unchecked.empty() ? kExitDone : kExitUnreachable;
 }
 
 }  // namespace tanist

@@ -35,6 +35,7 @@ Json tables_of(const std::string& db_path, const Json& pages) {
     const char* own_table = "CREATE VIRTUAL TABLE temp.pages USING dbstat(main)";
     sqlite3* db = nullptr;
     if (api.open_v2(db_path.c_str(), &db, SQLITE_OPEN_READWRITE, api.stock_vfs()) == SQLITE_OK &&
+        load_schema(api, db, db_path).rc == SQLITE_OK &&
         api.exec(db, own_table, nullptr, nullptr, nullptr) == SQLITE_OK) {
         for (const auto& row : query(api, db, sql).rows) tables.push_back(row[0]);
     }
@@ -60,18 +61,24 @@ std::string say_replica(const Json& replica) {
     return said;
 }
 
-ExitCode code_of(const Json& report, const std::string& damage) {
+std::string say_integrity(const Integrity& found) {
+    if (!found.unchecked.empty()) return "not checked: " + found.unchecked;
+    return found.damage.empty() ? "ok" : found.damage;
+}
+
+ExitCode code_of(const Json& report, const Integrity& found) {
     if (number(report, "differing_pages") > 0) return kExitDiffers;
-    if (!damage.empty()) return kExitFailed;
+    if (!found.damage.empty()) return kExitFailed;
     const Json& replicas = report["replicas"];
     const bool all = std::all_of(replicas.begin(), replicas.end(),
                                  [](const Json& replica) { return flag(replica, "compared"); });
-    return all ? kExitDone : kExitUnreachable;
+    return all && found.unchecked.empty() ? kExitDone : kExitUnreachable;
 }
 
 ExitCode with_files(ExitCode code, const Json& files) {
     if (!at(files, "differing").empty()) return kExitDiffers;
-    return code == kExitDone && !at(files, "uncompared").empty() ? kExitUnreachable : code;
+    const bool all = at(files, "uncompared").empty() && at(files, "unchecked").empty();
+    return code == kExitDone && !all ? kExitUnreachable : code;
 }
 
 Exit run(const Options& options, Kind kind) {
@@ -95,13 +102,13 @@ Exit run(const Options& options, Kind kind) {
     for (Json& replica : report["replicas"]) {
         if (!db.empty()) replica["tables"] = tables_of(db, replica["pages"]);
     }
-    std::string damage;
+    Integrity found;
     if (options.check) {
-        damage = TANIST_TRY(find_damage(linked_sqlite(), db));
-        report["integrity_check"] = damage.empty() ? "ok" : damage;
+        found = TANIST_TRY(find_damage(linked_sqlite(), db));
+        report["integrity_check"] = say_integrity(found);
     }
     if (!files.is_null()) report["files"] = files;
-    const ExitCode code = with_files(code_of(report, damage), files);
+    const ExitCode code = with_files(code_of(report, found), files);
     if (options.json) {
         print_json(report);
         return code;
@@ -113,7 +120,7 @@ Exit run(const Options& options, Kind kind) {
         rows.push_back({"  " + text(replica, "endpoint"), say_replica(replica)});
     }
     print_line(table(rows));
-    if (options.check) print_line("  integrity_check: " + (damage.empty() ? "ok" : damage));
+    if (options.check) print_line("  integrity_check: " + say_integrity(found));
     return code;
 }
 

@@ -5,6 +5,7 @@
 #include "replicator/config/node_file.h"
 #include "replicator/peer/local/write_hold.h"
 #include "replicator/sqlite/database_header.h"
+#include "replicator/sqlite/integrity.h"
 #include "replicator/sqlite/sqlite_query.h"
 #include "replicator/status/advice.h"
 
@@ -104,11 +105,21 @@ void find_database(const Layout& layout, Findings& findings) {
     const SqliteApi& api = linked_sqlite();
     sqlite3* db = nullptr;
     int rc = api.open_v2(layout.db.c_str(), &db, SQLITE_OPEN_READONLY, api.stock_vfs());
+    std::string reason = api.errmsg(db);
     if (rc == SQLITE_OK) {
         api.busy_timeout(db, 1000);
-        rc = query(api, db, "SELECT count(*) FROM sqlite_master").rc;
+        const LoadedSchema schema = load_schema(api, db, layout.db);
+        reason = schema.complaint;
+        rc = schema.rc;
     }
     if (rc == SQLITE_OK) {
+        if (!reason.empty()) {
+            findings.warns(
+                "schema",
+                "is too new for SQLite " + say_version(api.libversion_number()) +
+                    ", or damaged: " + reason,
+                "replication does not need it; run PRAGMA integrity_check in the application");
+        }
         findings.passes("locking mode", "nobody holds it EXCLUSIVE");
         find_journal_mode(layout.db, query(linked_sqlite(), db, "PRAGMA journal_mode").first(),
                           findings);
@@ -120,7 +131,6 @@ void find_database(const Layout& layout, Findings& findings) {
         findings.fails("database", not_a_database(layout.db),
                        "check the path; restore a backup if it is damaged");
     } else {
-        const std::string reason = db != nullptr ? api.errmsg(db) : "out of memory";
         findings.fails("database", "cannot be read: " + reason,
                        "check the path and its permissions; restore a backup if it is "
                        "damaged");

@@ -28,7 +28,7 @@ struct Moment {
     std::optional<Position> position;
 
     Status begin() {
-        TANIST_TRY(database->run("BEGIN; SELECT count(*) FROM sqlite_schema"));
+        TANIST_TRY(database->run("BEGIN; PRAGMA schema_version"));
         pages = TANIST_TRY(PageReader::open(*database));
         return pages->freeze();
     }
@@ -117,12 +117,6 @@ Result<uint64_t> copy_pages(PageReader& pages, File& out) {
     return uint64_t{count} * page_bytes;
 }
 
-Status check_copy(const SqliteApi& api, const File& copy) {
-    std::string damage = TANIST_TRY(find_damage_in_copy(api, copy.path()));
-    if (!damage.empty()) return corrupt("integrity_check: " + damage);
-    return ok_status();
-}
-
 }  // namespace
 
 Result<Backup> back_up(const SqliteApi& api, const Layout& layout, const BackupAsk& ask) {
@@ -131,13 +125,17 @@ Result<Backup> back_up(const SqliteApi& api, const Layout& layout, const BackupA
     Moment moment;
     TANIST_TRY(begin(api, layout, moment));
     const uint64_t bytes = TANIST_TRY(copy_pages(*moment.pages, copy));
-    const Backup done{bytes, moment.position};
+    Backup done{bytes, moment.position};
     {
         const ActingAsOwner owner(layout.db);
         moment = {};  // SQLite may now restart or remove the WAL
     }
     TANIST_TRY(copy.write_at(kWriteVersionAt, ByteView(&kWal, 1)));
-    if (ask.check) TANIST_TRY(check_copy(api, copy));
+    if (ask.check) {
+        const Integrity found = TANIST_TRY(find_damage_in_copy(api, copy.path()));
+        if (!found.damage.empty()) return corrupt("integrity_check: " + found.damage);
+        done.unchecked = found.unchecked;
+    }
     TANIST_TRY(unfinished->finish());
     return done;
 }

@@ -25,6 +25,7 @@ struct Backup {
     uint64_t bytes = 0;
     // The last commit in the copy. Nothing: unknown.
     std::optional<Position> position;
+    std::string unchecked = {};  // as in Integrity
 };
 
 // If root calls this, it reads the database as the owner, and the copy belongs to root. refused:
