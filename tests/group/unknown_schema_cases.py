@@ -103,3 +103,14 @@ def an_unknown_schema_in_a_pack_is_damage(lab):
     create(A, 1), lab.cluster(), lab.stop('b'), run('b/.group', 'PRAGMA wal_checkpoint')
     overwrite('b/.group', open('b/.group', 'rb').read().index(b'TABLE files'), b'X'), lab.start('b'), replicates(2)
     assert '.group is damaged' in open('b.log').read()
+
+
+@case
+def an_unknown_schema_of_the_new_primary_puts_exported_rows_in_doubt(lab):
+    start = lambda node: lab.serve(node, '--db', node + '/x.db')
+    create(A, 1), run(A, 'CREATE TABLE o(j)'), lab.must('init', A), os.mkdir('b'), start('b'), lab.add(A, 'b'), start('a'), shows(B, 1)
+    lab.kill('b'), lab.connect(A).executescript('INSERT INTO o VALUES(2); INSERT INTO t VALUES(2)').connection.close()
+    lab.stop('a'), start('b'), lab.fail_over('a', B), plant(B, 'ALTER TABLE o ADD k', 'CREATE TABLE o(j, k CHECK(abs(k, 8)))')
+    start('a'), replicates(3, B, A)
+    eventually(lambda: 'error' not in lab.tanist('diverged', 'export', A, lab.must('diverged', 'list', A)['diverged'][0]['name'], 'out'))
+    assert tolerant('out', 'SELECT DISTINCT tbl, doubted FROM tanist_row ORDER BY 1') == [('o', 1), ('t', 0)]

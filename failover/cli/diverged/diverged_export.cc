@@ -242,14 +242,20 @@ Status write_rows(SqliteHandle& out, const TwoHistories& pages, const LastImages
     RowSide here = side_of([&](uint32_t pgno) { return pages.here(pgno); }, usable);
     const RowSide now = side_of([&](uint32_t pgno) { return pages.now(pgno); }, usable);
     here.is_saved = [&](uint32_t pgno) { return pages.is_saved(pgno); };
+    // The present rows of these tables are unknown, so "only here" may be wrong.
+    std::set<std::string> unread;
+    for (const SchemaEntry& entry : read_schema(now.pages, usable)) {
+        if (entry.sql.starts_with("CREATE TABLE ")) unread.insert(entry.name);
+    }
+    for (const TableShape& table : now.tables) unread.erase(table.name);
     Status written = write_schemas(out, here, now, usable);
     understood = compare_rows(here, now, usable, changed, [&](const RowDifference& one) {
         if (!written) return;
+        const bool doubted = one.doubted || !pages.has_context() || unread.contains(one.table);
         written = out.run("INSERT INTO tanist_row VALUES(" + sql_literal(SqlText{one.table}) + "," +
                           std::to_string(one.rowid) + ",'" + one.kind + "'," +
                           sql_literal(SqlText{one.column}) + "," + sql_literal(one.here) + "," +
-                          sql_literal(one.now) + "," +
-                          (one.doubted || !pages.has_context() ? "1)" : "0)"));
+                          sql_literal(one.now) + "," + (doubted ? "1)" : "0)"));
     });
     return written;
 }
