@@ -24,6 +24,8 @@ struct FileStamp {
     bool operator==(const FileStamp&) const = default;
 };
 
+// As list_directory(), without subdirectories: they are no databases, even if a pattern matches.
+Result<std::vector<std::string>> list_without_directories(const std::string& path);
 // invalid: it is a link, or no regular file.
 Result<FileStamp> stamp_of(const std::string& path);
 // A write in the same tick of the kernel's clock would leave this stamp as it is. `clock_ns`:

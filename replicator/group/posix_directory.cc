@@ -4,8 +4,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 
 #include "replicator/config/trust.h"
 #include "replicator/group/directory.h"
@@ -37,6 +39,20 @@ bool is_journal(const std::string& name) {
 }
 
 }  // namespace
+
+Result<std::vector<std::string>> list_without_directories(const std::string& path) {
+    std::vector<std::string> names;
+    std::error_code failed, gone;
+    // Most file systems give the type with the name, so no file costs a system call.
+    for (std::filesystem::directory_iterator entry(path, failed), end; !failed && entry != end;
+         entry.increment(failed)) {
+        if (entry->is_symlink(gone) || !entry->is_directory(gone))
+            names.push_back(entry->path().filename());
+    }
+    if (failed) return list_directory(path);  // for its error
+    std::ranges::sort(names);
+    return names;
+}
 
 Result<FileStamp> stamp_of(const std::string& path) {
     struct statx found {};
@@ -169,7 +185,7 @@ Status DirectoryWatch::list(const std::string& directory, const std::string& suf
         return has_left;
     });
     if (watch >= 0) watched_[watch] = directory;
-    const std::vector<std::string> found = TANIST_TRY(list_directory(path));
+    const std::vector<std::string> found = TANIST_TRY(list_without_directories(path));
     for (const std::string& file : found) {
         if (is_journal(file)) journals_.insert(directory + file);
         if (!file.ends_with(suffix)) continue;
@@ -191,6 +207,8 @@ bool DirectoryWatch::take(std::vector<Change>& changes) {
             at += sizeof event + event.len;
             if ((event.mask & (IN_Q_OVERFLOW | IN_IGNORED | IN_MOVE_SELF)) != 0) complete = false;
             if (event.len == 0 || event.name[0] == '.' || !watched_.contains(event.wd)) continue;
+            // A directory that leaves may make way for a database.
+            if ((event.mask & (IN_ISDIR | IN_DELETE | IN_MOVED_FROM)) == IN_ISDIR) continue;
             std::string name = watched_[event.wd] + event.name;
             if (is_journal(name) && (event.mask & (IN_CREATE | IN_MOVED_TO)) != 0)
                 journals_.insert(name);

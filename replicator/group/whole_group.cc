@@ -218,7 +218,7 @@ Result<std::vector<std::string>> list_files(const Layout& layout, std::string_vi
     for (const std::string& directory : patterns.directories()) {
         TANIST_TRY(check_group_directory(real_path(layout.path_of(directory))));
         if (!path_exists(layout.path_of(directory))) continue;  // the packer reports it
-        const auto files = TANIST_TRY(list_directory(layout.path_of(directory)));
+        const auto files = TANIST_TRY(list_without_directories(layout.path_of(directory)));
         for (const std::string& file : files) {
             const std::string stem = file.substr(0, file.size() - suffix.size());
             if (file.ends_with(suffix) && patterns.match(directory + stem))

@@ -73,3 +73,11 @@ def a_discarded_deletion_is_reported_and_a_rename_is_none(lab):
     os.remove('a/x.db'), eventually(lambda: lab.databases('a')['removed']), os.rename('a/y.db', 'a/z.db')
     lab.must('backup', 'a', 'packed'), lab.kill('a'), lab.start('b'), lab.fail_over(), lab.start('a'), shows('a/x.db', 0)
     assert [one['name'] for one in lab.must('diverged', 'list', 'a')['diverged'] if one['deleted']] == ['x.db']
+
+
+@case
+def a_pattern_matches_no_subdirectory(lab):
+    os.mkdir('a/eu'), create('a/eu/y.db', 1), lab.must('init', 'a', '--pattern', '*', '--pattern', 'eu/*.db'), lab.cluster()
+    os.mkdir('a/later'), create('a/x.db', 2), shows('b/x.db', 2), lab.must('backup', 'a', 'copy')
+    eventually(lambda: lab.databases('a')['pending'] == 0), lab.must('switchover', 'a'), become_equal('b', 'a')
+    assert not lab.problems('a') + lab.problems('b') and os.path.isdir('a/later')
