@@ -130,3 +130,9 @@ def a_removed_wal_is_noticed_after_a_refused_commit_and_a_chown(lab):
     lab.kill('b'), failure(db := lab.waiting(A, timeout='200ms'), 'INSERT INTO t VALUES(2)'), db.close()
     lab.kill('a'), program.kill(), program.wait(), os.remove(A + '-wal'), os.chown(A, os.getuid(), os.getgid())
     assert 'has lost commits with its -wal' in lab.refusal('--db', A)
+
+
+@case
+def doctor_says_that_a_directory_is_not_set_up(lab):
+    assert 'is not set up' in lab.tanist('doctor', 'a')['error']['message']
+    assert 'does not exist' in lab.tanist('doctor', 'missing/')['error']['message']
