@@ -2,6 +2,7 @@
 //
 // This file checks that it can begin. The steps are in failover/core/leader_handover.cc.
 #include "replicator/node/handover.h"
+#include "replicator/os/notes.h"
 
 namespace tanist {
 namespace {
@@ -77,6 +78,16 @@ Status Handover::check_successor(PendingCommand& begun, const Member& target) {
     if (const auto [why, wait] = why_not_yet(said, begun.before, list); !why.empty()) {
         const std::string sentence = target.name + " " + why;
         return wait > Nanos(0) ? begun.not_yet(sentence, wait) : refused(sentence);
+    }
+    // With automatic failover, the voters impose the rule on every primary.
+    const CommitPolicy own = unpack_commit_policy(site_.control->commit_policy.load());
+    if (elections_.manual() && own.rule.waits() && own.on_timeout != OnTimeout::degrade &&
+        !said.ack.waits()) {
+        const std::string warning = target.name + " does not enforce ack=" + to_string(own.rule) +
+                                    ", so a commit there may succeed without a replica; give it "
+                                    "this node's ack and on_timeout";
+        begun.result["warning"] = warning;
+        if (!begun.asked.dry_run) note(NoteLevel::warning, warning);
     }
     if (elections_.manual() || !voters.config.find(voter->key)->nofailover) return ok_status();
     if (voter_of(target, list).nofailover)

@@ -166,3 +166,11 @@ def advice_fits_the_role_of_its_node(lab):
     assert '--witness --listen' in lab.problems('w') and '--witness --listen' in str(lab.tanist('doctor', 'w'))
     assert 'tanist pause' in lab.must('status', 'a')['notice']
     assert 'has none yet' in str(lab.tanist('doctor', 'n'))
+
+
+@case
+def a_switchover_warns_if_the_successor_lacks_the_ack_rule(lab):
+    create('a/x.db'), lab.cluster(ack='durable:1')
+    assert 'ack=durable:1' in lab.must('switchover', 'a', '--dry-run')['warning']
+    lab.stop('b'), lab.set('b', ack='durable:1'), lab.start('b'), lab.streams('a')
+    assert 'warning' not in lab.must('switchover', 'a')

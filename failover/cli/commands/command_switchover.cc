@@ -20,7 +20,9 @@ Exit run_switchover(const Options& options) {
                                 std::to_string(number(result, "behind")) + " commits behind";
     const std::string done = to + " is the primary; " + options.target + " follows it. It took " +
                              say_seconds(result.value("seconds", 0.0)) + ".";
-    return print_done(result, options.dry_run ? planned : done, options.json);
+    std::string said = options.dry_run ? planned : done;
+    if (result.contains("warning")) said += "\nwarning: " + text(result, "warning");
+    return print_done(result, said, options.json);
 }
 
 }  // namespace tanist
