@@ -243,19 +243,23 @@ std::string await_list(const Layout& layout, const Control& control, bool remove
 }
 
 // Without this, the node would take its primary for lost, and could be promoted beside it.
-Status tell_of_removal(const Layout& layout, const Member& removed) {
+// Returns the name of a remaining member with the same key, or "" if the node was told.
+Result<std::string> tell_of_removal(const Layout& layout, const Member& removed) {
     if (removed.endpoint.empty()) return Error{Errc::unreachable, "it has no address"};
     const PolledStatus said = poll_status(layout, Settings{}, {removed}, kPollPatience)[0];
     if (!said.reached) return Error{Errc::unreachable, "it does not answer"};
     const MemberList list = TANIST_TRY(read_member_list(layout));
-    if (said.list.second == 0) return ok_status();  // it knows no cluster
+    if (said.list.second == 0) return std::string();  // it knows no cluster
+    for (const Member& member : list.nodes) {
+        if (said.key == to_string(member.key)) return member.name;
+    }
     const Identity self = TANIST_TRY(Identity::load(layout.identity()));
     const NodeKey key = said.key == to_string(removed.old_key) ? removed.old_key : removed.key;
     Call call = TANIST_TRY(Call::open(removed.endpoint, removed.plain ? nullptr : &self, key));
     call.ask(Removal{encode_member_list(list)});
     TANIST_TRY(call.answer<MembersHave>(
         kListSpreadsWithin, "it runs and does not confirm; its version may be too old"));
-    return ok_status();
+    return std::string();
 }
 
 }  // namespace
@@ -288,8 +292,9 @@ Result<Json> change_membership(const Layout& layout, const OperatorCommand& comm
     if (!late.empty()) lacking["not_taken_by"] = late;
     const Member* removed = removes && before ? before->named(command.node) : nullptr;
     if (removed != nullptr && !is_operator(removed->rights)) {
-        if (const Status told = tell_of_removal(layout, *removed); !told)
-            lacking["not_told"] = told.error().message;
+        const Result<std::string> same = tell_of_removal(layout, *removed);
+        if (!same) lacking["not_told"] = same.error().message;
+        if (same && !same->empty()) lacking["same_key_as"] = *same;
     }
     return lacking;
 }

@@ -12,9 +12,10 @@ namespace tanist {
 
 // Carries out and audits a command about members. Then waits some seconds for the engine and the
 // streaming replicas. A removal waits for all replicas, and calls `start_engine` if only the
-// application would start one. The result may have two fields:
+// application would start one. The result may have three fields:
 //   not_taken_by  the engine or a replica that still lacks the change
 //   not_told      why the removed node may not know of its removal
+//   same_key_as   the remaining member whose key answers at the removed endpoint
 // refused: also if this node is not the primary. After an error the command can be repeated.
 Result<Json> change_membership(const Layout& layout, const OperatorCommand& command,
                                const std::function<void()>& start_engine = {});

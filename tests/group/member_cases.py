@@ -136,3 +136,11 @@ def a_switchover_succeeds_after_one_that_came_too_early(lab):
 def an_endpoint_that_the_control_block_would_cut_is_refused(lab):
     create('a/x.db'), lab.must('init', 'a')
     assert 'at most 127' in lab.tanist('members', 'add', 'a', 'tcp://127.0.0.1:' + '1'.zfill(112), '--name', 'b')['error']['message']
+
+
+@case
+def the_removal_of_a_second_endpoint_names_the_member_that_stays(lab):
+    create('a/x.db'), lab.cluster(), os.symlink('b.sock', 'c.sock'), lab.add('a', 'c')
+    answer = lab.must('members', 'remove', 'a', 'b')
+    assert answer.get('same_key_as') == 'c' and 'not_told' not in answer, answer
+    insert(lab.waiting('a/x.db'), 1)

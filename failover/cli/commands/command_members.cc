@@ -33,7 +33,7 @@ Result<Json> carry_out(Options options, Kind kind) {
     return membership;
 }
 
-Exit run(Options options, Kind kind, const char* done) {
+Exit run(Options options, Kind kind, std::string done) {
     const std::string typed = options.node;
     if (kind != Kind::members_add) TANIST_TRY(expand_member_name(options, options.node));
     // After `remove anna`, the same command would mean anna.smith.
@@ -55,6 +55,10 @@ Exit run(Options options, Kind kind, const char* done) {
              "the removed node may not know of its removal, and could take writes; keep its daemon "
              "and its programs stopped",
              {{"reason", why}});
+    }
+    if (const std::string same = text(*membership, "same_key_as"); !same.empty()) {
+        done = " is no member any more\n  Its daemon has the key of the member " + same +
+               ". If it is that member, keep it running. If it is a copy, stop it.";
     }
     return print_done(*membership, target_of(options) + done, options.json);
 }
