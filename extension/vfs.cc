@@ -35,20 +35,6 @@ sqlite3_vfs root_renamed;  // if default_vfs has taken the root's name
 
 sqlite3_vfs* root_vfs() { return static_cast<sqlite3_vfs*>(named_vfs.pAppData); }
 
-DatabaseFile& database(sqlite3_file* file) { return *wrapped(file)->database; }
-
-// Runs `body`. An exception becomes `failed`, or SQLITE_NOMEM.
-template <class Body>
-int guarded(int failed, Body body) noexcept {
-    try {
-        return body();
-    } catch (const std::bad_alloc&) {
-        return SQLITE_NOMEM;
-    } catch (...) {
-        return failed;
-    }
-}
-
 // The database that this thread locked last. A connection locks its database right before it opens
 // the WAL, so a WAL finds its database here. An exit handler may use SQLite after the thread's
 // destructors have run, so the pointer is only emptied then.
@@ -79,12 +65,6 @@ bool is_wal_in_group(const std::string& name) {
     if (!found) return false;
     const Result<NodeFile> node = read_node_file(found->group.node());
     return node && !is_copy(found->group, *node);
-}
-
-int forget_database(sqlite3_file* file) noexcept {
-    delete std::exchange(wrapped(file)->database, nullptr);
-    file->pMethods = nullptr;
-    return SQLITE_OK;
 }
 
 int file_close(sqlite3_file* file) noexcept {
@@ -298,61 +278,6 @@ constexpr sqlite3_io_methods kMethods = {
     pass<&sqlite3_io_methods::xUnfetch>,
 };
 
-// Methods of a database whose open is refused. The application would see an error of xOpen as
-// "unable to open database file". So the open succeeds without a real file, and entry.cc then fails
-// it with the reason. ATTACH has no such hook and fails with SQLite's own message; the log has the
-// reason.
-int refused_read(sqlite3_file*, void* out, int count, sqlite3_int64) noexcept {
-    std::memset(out, 0, static_cast<size_t>(count));
-    return SQLITE_IOERR_SHORT_READ;
-}
-int refused_write(sqlite3_file*, const void*, int, sqlite3_int64) noexcept {
-    return SQLITE_CANTOPEN;
-}
-int refused_truncate(sqlite3_file*, sqlite3_int64) noexcept { return SQLITE_CANTOPEN; }
-int refused_sync(sqlite3_file*, int) noexcept { return SQLITE_OK; }
-int refused_size(sqlite3_file*, sqlite3_int64*) noexcept { return SQLITE_CANTOPEN; }
-int refused_lock(sqlite3_file*, int) noexcept { return SQLITE_CANTOPEN; }
-int refused_unlock(sqlite3_file*, int) noexcept { return SQLITE_OK; }
-int refused_check_reserved_lock(sqlite3_file*, int* held) noexcept {
-    *held = 0;
-    return SQLITE_OK;
-}
-int refused_control(sqlite3_file* file, int op, void* argument) noexcept {
-    DatabaseFile& db = database(file);
-    if (op == kFileControlDatabase) {
-        *static_cast<DatabaseFile**>(argument) = &db;
-        return SQLITE_OK;
-    }
-    if (op != SQLITE_FCNTL_PRAGMA) return SQLITE_NOTFOUND;
-    static_cast<char**>(argument)[0] = sqlite3_mprintf("%s", db.refusal.c_str());
-    return SQLITE_CANTOPEN;
-}
-int refused_sector_size(sqlite3_file*) noexcept { return 4096; }
-int refused_device_characteristics(sqlite3_file*) noexcept { return 0; }
-
-constexpr sqlite3_io_methods kRefusedMethods = {
-    1,
-    forget_database,
-    refused_read,
-    refused_write,
-    refused_truncate,
-    refused_sync,
-    refused_size,
-    refused_lock,
-    refused_unlock,
-    refused_check_reserved_lock,
-    refused_control,
-    refused_sector_size,
-    refused_device_characteristics,
-    nullptr,
-    nullptr,
-    nullptr,
-    nullptr,
-    nullptr,
-    nullptr,
-};
-
 // Whether an open with these flags may lead to a write. Only such an open must be refused.
 bool may_write(const char* name, int flags) {
     if ((flags & SQLITE_OPEN_READWRITE) == 0) return false;
@@ -434,19 +359,6 @@ std::string why_refused(const std::string& path, sqlite3_file* real) {
     const int rc = real->pMethods->xRead(real, first.data(), static_cast<int>(first.size()), 0);
     const bool plain = std::string_view(first.data(), first.size()) == kDatabaseMagic;
     return rc == SQLITE_OK && !plain ? not_a_database(path) : "";
-}
-
-int open_refused(sqlite3_file* file, std::unique_ptr<DatabaseFile> db) {
-    sqlite3_log(SQLITE_CANTOPEN, "tanist: %s", db->refusal.c_str());
-    guarded(SQLITE_OK, [&] {
-        static std::atomic<size_t> last{0};  // a program may try again without a pause
-        const size_t hash = std::hash<std::string>()(db->refusal);
-        if (last.exchange(hash) != hash) write_to_engine_log(*db, db->refusal);
-        return SQLITE_OK;
-    });
-    wrapped(file)->database = db.release();
-    file->pMethods = &kRefusedMethods;
-    return SQLITE_OK;
 }
 
 int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags,

@@ -1,6 +1,9 @@
 // SQLite allocates for each of our files this struct, then the real file of the VFS beneath.
 #pragma once
 
+#include <memory>
+#include <new>
+
 #include "extension/host/host.h"
 
 namespace tanist {
@@ -17,6 +20,25 @@ inline WrappedFile* wrapped(sqlite3_file* file) { return reinterpret_cast<Wrappe
 inline sqlite3_file* real_of(sqlite3_file* file) {
     return reinterpret_cast<sqlite3_file*>(reinterpret_cast<char*>(file) + kRealFileAt);
 }
+
+inline DatabaseFile& database(sqlite3_file* file) { return *wrapped(file)->database; }
+
+// Runs `body`. An exception becomes `failed`, or SQLITE_NOMEM.
+template <class Body>
+int guarded(int failed, Body body) noexcept {
+    try {
+        return body();
+    } catch (const std::bad_alloc&) {
+        return SQLITE_NOMEM;
+    } catch (...) {
+        return failed;
+    }
+}
+
+// Deletes the DatabaseFile of a main database's file that is being closed.
+int forget_database(sqlite3_file* file) noexcept;
+// Makes `file` answer each use with db->refusal. Returns SQLITE_OK.
+int open_refused(sqlite3_file* file, std::unique_ptr<DatabaseFile> db);
 
 // A method that only calls the same method of the real file.
 template <auto kMethod>
