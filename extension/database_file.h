@@ -83,6 +83,7 @@ struct DatabaseFile {
     // The connection's busy handler, in the form of SQLITE_FCNTL_BUSYHANDLER: a function and its
     // argument. Null: not known.
     void** busy_handler = nullptr;
+    sqlite3** connection = nullptr;  // the one that uses the file now, from SQLITE_FCNTL_PDB
     std::string last_error;
     std::string last_logged;  // last sentence written to the engine's log
     std::string refusal;      // not "": the reason why the open is refused

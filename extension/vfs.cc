@@ -185,9 +185,10 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             return SQLITE_OK;
         case SQLITE_FCNTL_SYNC:
             if (db.journal != Journal::first_transaction) break;
-            if (!db.may_commit()) return kReadOnlyHere;
+            if (!db.may_commit()) return commit_step_ended(db, kReadOnlyHere);
             // With a super-journal, SQLite would ignore that the commit is not confirmed.
-            if (argument != nullptr && db.settings.commit.rule.waits()) return kRuleImpossible;
+            if (argument != nullptr && db.settings.commit.rule.waits())
+                return commit_step_ended(db, kRuleImpossible);
             break;
         case SQLITE_FCNTL_LOCK_TIMEOUT:
             // With blocking locks SQLite takes WRITE before READ, so a writer would pass for a
@@ -195,6 +196,9 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             return SQLITE_NOTFOUND;
         case SQLITE_FCNTL_CKPT_START:
             db.commits.checkpoint_begins();
+            break;
+        case SQLITE_FCNTL_PDB:
+            db.connection = static_cast<sqlite3**>(argument);
             break;
         case SQLITE_FCNTL_BUSYHANDLER:
             db.busy_handler = static_cast<void**>(argument);
@@ -214,7 +218,7 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
                            : db.commits.confirm(db, real_of(file));
             });
             // The commit is visible. SQLITE_NOMEM would invite the application to repeat it.
-            return confirmed == SQLITE_OK ? rc : kCommittedUnconfirmed;
+            return confirmed == SQLITE_OK ? rc : commit_step_ended(db, kCommittedUnconfirmed);
         }
         case SQLITE_FCNTL_VFSNAME: {
             const int rc = real_of(file)->pMethods->xFileControl(real_of(file), op, argument);

@@ -78,7 +78,7 @@ int wal_read(sqlite3_file* file, void* out, int count, sqlite3_int64 offset) noe
 }
 int wal_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offset) noexcept {
     DatabaseFile& db = *wrapped(file)->database;
-    try {
+    const int written = guarded(SQLITE_NOMEM, [&] {
         if (super_journal_methods != nullptr) {
             if (const int rc = db.commits.decide_before_visible(db); rc != SQLITE_OK) return rc;
         }
@@ -86,13 +86,14 @@ int wal_write(sqlite3_file* file, const void* in, int count, sqlite3_int64 offse
         const ByteView bytes(static_cast<const uint8_t*>(in), static_cast<size_t>(count));
         if (bytes.size() == kWalFrameHeaderBytes) note_frame_header(db.unsummed, bytes, offset);
         return db.commits.write(db, real_of(file), bytes, offset);
-    } catch (...) {
-        return SQLITE_NOMEM;
-    }
+    });
+    return commit_step_ended(db, written);
 }
 int wal_sync(sqlite3_file* file, int flags) noexcept {
     DatabaseFile& db = *wrapped(file)->database;
-    return db.commits.sync(db, real_of(file), flags);
+    const int rc = db.commits.sync(db, real_of(file), flags);
+    // A checkpoint syncs, too. In a close, its connection is half gone.
+    return db.commits.last() == LastCommit::open ? commit_step_ended(db, rc) : rc;
 }
 
 // SQLite uses shared memory and memory maps only through the main database file.

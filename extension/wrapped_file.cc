@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "extension/database_file.h"
+#include "extension/host/connection.h"
 
 namespace tanist {
 namespace {
@@ -65,6 +66,11 @@ constexpr sqlite3_io_methods kRefusedMethods = {
 };
 
 }  // namespace
+
+int commit_step_ended(const DatabaseFile& db, int rc) noexcept {
+    if (rc != SQLITE_OK && db.connection != nullptr) end_stale_snapshots(*db.connection);
+    return rc;
+}
 
 int forget_database(sqlite3_file* file) noexcept {
     delete std::exchange(wrapped(file)->database, nullptr);

@@ -9,6 +9,7 @@
 #include <mutex>
 
 #include "extension/database_file.h"
+#include "extension/host/connection.h"
 #include "extension/host/host.h"
 #include "extension/load/entry.h"
 #include "extension/load/functions.h"
@@ -46,13 +47,6 @@ Status check_plain(sqlite3* db) {
                                     "replicas= arrived here; run `tanist init " +
                                     shell_word(path) + "` and `tanist members add " +
                                     shell_word(path) + " ENDPOINT` once"};
-}
-
-// Null: the connection has no more databases. An older SQLite names only the first without SQL.
-const char* schema_name(sqlite3* db, int index) {
-    constexpr int kHasDbName = 3039000;
-    if (index == 0) return "main";
-    return sqlite3_libversion_number() >= kHasDbName ? sqlite3_db_name(db, index) : nullptr;
 }
 
 // An open database cannot change its VFS. Its writes would ignore role, lease and ack rule.

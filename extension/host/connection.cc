@@ -1,0 +1,31 @@
+#include "extension/host/connection.h"
+
+namespace tanist {
+namespace {
+
+bool names_schemas() { return sqlite3_libversion_number() >= 3039000; }
+
+bool may_write_several_files(sqlite3* db) {
+    constexpr int kTempIndex = 1;  // that database has no WAL
+    if (!names_schemas()) return true;
+    int written = 0;
+    for (int index = 0; const char* schema = schema_name(db, index); ++index)
+        written += index != kTempIndex && sqlite3_txn_state(db, schema) == SQLITE_TXN_WRITE;
+    return written > 1;
+}
+
+}  // namespace
+
+const char* schema_name(sqlite3* db, int index) {
+    if (index == 0) return "main";
+    return names_schemas() ? sqlite3_db_name(db, index) : nullptr;
+}
+
+void end_stale_snapshots(sqlite3* db) noexcept {
+    int open = 0;  // the statement that commits is one of them
+    for (sqlite3_stmt* one = nullptr; (one = sqlite3_next_stmt(db, one)) != nullptr;)
+        open += sqlite3_stmt_busy(one) != 0;
+    if (open > 1 && may_write_several_files(db)) sqlite3_interrupt(db);
+}
+
+}  // namespace tanist

@@ -1,0 +1,20 @@
+// Looks at one of the application's connections. Call on the thread that is using it.
+#pragma once
+
+#include "extension/host/host.h"
+
+namespace tanist {
+
+// Null: the connection has no more databases. An older SQLite names only the first without SQL.
+const char* schema_name(sqlite3* db, int index);
+
+// Call before a file fails a COMMIT. The transaction's other files may have committed already.
+// SQLite then rolls their pagers back to the former size, and an open statement keeps that size.
+// Reads would get zeros, and the next commit would damage such a file
+// (findings/failed-commit-damages-another-file.sh).
+//
+// So if the transaction may write several files, this interrupts the other open statements. SQLite
+// then runs none until all have ended.
+void end_stale_snapshots(sqlite3* db) noexcept;
+
+}  // namespace tanist

@@ -1,0 +1,40 @@
+"""A COMMIT over two files times out while a SELECT is open."""
+from build_cases import streaming_pair
+from groups import *
+
+
+def time_out_beside_select(lab, main, attached, waits, *written):
+    """Returns the connection, and its open SELECT."""
+    lab.kill('b')
+    (db := lab.connect(main)).executescript(f"""ATTACH '{attached}' AS other;
+        PRAGMA {waits}.tanist_ack='durable:1'; PRAGMA {waits}.tanist_ack_timeout='50ms'; BEGIN""")
+    select = db.execute('SELECT name FROM sqlite_master')
+    [db.execute(f'INSERT INTO {name}.ballast VALUES(randomblob(20000))') for name in written or ('main', 'other')]
+    assert failure(db, 'COMMIT')
+    return db, select
+
+
+def stays_intact(db, select, schema):
+    assert failure(db, f'INSERT INTO {schema}.t VALUES(1)') == sqlite3.SQLITE_INTERRUPT
+    select.close(), db.execute(f'INSERT INTO {schema}.t VALUES(2)')
+    assert db.execute('PRAGMA integrity_check').fetchall() == [('ok',)]
+
+
+@case
+def a_timeout_damages_no_file_that_has_committed_before(lab):
+    streaming_pair(lab), create('plain.db')
+    stays_intact(*time_out_beside_select(lab, 'plain.db', 'a/x.db', 'other'), 'main')
+
+
+@case
+def a_timeout_damages_no_other_database_of_the_group(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster()
+    stays_intact(*time_out_beside_select(lab, 'a/x.db', 'a/y.db', 'main'), 'other')
+    lab.start('b'), shows('b/y.db', 2)
+
+
+@case
+def a_timeout_in_one_file_interrupts_no_select(lab):
+    streaming_pair(lab), create('plain.db')
+    db, select = time_out_beside_select(lab, 'a/x.db', 'plain.db', 'main', 'main')
+    assert select.fetchall() == [('t',), ('ballast',)]
