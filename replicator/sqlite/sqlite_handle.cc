@@ -133,7 +133,8 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
     std::unique_ptr<SqliteHandle> handle(new SqliteHandle);
     handle->api_ = &api;
     handle->path_ = path;
-    const int flags = SQLITE_OPEN_READWRITE | (options.create ? SQLITE_OPEN_CREATE : 0);
+    const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_PRIVATECACHE |
+                      (options.create ? SQLITE_OPEN_CREATE : 0);
     const int rc = api.open_v2(path.c_str(), &handle->db_, flags, api.stock_vfs());
     if (rc != SQLITE_OK) return refusal(rc, path, "it cannot be opened");
     api.busy_timeout(handle->db_, options.busy_timeout_ms);
@@ -150,6 +151,8 @@ Result<std::unique_ptr<SqliteHandle>> SqliteHandle::open(const SqliteApi& api,
 Status SqliteHandle::enter_wal_mode(const Options& options) {
     const LoadedSchema schema = load_schema(*api_, db_, path_);
     if (schema.rc != SQLITE_OK) return refusal(schema.rc, path_, schema.complaint);
+    // Compile options and the application's auto-extensions may have set other values.
+    TANIST_TRY(run("PRAGMA synchronous=FULL; PRAGMA journal_size_limit=-1"));
     QueryResult mode = query(*api_, db_, "PRAGMA journal_mode");
     if (mode.rc != SQLITE_OK) return refusal(mode.rc, path_, api_->errmsg(db_));
     if (mode.first() != "wal" && options.switch_to_wal) {

@@ -54,3 +54,11 @@ def a_fence_adds_no_pages_to_a_file_that_grows_in_chunks(lab):
     streaming_pair(lab), grow_in_chunks(lab), lab.must('fence', A), lab.must('unfence', A)
     eventually(lambda: lab.must('status', B)['position'] == lab.must('status', A)['position'])
     lab.stop('b'), run(B, 'PRAGMA wal_checkpoint')
+
+
+@case
+def an_engine_in_the_application_shares_no_cache_with_it(lab):
+    single_pair(lab), pathlib.Path(A + '-tanist/tanist.toml').write_text('ack = "durable:1"\nwal_bytes_max = "1MiB"')
+    application(lab, """import ctypes; ctypes.CDLL('libsqlite3.so.0').sqlite3_enable_shared_cache(1); commit(1)
+        db.executescript('PRAGMA wal_autocheckpoint=0;' + 'INSERT INTO ballast VALUES(randomblob(50000));' * 100); commit(2)""", ship='thread')
+    assert values(A) == [1, 2]
