@@ -510,6 +510,8 @@ const char* root_vfs_name() {
     return takes_name_of(root_vfs()) ? kUnixWithoutTanist : root_vfs()->zName;
 }
 
+bool was_taken_for_attached(const sqlite3_file* file) { return file->pMethods == &kPlainMethods; }
+
 bool is_named_vfs(const sqlite3_vfs* vfs) { return vfs == &named_vfs; }
 
 }  // namespace tanist

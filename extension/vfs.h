@@ -5,6 +5,7 @@
 // the main file and its -wal are wrapped.
 #pragma once
 
+struct sqlite3_file;
 struct sqlite3_vfs;
 
 namespace tanist {
@@ -16,6 +17,9 @@ namespace tanist {
 int register_vfs();
 // The name that opens a database with the wrapped VFS alone. Requires: register_vfs() succeeded.
 const char* root_vfs_name();
+// True if the environment asks to replicate this file, but it was locked before it was known to be
+// a main database.
+bool was_taken_for_attached(const sqlite3_file* file);
 // True if the application asked for this VFS by name.
 bool is_named_vfs(const sqlite3_vfs* vfs);
 

@@ -39,6 +39,14 @@ std::string plain_database(sqlite3* db, const char* schema) {
 // Some drivers honour vfs= and drop the other parameters of a URI.
 Status check_plain(sqlite3* db) {
     const std::string path = plain_database(db, "main");
+    sqlite3_file* file = nullptr;
+    sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    if (!path.empty() && file != nullptr && was_taken_for_attached(file)) {
+        return refused(
+            path +
+            " was read before Tanist could set it up, as by another extension; run `tanist init " +
+            shell_word(path) + "` once");
+    }
     sqlite3_vfs* vfs = nullptr;
     sqlite3_file_control(db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
     if (path.empty() || !is_named_vfs(vfs)) return ok_status();

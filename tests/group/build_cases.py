@@ -62,3 +62,15 @@ def an_engine_in_the_application_shares_no_cache_with_it(lab):
     application(lab, """import ctypes; ctypes.CDLL('libsqlite3.so.0').sqlite3_enable_shared_cache(1); commit(1)
         db.executescript('PRAGMA wal_autocheckpoint=0;' + 'INSERT INTO ballast VALUES(randomblob(50000));' * 100); commit(2)""", ship='thread')
     assert values(A) == [1, 2]
+
+
+@case
+def an_earlier_auto_extension_makes_no_database_unreplicated(lab):
+    create(A), (said := subprocess.run([sys.executable, '-c', f"""if 1:
+        import ctypes, sqlite3
+        sqlite, pointer = ctypes.CDLL('libsqlite3.so.0'), ctypes.c_void_p
+        reads = ctypes.CFUNCTYPE(ctypes.c_int, pointer)(lambda db: sqlite.sqlite3_exec(pointer(db), b'PRAGMA user_version', None, None, None))
+        sqlite.sqlite3_auto_extension(reads), (loader := sqlite3.connect(':memory:')).enable_load_extension(True)
+        loader.load_extension('{lab.build}/tanist.so'), sqlite3.connect('{A}')"""],
+                                       env=dict(os.environ, TANIST_REPLICAS=lab.endpoint('b')), capture_output=True, text=True).stderr)
+    assert 'tanist init' in said, said
