@@ -562,6 +562,7 @@ Status activate_files(DatabaseFile& file) {
     }
     file.elects = has_voters(file.layout);
     if (file.control) prefer_rule_of_files(file);
+    if (!file.in_group()) file.has_lost_name();  // a chroot may follow, and then needs the answer
     file.active = true;
     active_files.fetch_add(1);
     if (file.node_role != Role::primary || start_daemon_at_open(file)) return ok_status();

@@ -74,3 +74,12 @@ def an_earlier_auto_extension_makes_no_database_unreplicated(lab):
         loader.load_extension('{lab.build}/tanist.so'), sqlite3.connect('{A}')"""],
                                        env=dict(os.environ, TANIST_REPLICAS=lab.endpoint('b')), capture_output=True, text=True).stderr)
     assert 'tanist init' in said, said
+
+
+@case
+def a_program_in_a_chroot_writes_to_a_former_replica(lab):
+    if os.geteuid() != 0:
+        raise Skipped('it must call chroot')
+    streaming_pair(lab), lab.must('switchover', A), os.mkdir('jail')
+    application(lab, f"import os; db = sqlite3.connect('{B}', timeout=60); os.chroot('jail'); db.executescript('INSERT INTO t VALUES(1)')")
+    shows(A, 1)
