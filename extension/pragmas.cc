@@ -214,7 +214,9 @@ int run_pragma(DatabaseFile& file, char** words) {
     if (same(name, "locking_mode") && same(value, "exclusive")) make_question(words[2]);
     if (same(name, "journal_mode")) {
         if (*value == 0) return answer(words, SQLITE_OK, "wal");  // SQLite would take "" for DELETE
-        if (!(file.in_group() && same(value, "wal") && file.role_allows_write()))
+        // Without a schema, the PRAGMA is meant for the attached databases, too.
+        const bool is_harmless = file.in_group() || file.gate.region() != nullptr;
+        if (!(is_harmless && same(value, "wal") && file.role_allows_write()))
             make_question(words[2]);
     }
     return SQLITE_NOTFOUND;

@@ -1,4 +1,4 @@
-"""A COMMIT over two files times out while a SELECT is open."""
+"""Connections with attached databases."""
 from build_cases import streaming_pair
 from groups import *
 
@@ -38,3 +38,10 @@ def a_timeout_in_one_file_interrupts_no_select(lab):
     streaming_pair(lab), create('plain.db')
     db, select = time_out_beside_select(lab, 'a/x.db', 'plain.db', 'main', 'main')
     assert select.fetchall() == [('t',), ('ballast',)]
+
+
+@case
+def journal_mode_wal_reaches_the_attached_files_of_a_single_database(lab):
+    streaming_pair(lab), create('plain.db', journal='delete')
+    db = lab.connect('a/x.db').executescript("ATTACH 'plain.db' AS other; PRAGMA journal_mode=WAL")
+    assert db.execute('PRAGMA other.journal_mode').fetchall() == [('wal',)]
