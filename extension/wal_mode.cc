@@ -67,6 +67,9 @@ int turn_to_wal(DatabaseFile& file, sqlite3_file* real) {
         const Status place = check_place(file.layout);
         if (!place.ok()) return keeps_journal(file, kUnreplicated, place.error().message);
     }
+    DatabaseHeader header{};
+    real->pMethods->xRead(real, header.data(), static_cast<int>(header.size()), 0);
+    if (may_have_checksums(header)) return keeps_journal(file, kUnreplicated, kSwitchWithChecksums);
     OwnConnection own(file.opened_as);
     const std::string before = own.mode("PRAGMA journal_mode");
     const std::string now = own.mode("PRAGMA journal_mode=WAL");

@@ -34,6 +34,12 @@ inline uint32_t pages_in(const DatabaseHeader& header, uint64_t file_bytes) {
     return is_valid ? stated : static_cast<uint32_t>(file_bytes / page_bytes_in(header));
 }
 
+// SQLite's cksumvfs reserves 8 bytes of each page. A write without that VFS spoils the checksum.
+inline bool may_have_checksums(const DatabaseHeader& header) { return header[20] == 8; }
+inline constexpr const char* kSwitchWithChecksums =
+    "its pages may have the checksums of cksumvfs; read docs/hosts.md, and set PRAGMA "
+    "journal_mode=WAL without Tanist";
+
 inline std::string not_a_database(const std::string& path) {
     return path +
            " is not a SQLite database, or it is encrypted; an encrypted database cannot be "

@@ -156,6 +156,11 @@ Status SqliteHandle::enter_wal_mode(const Options& options) {
     QueryResult mode = query(*api_, db_, "PRAGMA journal_mode");
     if (mode.rc != SQLITE_OK) return refusal(mode.rc, path_, api_->errmsg(db_));
     if (mode.first() != "wal" && options.switch_to_wal) {
+        DatabaseHeader header;
+        api_->file_control(db_, "main", SQLITE_FCNTL_FILE_POINTER, &db_file_);
+        TANIST_TRY(read_db(0, header));
+        if (may_have_checksums(header))
+            return refused(path_ + " is not switched to WAL mode: " + kSwitchWithChecksums);
         if (!schema.is_empty) switched_from_ = mode.first();
         mode = query(*api_, db_, "PRAGMA journal_mode=WAL");
         if (mode.rc != SQLITE_OK) return refusal(mode.rc, path_, api_->errmsg(db_));

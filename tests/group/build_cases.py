@@ -83,3 +83,11 @@ def a_program_in_a_chroot_writes_to_a_former_replica(lab):
     streaming_pair(lab), lab.must('switchover', A), os.mkdir('jail')
     application(lab, f"import os; db = sqlite3.connect('{B}', timeout=60); os.chroot('jail'); db.executescript('INSERT INTO t VALUES(1)')")
     shows(A, 1)
+
+
+@case
+def a_file_that_may_have_checksums_is_not_switched_to_wal(lab):
+    subprocess.check_output(['sqlite3', A, '.filectrl reserve_bytes 8', 'CREATE TABLE t(v); VACUUM'])
+    before = pathlib.Path(A).read_bytes()
+    assert 'cksumvfs' in str(lab.tanist('init', A)) and why_not_opened(lab, f'file:{A}?vfs=tanist&replicas={lab.endpoint("b")}')
+    assert pathlib.Path(A).read_bytes() == before
