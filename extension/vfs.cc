@@ -190,6 +190,11 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             if (argument != nullptr && db.settings.commit.rule.waits())
                 return commit_step_ended(db, kRuleImpossible);
             break;
+        case SQLITE_FCNTL_CHUNK_SIZE:
+            if (db.in_group()) break;
+            // SQLite takes the file's length for the database's size. That must grow only by
+            // commits.
+            return SQLITE_OK;
         case SQLITE_FCNTL_LOCK_TIMEOUT:
             // With blocking locks SQLite takes WRITE before READ, so a writer would pass for a
             // recovery. After this answer it uses its busy handler.

@@ -26,14 +26,6 @@ inline uint32_t page_bytes_in(const DatabaseHeader& header) {
     return stored == 1 ? 65536 : stored;
 }
 
-// The database's size while its WAL is empty. The file may be longer, as with
-// SQLITE_FCNTL_CHUNK_SIZE. Only a damaged one is shorter. Requires: a page size that is not 0.
-inline uint32_t pages_in(const DatabaseHeader& header, uint64_t file_bytes) {
-    const uint32_t stated = load_be32(&header[28]);
-    const bool is_valid = stated != 0 && load_be32(&header[24]) == load_be32(&header[92]);
-    return is_valid ? stated : static_cast<uint32_t>(file_bytes / page_bytes_in(header));
-}
-
 // SQLite's cksumvfs reserves 8 bytes of each page. A write without that VFS spoils the checksum.
 inline bool may_have_checksums(const DatabaseHeader& header) { return header[20] == 8; }
 inline constexpr const char* kSwitchWithChecksums =

@@ -82,7 +82,7 @@ Status PageReader::refresh() {
         return invalid(handle_->path() + " has no readable header");
     }
     const uint64_t bytes = TANIST_TRY(handle_->db_bytes());
-    db_pages_ = std::min(pages_in(start, bytes), static_cast<uint32_t>(bytes / page_bytes_));
+    db_pages_ = static_cast<uint32_t>(bytes / page_bytes_);
     return ok_status();
 }
 

@@ -45,8 +45,8 @@ def grow_in_chunks(lab):
 
 @case
 def a_file_that_grows_in_chunks_equals_its_replica(lab):
-    streaming_pair(lab), grow_in_chunks(lab)
-    lab.must('verify', A), lab.must('switchover', A), run(B, 'INSERT INTO t VALUES(2)'), shows(A, 1, 2)
+    streaming_pair(lab), grow_in_chunks(lab), lab.must('verify', A), run(A, 'INSERT INTO t VALUES(2)'), shows(B, 1, 2)
+    lab.must('switchover', A), run(B, 'INSERT INTO t VALUES(3); PRAGMA wal_checkpoint'), shows(A, 1, 2, 3)
 
 
 @case

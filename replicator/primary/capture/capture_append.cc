@@ -272,8 +272,7 @@ Result<RecordHeader> Capturer::State::describe_database(const WalIndexHeader& no
         return invalid(handle.path() + " has no page size in its header");
     }
     const uint64_t bytes = TANIST_TRY(handle.db_bytes());
-    record.db_pages =
-        std::min(pages_in(start, bytes), static_cast<uint32_t>(bytes / record.page_bytes));
+    record.db_pages = static_cast<uint32_t>(bytes / record.page_bytes);
     return record;
 }
 
