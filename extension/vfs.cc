@@ -215,6 +215,7 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             break;
         }
         case SQLITE_FCNTL_COMMIT_PHASETWO: {
+            db.gate.commit_is_complete();
             const int rc = real_of(file)->pMethods->xFileControl(real_of(file), op, argument);
             if (rc != SQLITE_OK && rc != SQLITE_NOTFOUND) return rc;
             const int confirmed = guarded(SQLITE_IOERR, [&] {

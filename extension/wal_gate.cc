@@ -127,6 +127,7 @@ int WalGate::lock(DatabaseFile& file, sqlite3_file* real, int first, int count, 
     if (first == kLockCheckpoint) drain_.end({real, region0_});
     if (reads) turn_.has_read(file.control->turn);
     if (exclusive || exclusive_ != 0) return given;  // no transaction has ended
+    has_stale_size_ = false;
     streak_.transaction_ended(has_committed_);
     if (std::exchange(has_committed_, false) && alone) let_engine_catch_up(file, real);
     return given;
@@ -186,6 +187,11 @@ int WalGate::may_write(DatabaseFile& file, sqlite3_file* real) {
             log_line(file, file.last_error);
             return kUnreplicated;
         }
+    }
+    if (has_stale_size_) {
+        file.last_error = "a COMMIT over several files has failed; reset all statements on " +
+                          file.opened_as + " before the next write";
+        return SQLITE_BUSY_SNAPSHOT;
     }
     file.follow_control();
     if (!file.role_allows_write()) return kReadOnlyHere;
@@ -298,6 +304,7 @@ int WalGate::unlock_write(DatabaseFile& file, sqlite3_file* real) {
     const bool begun = now.salt1 != at_lock_.salt1 || now.salt2 != at_lock_.salt2;
     if (begun) record_begun(file, now.salt1, now.salt2);
     has_committed_ = committed;
+    has_stale_size_ = committed && file.commits.last() == LastCommit::open;
     if (committed) drain_.committed(at_lock_, now);
     if (region0_ != nullptr) file.commits.ending(file, committed);
     // A recovery changes iChange, too, and may find fewer frames.

@@ -48,6 +48,8 @@ class WalGate {
         drain_.forget_commit();
         streak_.end();
     }
+    // Call in COMMIT_PHASETWO, which a rollback lacks.
+    void commit_is_complete() { has_stale_size_ = false; }
     // Region 0 of the wal-index, or null when it is unmapped.
     void set_region(volatile void* region0) {
         region0_ = static_cast<volatile uint8_t*>(region0);
@@ -110,6 +112,9 @@ class WalGate {
     int64_t waits_for_mark_ns_ = 0;
     int64_t wal_is_long_since_ns_ = 0;  // boot clock; since when the WAL is too long, or 0
     bool overrun_noted_ = false;
+    // SQLite has rolled a visible commit back, and the snapshot lasts (host/connection.h). No
+    // interrupt ends it if a plain file has failed, or another connection shares the cache.
+    bool has_stale_size_ = false;
     WriterTurn turn_;
     WriteStreak streak_;
     CommitDrain drain_;

@@ -45,3 +45,13 @@ def journal_mode_wal_reaches_the_attached_files_of_a_single_database(lab):
     streaming_pair(lab), create('plain.db', journal='delete')
     db = lab.connect('a/x.db').executescript("ATTACH 'plain.db' AS other; PRAGMA journal_mode=WAL")
     assert db.execute('PRAGMA other.journal_mode').fetchall() == [('wal',)]
+
+
+@case
+def a_timeout_damages_no_file_that_another_connection_reads_through_its_cache(lab):
+    create('a/x.db'), create('a/y.db'), lab.cluster(), lab.kill('b'), (shared := 'file:a/y.db?cache=shared')
+    select = lab.connect(shared).execute('SELECT name FROM sqlite_master')
+    (db := lab.waiting('a/x.db')).executescript(f"""ATTACH '{shared}' AS y; PRAGMA tanist_ack_timeout='50ms';
+        BEGIN; INSERT INTO t VALUES(1); INSERT INTO y.ballast VALUES(randomblob(20000))""")
+    assert failure(db, 'COMMIT') and failure(db, 'INSERT INTO y.t VALUES(1)') == sqlite3.SQLITE_BUSY_SNAPSHOT
+    select.close(), db.execute('INSERT INTO y.t VALUES(2)'), lab.start('b'), shows('b/y.db', 2)
