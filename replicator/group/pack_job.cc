@@ -29,7 +29,8 @@ bool has_lost_wal(const PackedFile& packed, const FilePlace& now) {
 
 // A power cut can empty a WAL, too. So a file with later commits stays the truth, and so does one
 // whose program may still be writing the removed WAL.
-bool is_only_wal_removed(const PackedFile& packed, const std::string& path) {
+bool is_only_wal_removed(const PackedFile& packed, const std::string& path,
+                         std::optional<UsersOfRemovedWals>& users) {
     if (packed.changed_ns == 0) return false;
     const Result<FileStat> wal = stat_if_there(path + "-wal");
     const auto is_untouched = [&] {
@@ -37,10 +38,12 @@ bool is_only_wal_removed(const PackedFile& packed, const std::string& path) {
         return file && file->identity() == packed.identity &&
                file->modified_ns == packed.modified_ns && file->changed_ns == packed.changed_ns;
     };
-    // The database is also looked at last, because a last close writes it before the program
-    // leaves.
-    return wal && wal->bytes == 0 && is_untouched() && refuse_readers_of_lost_wal(path) &&
-           is_untouched();
+    if (!wal || wal->bytes != 0 || !is_untouched() || !refuse_readers_of_lost_wal(path))
+        return false;
+    // If a reader has made an empty WAL, the locks no longer tell who has the removed one.
+    if (!users && path_exists(path + "-wal")) users = UsersOfRemovedWals::find();
+    // A last close writes the database before its program leaves.
+    return (!users || users->refuse(path)) && is_untouched();
 }
 
 Result<PackJob> PackJob::begin(Pack& pack, FileView& view, std::string name, const KnownFile& known,

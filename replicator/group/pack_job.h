@@ -3,6 +3,7 @@
 #pragma once
 
 #include "replicator/group/ledger.h"
+#include "replicator/sqlite/foreign_writers.h"
 
 namespace tanist {
 
@@ -14,8 +15,10 @@ struct Suspects {
 };
 
 // True if the WAL with the last packed commits is gone, and nobody has written the database at
-// `path` since. A restore by `cp -p` or `mv` changes the time of the inode.
-bool is_only_wal_removed(const PackedFile& packed, const std::string& path);
+// `path` since. A restore by `cp -p` or `mv` changes the time of the inode. `users` keeps
+// a search for the next call.
+bool is_only_wal_removed(const PackedFile& packed, const std::string& path,
+                         std::optional<UsersOfRemovedWals>& users);
 
 class PackJob {
   public:

@@ -265,7 +265,9 @@ Status Packer::begin_job(const std::string& name, Work& work) {
     Result<PackJob> job = PackJob::begin(*pack_, view, name, known, work.suspects);
     if (!job) return job.error();
     remember_loss(work, *job);
-    if (job->is_damaged() && !work.overwritten && is_only_wal_removed(job->file(), view.path())) {
+    std::optional<UsersOfRemovedWals> users;
+    if (job->is_damaged() && !work.overwritten &&
+        is_only_wal_removed(job->file(), view.path(), users)) {
         // A restore or a deletion may begin with the WAL, and must not meet the update.
         const bool waits =
             !view.is_open() && !draining_ && boot_now() - work.changed_at < kAbsentFor;

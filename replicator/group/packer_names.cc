@@ -182,10 +182,11 @@ std::map<std::string, PackedFile> Packer::find_removed_wals() const {
     std::map<std::string, PackedFile> found;
     const auto pack = Pack::open(api_, layout_.db);
     if (!pack || !(*pack)->begin_read()) return found;
+    std::optional<UsersOfRemovedWals> users;
     const auto names = (*pack)->names_with_awaited_wal();
     for (const std::string& name : names ? *names : std::vector<std::string>()) {
         const auto packed = (*pack)->find(name);
-        if (packed && *packed && is_only_wal_removed(**packed, layout_.path_of(name)) &&
+        if (packed && *packed && is_only_wal_removed(**packed, layout_.path_of(name), users) &&
             watch_.patterns().match(name) && check_directory(directory_part(name)) &&
             ledger_.refuse_if_served(name))
             found[name] = **packed;
@@ -214,9 +215,10 @@ Status Packer::leave_behind(const std::map<std::string, PackedFile>& files) {
     TANIST_TRY(write_names(layout_.behind(), behind));
     behind_ = std::move(behind);
     control_->group.files_lead.store(0);
+    std::optional<UsersOfRemovedWals> users;
     for (const auto& [name, packed] : files) {
         const std::string path = layout_.path_of(name);
-        if (!is_only_wal_removed(packed, path)) {
+        if (!is_only_wal_removed(packed, path, users)) {
             // A commit has slipped in. It is taken back, so no later answer may confirm it.
             control_->installs.fetch_add(1);
             doubted.insert(name);

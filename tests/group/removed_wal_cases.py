@@ -121,6 +121,13 @@ def a_commit_into_a_removed_wal_is_not_taken_back(lab):
 
 
 @case
+def a_removed_wal_that_is_still_open_closes_no_gate_beside_an_empty_one(lab):
+    create('a/x.db'), lab.cluster(), lab.program('a/x.db', 'SELECT * FROM t'), commit_and_crash(lab, 'a')
+    os.remove('a/x.db-wal'), os.remove('a/x.db-shm'), values('a/x.db'), lab.start('a'), lab.streams('a')
+    assert 'gets them back' not in open('a.log').read()
+
+
+@case
 def a_removed_wal_on_a_full_disk_stops_only_its_own_writers(lab):
     lab.small_disk('a'), create('a/x.db', megabytes=16), create('a/y.db'), lab.cluster('ab', '--log-bytes-max', '4MiB')
     commit_and_crash(lab), pathlib.Path('a/filler').write_bytes(bytes(shutil.disk_usage('a').free - (12 << 20)))
