@@ -126,7 +126,7 @@ def a_removed_voter_does_not_replace_a_member_that_may_not_lead(lab):
 
 def is_elected_with_alarms(lab, removed_node, other):
     assert lab.leader() == removed_node and values(removed_node + '/x.db') == [1]
-    assert all('undoes its removal' in lab.must('status', node)['alarm'] for node in (removed_node, other))
+    eventually(lambda: all('undoes its removal' in str(lab.must('status', node).get('alarm')) for node in (removed_node, other)))
 
 
 @case
