@@ -120,7 +120,8 @@ Exit run(const Options& options, Kind kind) {
         rows.push_back({"  " + text(replica, "endpoint"), say_replica(replica)});
     }
     print_line(table(rows));
-    if (options.check) print_line("  integrity_check: " + say_integrity(found));
+    const std::string subject = files.is_null() ? "" : " of the pack";
+    if (options.check) print_line("  integrity_check" + subject + ": " + say_integrity(found));
     return code;
 }
 
