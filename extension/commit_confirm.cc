@@ -29,7 +29,8 @@ std::optional<Lsn> CommitWait::lsn_of(const DatabaseFile& file, Unconfirmed& com
     // whether another WAL is a later one, because each wal-index counts anew.
     const bool has_caught_up = file.is_captured_through(commit.visible_at);
     const CapturedPoint now = control.captured();
-    const bool same_wal = now.salt1 == commit.moment.salt1 && now.salt2 == commit.moment.salt2;
+    const bool same_wal = commit.moment.frame != 0 &&  // all new WALs have zero salts
+                          now.salt1 == commit.moment.salt1 && now.salt2 == commit.moment.salt2;
     if (same_wal ? now.frame < commit.moment.frame : !has_caught_up) return std::nullopt;
     // The entry may have been written between the two looks.
     if (auto lsn = control.find_commit_lsn(commit.moment)) return lsn;
@@ -65,6 +66,11 @@ auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> s
 }
 
 int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
+    const bool is_empty = std::exchange(is_empty_, false);
+    if (is_empty)
+        last_ = owes_confirmation_ || degraded_ ? LastCommit::unconfirmed : LastCommit::confirmed;
+    if (is_empty && owes_confirmation_ && !file.in_group()) file.control.wake_engine(true);
+    const WalMoment moment = unconfirmed_ ? unconfirmed_->moment : WalMoment();
     const GroupSync::Ticket ticket = std::exchange(sync_owed_, 0);
     const Instant visible_at = unconfirmed_ ? unconfirmed_->visible_at : Instant();
     const auto sync_files = [&] { return sync_wal(file, real); };
@@ -86,7 +92,7 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     const bool is_synced = ticket == 0 || (wal_syncs_->await(ticket, sync) == 0 &&
                                            !has_failed_sync(file.control, generation_));
     // A commit that fails has held its READ lock, too.
-    if (visible_at.ns != 0) file.gate.commit_waited(boot_now() - visible_at);
+    if (visible_at.ns != 0 && !is_empty) file.gate.commit_waited(boot_now() - visible_at);
     if (!is_synced) {
         last_ = LastCommit::unconfirmed;
         file.last_error = "committed here, not confirmed: the WAL of " + file.opened_as +
@@ -100,6 +106,7 @@ int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
         return kCommittedUnconfirmed;
     }
     wal_name_synced_ |= ticket != 0;
+    if (visible_at.ns != 0 && last_ == LastCommit::confirmed) confirmed_ = {moment, policy_.rule};
     if (met) return SQLITE_OK;
     const bool timed_out = boot_now() >= deadline_from(began, file.control);
     file.last_error = sentence(policy_, "committed here, not confirmed by the replicas", timed_out);
@@ -141,7 +148,10 @@ bool CommitWait::await_rule(DatabaseFile& file, const std::function<void()>& shi
         if (end || passes_unconfirmed(control, left.count() <= 0)) break;
         if (left.count() <= 0) return false;
         if (commit.lsn.value != 0 || control.batch_is_complete()) shipped();
-        await_acks(file, tick, left, policy_.rule.level == AckLevel::durable);
+        // An engine that finds nothing new in an empty WAL wakes nobody.
+        const bool polls = commit.lsn.value == 0 && commit.moment.frame == 0 && !commit.question;
+        const Nanos pause = polls ? (boot_now() - commit.visible_at) / 2 : left;
+        await_acks(file, tick, std::min(left, pause), policy_.rule.level == AckLevel::durable);
     }
     degrade(file);
     control->degraded_commits.fetch_add(1, std::memory_order_relaxed);

@@ -168,7 +168,7 @@ int CommitWait::may_wait(DatabaseFile& file) {
 
 void CommitWait::began(DatabaseFile& file) {
     writing_ = true;
-    owes_confirmation_ = false;
+    owes_confirmation_ = is_empty_ = false;
     unconfirmed_.reset();
     sync_later_ = 0;
     sync_owed_ = 0;
@@ -224,41 +224,57 @@ void CommitWait::ending(DatabaseFile& file, bool committed) noexcept try {
         withdraw(file);
     }
     if (committed) last_ = LastCommit::unconfirmed;
-    if (!committed || !file.control || !policy_.rule.waits()) return;
-    owes_confirmation_ = !degraded_;
+    if (!file.control || !policy_.rule.waits()) return;
+    committed ? end_commit(file) : end_without_commit(file);
+} catch (...) {  // SQLite ignores the error of an unlock, so confirm() reports it
+}
+
+bool CommitWait::waits_while_visible() const {
+    return policy_.mode == CommitMode::pipelined || policy_.rule.level == AckLevel::applied;
+}
+
+void CommitWait::end_commit(DatabaseFile& file) {
     synchronous_full_ = synced_;
-    const bool has_wal = file.gate.region() != nullptr;  // see wal_mode.h
-    const auto header = has_wal ? read_wal_index_header(file.gate.region()) : std::nullopt;
-    if (header) generation_ = wal_generation(header->salt.salt1, header->salt.salt2);
-    const bool pipelined = policy_.mode == CommitMode::pipelined;
-    const bool durable = policy_.rule.level != AckLevel::received;
-    if (has_wal && pipelined && durable && !degraded_ && !synced_) sync_later_ = SQLITE_SYNC_NORMAL;
-    if (sync_later_ != 0 && wal_syncs_ != nullptr) sync_owed_ = wal_syncs_->ask(generation_);
     if (degraded_) {
         file.control->degraded_commits.fetch_add(1, std::memory_order_relaxed);
-        return;
-    }
-    if (!pipelined && policy_.rule.level != AckLevel::applied) {
+    } else if (!waits_while_visible()) {
         last_ = LastCommit::confirmed;
-        owes_confirmation_ = false;
-        return;
+    } else {
+        ask_for_confirmation(file, was_held_back() ? lsn_ : Lsn(0));
     }
+}
+
+// A COMMIT that changes no page looks like a ROLLBACK here. Only the first leads to confirm().
+void CommitWait::end_without_commit(DatabaseFile& file) {
+    is_empty_ = !ended_ && waits_while_visible() && file.gate.region() != nullptr;
+    if (!is_empty_ || degraded_ || confirmed_ == Confirmed{file.gate.moment(), policy_.rule})
+        return;
+    synced_ = false;  // other connections have written the WAL since
+    ask_for_confirmation(file, Lsn(0));
+}
+
+// Asks for the state that the wal-index shows. `held_back`: its LSN, if it is durable already.
+void CommitWait::ask_for_confirmation(DatabaseFile& file, Lsn held_back) {
+    owes_confirmation_ = true;
+    const bool has_wal = file.gate.region() != nullptr;  // see wal_mode.h
+    const WalMoment moment = file.gate.moment();
+    const bool needs_sync = policy_.rule.level != AckLevel::received && held_back.value == 0;
+    generation_ = wal_generation(moment.salt1, moment.salt2);
+    if (has_wal && needs_sync && !synced_) sync_later_ = SQLITE_SYNC_NORMAL;
+    if (sync_later_ != 0 && wal_syncs_ != nullptr) sync_owed_ = wal_syncs_->ask(generation_);
     if (policy_.rule.level == AckLevel::applied) want_applied(file.control);
-    if (!durable) want_receipt(file.control);
+    if (policy_.rule.level == AckLevel::received) want_receipt(file.control);
     const uint64_t epoch = file.control->epoch.load();
     const uint32_t installs = file.control->installs.load();
     if (file.in_group()) {
         // This process may have stood still since its last frame.
         if (file.follows_pack()) return;
         // Ask under WRITE, so that a drain finds the request.
-        unconfirmed_ = Unconfirmed{{}, Lsn(0), file.ask_packer(false), epoch, installs};
-    } else if (header) {
-        const WalMoment moment{header->change, header->salt.salt1, header->salt.salt2,
-                               header->max_frame};
-        unconfirmed_ = Unconfirmed{moment, pipelined ? Lsn(0) : lsn_, {}, epoch, installs};
-        if (pipelined && needs_log_) file.control->local_sync_asked.fetch_add(1);
+        unconfirmed_ = Unconfirmed{moment, Lsn(0), file.ask_packer(false), epoch, installs};
+    } else if (has_wal && read_wal_index_header(file.gate.region())) {
+        unconfirmed_ = Unconfirmed{moment, held_back, {}, epoch, installs};
+        if (needs_sync && needs_log_) file.control->local_sync_asked.fetch_add(1);
     }
-} catch (...) {  // SQLite ignores the error of an unlock, so confirm() reports it
 }
 
 // -- from the -wal file

@@ -14,6 +14,10 @@
 // durable copies, the WAL is also synced there, in NORMAL as in FULL, and many commits share one
 // sync. Until then the WAL is as durable as it always is in NORMAL, and COMMIT has not returned.
 //
+// An empty commit changes no page, as the retry of an unconfirmed commit may. Its caller still
+// takes the success as a promise. So wherever commits wait while they are visible, an empty one
+// waits for the state that it has seen.
+//
 // A commit that is held back never blocks others for good. The next holder of WRITE finds an
 // abandoned commit in the control block and settles it (ControlPrepare).
 #pragma once
@@ -112,12 +116,21 @@ class CommitWait {
         uint32_t installs = 0;                      // ControlBlock::installs at the commit
         Instant visible_at = boot_now();            // or earlier
     };
+    struct Confirmed {
+        WalMoment moment;
+        AckRule rule;
+        bool operator==(const Confirmed&) const = default;
+    };
 
     static int sync_real(sqlite3_file* real);
     static void await_acks(DatabaseFile& file, uint32_t seen_tick, Nanos left, bool for_durable);
     static std::string sentence(const CommitPolicy& policy, const std::string& how_it_ended,
                                 bool timed_out = true);
     int may_wait(DatabaseFile& file);
+    bool waits_while_visible() const;
+    void end_commit(DatabaseFile& file);
+    void end_without_commit(DatabaseFile& file);
+    void ask_for_confirmation(DatabaseFile& file, Lsn held_back);
     bool has_confirmed_commits(const DatabaseFile& file) const;
     int sync_wal_if_due(DatabaseFile& file);
     bool may_sync_later() const;
@@ -156,6 +169,7 @@ class CommitWait {
     bool synced_ = false;           // SQLite's last operation on the WAL was a sync
     bool wal_sync_is_due_ = false;  // in NORMAL, SQLite would sync before its next write
     bool ended_ = false;            // this transaction's last frame is written
+    bool is_empty_ = false;         // if this transaction commits, that is an empty commit
     int sync_later_ = 0;  // flags of a sync that SQLite asked for and that is still to be done
     // Ticket of that sync, once the transaction is committed; 0: none
     GroupSync::Ticket sync_owed_ = 0;
@@ -177,6 +191,7 @@ class CommitWait {
     // The rule is not met yet. If `unconfirmed_` could not be made, the commit stays unconfirmed.
     bool owes_confirmation_ = false;
     std::optional<Unconfirmed> unconfirmed_;
+    std::optional<Confirmed> confirmed_;  // an empty commit of this state need not ask again
 };
 
 }  // namespace tanist
