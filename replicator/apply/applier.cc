@@ -99,6 +99,7 @@ Result<std::unique_ptr<Applier>> Applier::open(const SqliteApi& api, const std::
     std::unique_ptr<Applier> applier(
         new Applier(intent, std::move(handle), std::move(checkpoints)));
     applier->recent_ = std::move(recent);
+    applier->count_commits();
     TANIST_TRY(applier->recover(log, *last));
     return applier;
 }
@@ -182,10 +183,31 @@ Status Applier::gather(LogReader& log, Lsn up_to, Batch& batch) {
     return ok_status();
 }
 
+// SQLITE_DBCONFIG_RESET_DATABASE ignores the read-only mark, and removes it. A recovery of the
+// wal-index counts from 0.
+void Applier::count_commits() {
+    const auto header = handle_->header();
+    if (!header || !*header) return;
+    const uint32_t change = (*header)->change;
+    file_differs_ |= change != 0 && change != change_.value_or(change);
+    change_ = change;
+}
+
+bool Applier::file_differs() {
+    count_commits();
+    return file_differs_;
+}
+
 Status Applier::write(PageSource& pages, Synchronous sync, const std::function<Status()>& prepare) {
     if (pages.page_count() == 0) return ok_status();
     HashedPages hashed(pages);
-    TANIST_TRY(writer_.commit(hashed, sync, kLockPatience, prepare));
+    std::optional<uint32_t> before;
+    TANIST_TRY(writer_.commit(hashed, sync, kLockPatience, [&] {
+        count_commits();
+        before = std::exchange(change_, std::nullopt);  // a commit that fails may be visible
+        return prepare ? prepare() : ok_status();
+    }));
+    if (before) change_ = *before + 1;
     recent_.record(hashed.hashes, pages.db_pages());
     return ok_status();
 }
@@ -228,7 +250,7 @@ Result<ApplyOutcome> Applier::apply(LogReader& log, Lsn up_to,
     // The database may be at `cover` already, after an interrupted commit. Readers must not see an
     // older state.
     const bool enough = up_to >= cover_;
-    while (enough && !outcome.needs_sync && !file_differs_ && applied_.position.lsn < up_to) {
+    while (enough && !outcome.needs_sync && !file_differs() && applied_.position.lsn < up_to) {
         lend_memory(up_to);
         Batch batch(log, kept_);
         TANIST_TRY(gather(log, up_to, batch));

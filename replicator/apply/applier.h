@@ -67,9 +67,9 @@ class Applier {
     LogPoint durable() const { return durable_; }
     SqliteHandle& handle() { return *handle_; }
     RecentPages& recent_pages() { return recent_; }
-    // After a checkpoint, the file lacked a recent page: another program has written it. Nothing
-    // is applied from then on, until a sync is installed.
-    bool file_differs() const { return file_differs_; }
+    // Another program has written the database: it has committed, or the file lacked a recent page
+    // after a checkpoint. Nothing is applied from then on, until a sync is installed.
+    bool file_differs();
     SqliteHandle& checkpoints() { return *checkpoints_; }
     // Runs passive checkpoints, syncs the database and advances durable(). Call it after applying.
     // `briefly`: more and shorter checkpoints, for a database whose writes are scattered.
@@ -99,6 +99,7 @@ class Applier {
     std::string why_not_next(const RecordHeader& record, const LogPoint& after) const;
     Status commit(Batch& batch);
     Status write(PageSource& pages, Synchronous sync, const std::function<Status()>& prepare = {});
+    void count_commits();
     Status checkpoint_if_longer_than(uint32_t frames);
     Status take_install_back();
     Status check_sync(SqliteHandle& database, Status outcome);
@@ -110,7 +111,8 @@ class Applier {
     RestartWait restart_wait_;
     RecentPages recent_;
     bool file_differs_ = false;
-    Bytes kept_;  // images of the batch
+    std::optional<uint32_t> change_;  // iChange of the wal-index, unless another program commits
+    Bytes kept_;                      // images of the batch
     uint32_t page_bytes_ = 0;
     LogPoint applied_;
     LogPoint durable_;

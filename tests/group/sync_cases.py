@@ -152,3 +152,23 @@ def a_file_that_was_moved_aside_and_then_deleted_takes_no_space(lab):
     os.rename(A, 'a/old'), os.rename('backup', A), shows(B, 1), insert(db := lab.waiting(A), 4)
     os.rename(B, 'b/old'), shows(B, 1, 4), insert(db, 5), shows(B, 1, 4, 5), os.remove('a/old'), os.remove('b/old')
     eventually(lambda: '/old' not in str(lab.open_files('a') + lab.open_files('b')))
+
+
+def reset(path):
+    """Commits an empty database, in spite of the read-only mark."""
+    subprocess.check_output(['sqlite3', path, f'.timeout {PATIENCE}000', '.tables', '.dbconfig reset_database on', 'VACUUM'])
+
+
+@case
+def a_replica_that_a_program_has_reset_syncs(lab):
+    create(A, 1), set_up(lab), lab.stop('b'), start(lab, 'b')
+    with stock(B) as reader:  # it allows no checkpoint, so only the WAL changes
+        reader.executescript('BEGIN; SELECT * FROM t'), reset(B), shows(B, 1)
+
+
+@case
+def a_replica_that_a_program_has_reset_is_not_promoted(lab):
+    create(A, 1), set_up(lab), lab.stop('b'), lab.kill('a'), start(lab, 'b')
+    (reader := stock(B).thing).executescript('BEGIN; SELECT * FROM t'), reset(B)
+    assert 'error' in lab.tanist('promote', B, '--force', '--accept-loss', '--assert-fenced', lab.endpoint('a'), '--yes')
+    assert lab.must('status', B)['role'] == 'replica'
