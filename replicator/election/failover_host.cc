@@ -22,14 +22,19 @@ constexpr Nanos kListCountsFor = 10s;  // voters are asked every two seconds
 // A member whose database differs campaigns one lease late, and still goes before a removed voter.
 constexpr int kLeasesForMembers = 2;
 
-// True if a `lossy` election can do without the leader and the replicas that confirm a rule.
-bool may_elect_without_copies(const failover::Config& config, const std::vector<AckRule>& rules) {
+// Returns a durable rule whose commits an election may lose, because it can do without the leader
+// and the replicas that confirm them. `k`: the confirmations that elections count on.
+std::optional<AckRule> unprotected_rule(const failover::Config& config, uint32_t k,
+                                        const std::vector<AckRule>& rules) {
     const uint32_t replicas = failover::k_max(config);
-    return std::ranges::any_of(rules, [&](const AckRule& rule) {
+    const uint32_t may_be_absent = config.lag_max_on_failover > 0 ? replicas : k;
+    for (const AckRule& rule : rules) {
         const size_t copies = replicas_needed(rule, replicas) + 1;
-        return rule.level >= AckLevel::durable && copies <= replicas &&
-               copies * 2 < config.members.size();
-    });
+        if (rule.level >= AckLevel::durable && copies <= may_be_absent &&
+            copies * 2 < config.members.size())
+            return rule;
+    }
+    return std::nullopt;
 }
 
 }  // namespace
@@ -357,14 +362,16 @@ void FailoverHost::publish(Instant now) {
         const uint32_t needed = replicas_needed(rule, control_->peers);
         if (needed <= control_->peers) in_use = std::max(in_use, needed);
     }
-    const bool is_durable =
-        leads && (start_.settings.commit.rule.level >= AckLevel::durable ||
-                  may_elect_without_copies(start_.list.config, connection_rules(control_, now)));
+    const AckRule& own = start_.settings.commit.rule;
+    const std::optional<AckRule> unprotected =
+        own.level >= AckLevel::durable && start_.list.config.lag_max_on_failover > 0
+            ? own
+            : unprotected_rule(start_.list.config, seen.policy.k, connection_rules(control_, now));
     control_.set_failover(failover_status(
         {start_.list, link_, seen, self(), log_.value_or(failover::LogState{}), start_.endpoint,
          now - led_ > start_.list.config.timing.lease, following(now),
          start_.settings.failover.authority, authority_ ? authority_->report() : AuthorityReport{},
-         in_use, std::move(held), is_durable,
+         in_use, std::move(held), leads ? unprotected : std::nullopt,
          setting_not_in_force(start_.list.config, start_.settings),
          !leads && start_.settings.failover.nofailover}));
 }

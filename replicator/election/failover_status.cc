@@ -149,10 +149,14 @@ std::string problem_of(const FailoverFacts& facts) {
     const bool judges = follows ? why_not_eligible(facts).empty()
                                 : facts.view.leader == failover::LeaderPhase::open;
     if (why.empty() && judges) why = why_irreplaceable(facts);
-    if (why.empty() && facts.commits_are_durable && facts.list.config.lag_max_on_failover > 0) {
+    if (why.empty() && facts.unprotected && facts.list.config.lag_max_on_failover > 0) {
         return "an election may lose confirmed commits, because the voters were founded without "
                "`ack`; put it into the settings, stop all daemons, and run `tanist members "
                "forget-voters` on each node";
+    }
+    if (why.empty() && facts.unprotected) {
+        return "an election may lose confirmed commits, because a connection waits only for " +
+               to_string(*facts.unprotected) + "; let it use the node's `ack`";
     }
     if (why.empty() && !facts.unused_setting.empty()) {
         return facts.unused_setting +

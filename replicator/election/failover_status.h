@@ -21,11 +21,11 @@ struct FailoverFacts {
     std::vector<NodeKey> following;  // the voters that are known to be there; see FailoverHost
     std::string authority;           // this node's setting
     AuthorityReport authority_report;
-    size_t replicas_in_use = 0;        // leader: the most that a rule in force needs
-    std::vector<NodeKey> held = {};    // leader: the voters that an operator holds
-    bool commits_are_durable = false;  // leader: by its settings, or by a connection at risk
-    std::string unused_setting = {};   // see setting_not_in_force()
-    bool nofailover = false;           // by this node's settings, which the voters may not know yet
+    size_t replicas_in_use = 0;               // leader: the most that a rule in force needs
+    std::vector<NodeKey> held = {};           // leader: the voters that an operator holds
+    std::optional<AckRule> unprotected = {};  // leader: an election may lose its commits
+    std::string unused_setting = {};          // see setting_not_in_force()
+    bool nofailover = false;  // by this node's settings, which the voters may not know yet
 };
 
 std::string failover_status(const FailoverFacts& facts);

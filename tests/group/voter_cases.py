@@ -55,6 +55,12 @@ def voters_without_ack_say_that_a_majority_may_lack_a_connections_durable_commit
     eventually(lambda: 'founded without' in lab.problems('a'))
 
 
+@case
+def voters_say_that_an_election_may_lose_the_commits_of_a_connection_with_a_weaker_rule(lab):
+    elect(lab, 'abcde', 'durable:2'), insert(lab.waiting('a/x.db', 'durable:1'), 1)
+    eventually(lambda: 'waits only for durable:1' in lab.problems('a'))
+
+
 def two_of_five_leave(lab, ack, are_dead):
     elect(lab, 'abcde', ack), lab.kill(*'de' * are_dead), remove(lab, 'a', 'de')
     eventually(lambda: voters(lab, 'a') == 3 and not commit_in(lab, 'a', '5s'))
