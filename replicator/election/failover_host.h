@@ -74,6 +74,7 @@ class FailoverHost {
     void run();
     void decide_whether_to_stand(Instant now);
     bool is_needless_candidacy(const failover::event::Received& received, Instant now);
+    bool is_early_candidacy(const failover::event::Received& received) const;
     void take_inbox();
     // False: a role is changing, and the event must be repeated.
     bool step(const failover::Event& event);

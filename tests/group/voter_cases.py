@@ -130,3 +130,11 @@ def voters_get_no_further_list_from_a_leader_without_a_lease(lab):
     silence = lambda: max([one['heard_seconds_ago'] or 0 for one in failover().get('voters', ()) if one['name'] == 'c'], default=0)
     eventually(lambda: silence() > 4), lab.add('a', 'g'), eventually(lambda: voters(lab, 'a') == 7 or silence() > 8)
     assert voters(lab, 'a') == 6
+
+
+@case
+def a_restarted_primary_votes_for_nobody_who_lacks_its_unpacked_commits(lab):
+    elect(lab, 'abc', 'async', max_lag_on_failover='off', priority=1), lab.streams('a', 2), lab.kill('a')
+    run('a/x.db', 'INSERT INTO ballast VALUES(randomblob(2000000)); INSERT INTO t VALUES(1)')
+    eventually(lambda: all('no primary is known' in lab.problems(node) for node in 'bc'))
+    lab.start('a'), lab.leader(), shows('b/x.db', 1)
