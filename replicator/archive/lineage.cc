@@ -37,6 +37,16 @@ std::string describe(const HistorySpan& span) {
            to_string(span.origin.began) + " to " + to_string(span.ended) + ")";
 }
 
+Error refuse_choice(const std::string& doubt, const HistorySpan& one, const HistorySpan& other) {
+    return refused(doubt + "; restore from the folder of the right one, or move the other away: " +
+                   describe(one) + " or " + describe(other));
+}
+
+// A history whose origin is damaged may be of any database.
+bool may_be_of(const HistorySpan& span, const std::string& database) {
+    return span.origin.database == database || span.origin.database.empty();
+}
+
 }  // namespace
 
 Result<std::vector<HistorySpan>> read_spans(const std::vector<HistoryFolder>& histories) {
@@ -96,13 +106,11 @@ void order_by_descent(std::vector<HistorySpan>& spans, UtcTime now) {
     std::ranges::sort(spans, {}, [](const HistorySpan& span) { return span.origin.began; });
 }
 
-// A history whose origin is damaged may be of any database.
 std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,
                                     const std::string& database) {
     std::set<GroupId> roots;
     for (const HistorySpan& span : spans) {
-        if (span.origin.database == database || span.origin.database.empty())
-            roots.insert(root_of(spans, span));
+        if (may_be_of(span, database)) roots.insert(root_of(spans, span));
     }
     std::vector<HistorySpan> lineage = spans;
     std::erase_if(lineage,
@@ -135,17 +143,27 @@ Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
                             : other->overlaps(*last) || other->ended == last->ended
                                 ? "two clusters wrote to this archive at the same time"
                                 : nullptr;
-        if (other == last || doubt == nullptr) continue;
-        return refused(std::string(doubt) +
-                       "; restore from the folder of the right one, or move the other away: " +
-                       describe(*last) + " or " + describe(*other));
+        if (other != last && doubt != nullptr) return refuse_choice(doubt, *last, *other);
     }
     return last;
 }
 
+Status refuse_other_path(const std::vector<HistorySpan>& spans, const HistorySpan& chosen,
+                         const std::string& database) {
+    if (may_be_of(chosen, database)) return ok_status();
+    for (auto own = spans.rbegin(); own != spans.rend(); ++own) {
+        if (own->has_base && may_be_of(*own, database))
+            return refuse_choice("the newest history is of another path, and may be of a copy",
+                                 chosen, *own);
+    }
+    return ok_status();
+}
+
 std::string describe_conflict(const std::vector<HistorySpan>& spans, const HistorySpan& own) {
-    if (const auto chosen = choose_history(spans, Latest{}); !chosen)
-        return "a restore cannot choose: " + chosen.error().message;
+    const auto chosen = choose_history(spans, Latest{});
+    const Status certain =
+        chosen ? refuse_other_path(spans, **chosen, own.origin.database) : chosen.error();
+    if (!certain) return "a restore cannot choose: " + certain.error().message;
     const HistorySpan* child = &own;
     for (size_t step = 0; step < spans.size(); ++step) {
         const auto parent = std::ranges::find(spans, child->origin.parent,

@@ -40,8 +40,12 @@ std::vector<HistorySpan> lineage_of(const std::vector<HistorySpan>& spans,
 // has a base. refused: the choice is ambiguous. Requires: `spans` is not empty. Pure.
 Result<const HistorySpan*> choose_history(const std::vector<HistorySpan>& spans,
                                           const RestoreTarget& target);
-// "": a restore can choose among `spans`, and no ancestor of `own` has grown after its child was
-// restored. Pure.
+// refused: `chosen` is of another path, and `database` may have a history of its own. The archive
+// does not show whether the database has moved there, or whether that is only a copy. Pure.
+Status refuse_other_path(const std::vector<HistorySpan>& spans, const HistorySpan& chosen,
+                         const std::string& database);
+// "": restore_if_missing can choose among `spans`, and no ancestor of `own` has grown after its
+// child was restored. Pure.
 std::string describe_conflict(const std::vector<HistorySpan>& spans, const HistorySpan& own);
 
 // The histories of the same path that ended before `own` began, and that no restore to a moment

@@ -249,6 +249,7 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     const std::vector<HistorySpan> own = lineage_of(archive->histories, layout.db);
     if (own.empty() && whom == RestoreFor::some_file) return Missing::of_another_path;
     const auto chosen = TANIST_TRY(history_for(own.empty() ? archive->histories : own, Latest{}));
+    TANIST_TRY(refuse_other_path(own, *chosen, layout.db));
     const HistoryFolder& history = chosen->history;
     if (chosen->origin.database.ends_with(Layout::kPack) && !layout.is_group())
         return invalid(to_string(location) +

@@ -217,6 +217,15 @@ Exit run_restore(const Options& options) {
             "time. "
             "To choose, restore from the folder of a history.");
     }
+    for (const HistorySpan& parent : archive.histories) {
+        const std::string& path = parent.origin.database;
+        if (parent.history.group() != span->origin.parent || path.empty() ||
+            path == span->origin.database)
+            continue;
+        plan->remarks.push_back(
+            "That database began as a copy of " + path +
+            ". Unless it has replaced that one, restore from: " + parent.history.where());
+    }
     if (!unchecked.empty()) plan->remarks.push_back("Not checked: " + unchecked);
     print_restored(options, *span, *plan, options.check && !options.dry_run && unchecked.empty());
     if (archive.histories.size() > 1 && !options.json) {

@@ -1,0 +1,52 @@
+"""Which of the histories in one archive a restore takes."""
+import shutil
+
+from archive_cases import commit, doctor_at_rest, fail_over, has_problem, restored, set_up, start
+from groups import *
+
+
+def filling(lab):
+    return '--archive', lab.folder + '/archive', '--restore-if-missing', 'true'
+
+
+def lose(lab, node):
+    lab.stop(node), shutil.rmtree(node), os.mkdir(node)
+
+
+def fill(lab, path):
+    daemon = lab.daemon(path, *filling(lab))
+    lab.wait_archived(path), daemon.terminate(), daemon.wait()
+
+
+def open_in_environment(lab, path):
+    """Returns the error."""
+    return subprocess.run(['sqlite3', ':memory:', f'.load {lab.build}/tanist', '.open ' + path], capture_output=True, text=True,
+                          env=dict(os.environ, TANIST_ARCHIVE=lab.folder + '/archive', TANIST_RESTORE_IF_MISSING='true',
+                                   TANIST_DAEMON=lab.build + '/tanistd', TANIST_SHIP='thread')).stderr
+
+
+def remarks(lab):
+    return lab.must('restore', 'archive', '--dry-run')['remarks']
+
+
+def archive_an_earlier_copy(lab):
+    """Returns the folder of the original, whose daemon has stopped."""
+    set_up(lab), (before := commit(lab, 'a', 1)), commit(lab, 'a', 2), lab.stop('a'), (folders := glob.glob('archive/*'))
+    os.mkdir('c'), lab.must('restore', 'archive', 'c/x.db', '--to-position', before), lab.must('init', 'c/x.db')
+    start(lab, 'c'), lab.wait_archived('c/x.db'), lab.stop('c')
+    return folders[0]
+
+
+@case
+def lineage_fills_no_database_from_its_copy_at_another_path(lab):
+    original = archive_an_earlier_copy(lab)
+    shutil.rmtree('a'), os.mkdir('a')
+    assert original in open_in_environment(lab, 'a/x.db') and original in lab.refusal('--db', 'a/x.db', *filling(lab))
+    lab.must('restore', original, 'a/x.db'), fill(lab, 'a/x.db'), shutil.rmtree('a'), os.mkdir('a'), fill(lab, 'a/x.db')
+    assert values('a/x.db') == [1, 2]
+
+
+@case
+def lineage_of_a_copy_is_named_by_restore_and_by_the_idle_original(lab):
+    assert archive_an_earlier_copy(lab) in str(remarks(lab))
+    start(lab, 'a', every='1h'), has_problem(lab, 'a', 'of another path')
