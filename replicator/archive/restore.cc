@@ -246,8 +246,10 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
              {{"archive", to_string(location)}, {"database", layout.db}});
         return Missing::archive_is_empty;
     }
+    const auto names_path = [&](const auto& span) { return span.origin.database == layout.db; };
+    if (whom == RestoreFor::some_file && std::ranges::none_of(archive->histories, names_path))
+        return Missing::of_another_path;
     const std::vector<HistorySpan> own = lineage_of(archive->histories, layout.db);
-    if (own.empty() && whom == RestoreFor::some_file) return Missing::of_another_path;
     const auto chosen = TANIST_TRY(history_for(own.empty() ? archive->histories : own, Latest{}));
     TANIST_TRY(refuse_other_path(own, *chosen, layout.db));
     const HistoryFolder& history = chosen->history;

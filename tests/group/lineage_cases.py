@@ -50,3 +50,19 @@ def lineage_fills_no_database_from_its_copy_at_another_path(lab):
 def lineage_of_a_copy_is_named_by_restore_and_by_the_idle_original(lab):
     assert archive_an_earlier_copy(lab) in str(remarks(lab))
     start(lab, 'a', every='1h'), has_problem(lab, 'a', 'of another path')
+
+
+@case
+def lineage_without_an_origin_fills_no_other_file_of_a_program(lab):
+    set_up(lab), commit(lab, 'a', 1), lose(lab, 'a'), (origins := glob.glob('archive/*/origin')), fill(lab, 'a/x.db')
+    os.remove(*origins), shutil.rmtree('a'), os.mkdir('a')
+    assert 'TANIST_ARCHIVE holds' in open_in_environment(lab, 'a/cache.db')
+    assert open_in_environment(lab, 'a/x.db') == '' and values('a/x.db') == [1]
+
+
+@case
+def lineage_without_an_origin_gives_no_pack_for_a_database(lab):
+    create('a/x.db', 1), lab.must('init', 'a'), fill(lab, 'a'), os.remove(*glob.glob('archive/*/origin'))
+    assert 'of a group' in str(lab.tanist('restore', 'archive', 'out')) and not glob.glob('*out*')
+    lab.must('restore', 'archive', 'out/')
+    assert values('out/x.db') == [1]

@@ -5,6 +5,7 @@
 #include "failover/cli/output.h"
 #include "failover/cli/which_database.h"
 #include "replicator/archive/restore.h"
+#include "replicator/group/pack.h"
 #include "replicator/members/log_key.h"
 #include "replicator/os/clock.h"
 #include "replicator/os/file.h"
@@ -133,18 +134,28 @@ Status check_integrity(const std::string& copy, std::string& unchecked) {
         found.damage);
 }
 
+// If a history has lost its origin, only the content shows that it is of a group.
+Status refuse_pack(const std::string& copy) {
+    const ActingAsOwner owner(directory_of(copy));
+    const auto pack = Pack::open(linked_sqlite(), copy);
+    if (!pack || !(*pack)->begin_read()) return ok_status();
+    return refused(
+        "that history is of a group; name a directory to write, with a slash at its end");
+}
+
 Result<RestorePlan> carry_out(const Options& options, const HistorySpan& span,
                               const RestoreTarget& target, std::string& unchecked) {
     const HistoryFolder& history = span.history;
-    const auto accept = [&](const std::string& path) {
+    const bool is_group = span.origin.database.ends_with(Layout::kPack) || !options.only.empty() ||
+                          options.out.ends_with('/');
+    const auto accept = [&](const std::string& path) -> Status {
+        if (!is_group && span.origin.database.empty()) TANIST_TRY(refuse_pack(path));
         return options.check ? check_integrity(path, unchecked) : ok_status();
     };
     const auto copy = [&](const std::string& out) {
         return restore(history, {target, out, accept});
     };
     if (!options.dry_run) {
-        const bool is_group = span.origin.database.ends_with(Layout::kPack) ||
-                              !options.only.empty() || options.out.ends_with('/');
         return is_group ? copy_group({options.out, options.only, options.check}, copy, unchecked)
                         : copy(options.out);
     }
