@@ -31,7 +31,9 @@ Status ensure_origin(const HistoryFolder& history, const Catalog& catalog, const
     if (!origin && origin.error().code != Errc::corrupt) return origin.error();
     const UtcTime began =
         catalog.bases.empty() ? utc_time_of(unix_now_ns()) : catalog.bases.front().time;
-    const RestoredMark mark = read_restored_mark(db);
+    RestoredMark mark = read_restored_mark(db);
+    // A node that keeps its directory through a restore continues its history.
+    if (mark.history == history.group()) mark = {};
     if (!origin) origin = Origin{began, "", mark.history, mark.end};
     if (!origin->parent.is_zero() && mark.end == Position{} && catalog.logs.empty() &&
         catalog.bases.empty()) {

@@ -178,6 +178,8 @@ Result<Origin> HistoryFolder::read_origin() const {
     origin.database = in.text(kPathBytesMax);
     if (in.left() > 0) origin.parent_end = {Epoch(in.u64()), Lsn(in.u64())};
     if (!has_content || !in.ok()) return corrupt(where(kOriginName) + " is damaged");
+    // Earlier versions could write a history as its own parent.
+    if (origin.parent == group_) return Origin{origin.began, origin.database, {}};
     return origin;
 }
 

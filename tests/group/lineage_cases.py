@@ -1,6 +1,4 @@
 """Which of the histories in one archive a restore takes."""
-import shutil
-
 from archive_cases import commit, doctor_at_rest, fail_over, has_problem, restored, set_up, start
 from groups import *
 
@@ -66,3 +64,10 @@ def lineage_without_an_origin_gives_no_pack_for_a_database(lab):
     assert 'of a group' in str(lab.tanist('restore', 'archive', 'out')) and not glob.glob('*out*')
     lab.must('restore', 'archive', 'out/')
     assert values('out/x.db') == [1]
+
+
+@case
+def lineage_has_no_history_as_its_own_parent(lab):
+    set_up(lab), commit(lab, 'a', 1), lab.stop('a'), subprocess.run('rm -f a/x.db a/x.db-wal a/x.db-shm', shell=True)
+    fill(lab, 'a/x.db'), shutil.rmtree('archive'), start(lab, 'a'), commit(lab, 'a', 2)
+    assert 'after its restore' not in doctor_at_rest(lab) and restored(lab) == [1, 2]
