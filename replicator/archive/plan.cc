@@ -41,9 +41,15 @@ class Planner {
             TANIST_TRY(plan(timelines_.front(), end_of(*timelines_.front().logs.back())));
         for (const Timeline& branch : timelines_) {
             const RecordMark end = end_of(*branch.logs.back());
-            if (branch.is_branch && end.point.position.epoch == chosen.target.epoch)
+            if (!branch.is_branch) continue;
+            if (end.point.position.epoch == chosen.target.epoch) {
                 chosen.remarks.push_back("A copy of the primary wrote other commits, up to " +
                                          say(end));
+            } else if (end.time > chosen.time) {
+                chosen.remarks.push_back(
+                    "The primary of an earlier epoch wrote later records: --to-position " +
+                    to_string(end.point.position));
+            }
         }
         return chosen;
     }

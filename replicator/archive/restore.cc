@@ -268,6 +268,9 @@ Result<Missing> restore_missing(const Layout& layout, const Settings& settings, 
     };
     const RestorePlan plan = TANIST_TRY(restore(history, {Latest{}, layout.db, set_up}));
     if (whom == RestoreFor::replica) return Missing::restored;
+    for (const std::string& remark : plan.remarks)
+        note(NoteLevel::warning, "the archive has records that were not restored",
+             {{"remark", remark}});
     const std::string mark = to_string(history.group()) + " " + to_string(plan.target);
     TANIST_TRY(replace_file(layout.restored(), view_of(mark)));
     return Missing::restored;

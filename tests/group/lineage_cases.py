@@ -1,4 +1,6 @@
 """Which of the histories in one archive a restore takes."""
+import shutil
+
 from archive_cases import commit, doctor_at_rest, fail_over, has_problem, restored, set_up, start
 from groups import *
 
@@ -71,3 +73,11 @@ def lineage_has_no_history_as_its_own_parent(lab):
     set_up(lab), commit(lab, 'a', 1), lab.stop('a'), subprocess.run('rm -f a/x.db a/x.db-wal a/x.db-shm', shell=True)
     fill(lab, 'a/x.db'), shutil.rmtree('archive'), start(lab, 'a'), commit(lab, 'a', 2)
     assert 'after its restore' not in doctor_at_rest(lab) and restored(lab) == [1, 2]
+
+
+@case
+def lineage_names_later_records_of_an_earlier_epoch(lab):
+    set_up(lab, 'b'), lab.stop('b'), commit(lab, 'a', 1), fail_over(lab), commit(lab, 'b', 7), lose(lab, 'b')
+    assert not remarks(lab)
+    start(lab, 'a'), insert(lab.connect('a/x.db'), 2)
+    eventually(lambda: any(restored(lab, *remark.split()[-2:]) == [1, 2] for remark in remarks(lab)))
