@@ -5,6 +5,7 @@
 
 #include "replicator/archive/lineage.h"
 #include "replicator/archive/log_file.h"
+#include "replicator/os/layout.h"
 #include "replicator/os/notes.h"
 #include "replicator/os/priority.h"
 
@@ -16,6 +17,7 @@ constexpr Nanos kPollBusy = 50ms;
 constexpr Nanos kPollIdle = 1s;
 constexpr Nanos kLogRetryFirst = 250ms;
 constexpr Nanos kLogRetryLast = 10s;
+constexpr const char* kDiskNote = "/archive-disk";
 
 Result<ArchivePoint> point_in_log(const Log& log, LogReader& reader, Lsn lsn) {
     if (const LogPoint base = log.base(); base.position.lsn == lsn) return ArchivePoint::of(base);
@@ -65,7 +67,8 @@ Status refuse_plain_text(const HistoryFolder& history, const Catalog& catalog,
 Archiver::Archiver(ArchiverOptions options, Control& control)
     : options_(std::move(options)),
       control_(control),
-      store_(open_store(options_.settings.location_for(options_.db), stop_.fd())),
+      store_(open_store(options_.settings.location_for(options_.db), stop_.fd(),
+                        Layout(options_.db).directory + kDiskNote)),
       history_(*store_, options_.settings.location_for(options_.db), options_.group, options_.keys),
       schedule_(options_.settings.base_every),
       clock_(options_.settings.keep) {

@@ -4,6 +4,7 @@
 //   tanist.toml   settings, edited by people                config/settings.h
 //   rule          commit settings from a service's options  config/commit_settings.h
 //   archive-rule  the same for the archive                  config/commit_settings.h
+//   archive-disk  the disk of the archive's directory       store/store.h
 //   identity      this node's Ed25519 seed, 0600            members/identity.h
 //   node          role, cluster and group ids, epoch; text  config/node_file.h
 //   members       nodes, keys, rights, voters; text         members/member_list.h

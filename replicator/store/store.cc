@@ -1,5 +1,6 @@
 #include "replicator/store/store.h"
 
+#include "replicator/base/text/printable.h"
 #include "replicator/config/trust.h"
 #include "replicator/os/file.h"
 #include "replicator/os/owner.h"
@@ -8,16 +9,31 @@
 namespace tanist {
 namespace {
 
+constexpr uint64_t kDiskNoteBytesMax = 8192;
+
+// Identifies the disk of `root` by a directory that outlasts the removal of `root`. The mount table
+// cannot do that: in a container or under ReadWritePaths, an empty mount point is mounted itself.
+// "": not known.
+std::string disk_of(const std::string& root) {
+    const Result<FileStat> own = stat_path(root);
+    const Result<FileStat> parent = stat_path(directory_of(root));
+    const bool is_mount_point = own && parent && own->device != parent->device;
+    return birth_of((is_mount_point ? root : directory_of(root)) + "/.");
+}
+
 // Only the store's own directory is created, never its parent: that may be on a disk that is not
 // mounted.
 class DirectoryStore final : public Store {
   public:
-    explicit DirectoryStore(const Location& location)
-        : root_(location.path), as_owner_(location.read_as_owner) {}
+    DirectoryStore(const Location& location, std::string disk_note)
+        : root_(location.path),
+          as_owner_(location.read_as_owner),
+          disk_note_(std::move(disk_note)) {}
 
     Status put(const std::string& name, ByteView content) override {
         const std::string path = root_ + "/" + name;
         Status done = check_way_to(name);
+        if (done) done = check_disk();
         for (size_t end = root_.size(); end != std::string::npos; end = path.find('/', end + 1)) {
             if (done) done = make_directory(path.substr(0, end));
             if (done) done = check_trusted_directory(path.substr(0, end));
@@ -48,6 +64,7 @@ class DirectoryStore final : public Store {
                                            const std::string& after) override {
         const auto owner = act_as_reader();
         TANIST_TRY(check_way_to(folder + "/"));
+        TANIST_TRY(check_disk());
         const std::string directory = root_ + "/" + folder;
         const Result<std::vector<std::string>> names = list_directory(directory);
         std::vector<StoredObject> objects;
@@ -85,14 +102,40 @@ class DirectoryStore final : public Store {
         return ok_status();
     }
 
+    // A store with content is accepted on any disk, because it may have been moved there.
+    Status check_disk() const {
+        const std::string disk = disk_note_.empty() ? "" : disk_of(root_);
+        if (disk.empty()) return ok_status();
+        const Result<Bytes> bytes = read_if_there(disk_note_, kDiskNoteBytesMax);
+        const std::string noted = bytes ? std::string(bytes->begin(), bytes->end()) : "";
+        const std::string now = root_ + "\n" + disk + "\n";
+        if (noted == now) return ok_status();
+        const Result<std::vector<std::string>> names = list_directory(root_);
+        if (!names && names.error().code != Errc::not_found) return names.error();
+        if (names && !names->empty()) {
+            // If the database's disk is full, archiving must go on. The next call tries again.
+            static_cast<void>(replace_file(disk_note_, view_of(now)));
+        } else if (!bytes) {
+            return bytes.error();
+        } else if (noted.starts_with(root_ + "\n")) {
+            return Error{Errc::io, root_ +
+                                       " has lost its files, and its disk seems to be another; "
+                                       "mount the disk, or begin a new archive there with: rm " +
+                                       shell_word(disk_note_)};
+        }
+        return ok_status();
+    }
+
     const std::string root_;
     const bool as_owner_;
+    const std::string disk_note_;
 };
 
 }  // namespace
 
-std::unique_ptr<Store> open_store(const Location& location, int stop_fd) {
-    if (location.bucket.empty()) return std::make_unique<DirectoryStore>(location);
+std::unique_ptr<Store> open_store(const Location& location, int stop_fd,
+                                  const std::string& disk_note) {
+    if (location.bucket.empty()) return std::make_unique<DirectoryStore>(location, disk_note);
     return open_s3_store(location, stop_fd);
 }
 

@@ -38,6 +38,9 @@ class Store {
 };
 
 // Does no I/O. Once `stop_fd` is readable, requests to a server end at once; -1: never.
-std::unique_ptr<Store> open_store(const Location& location, int stop_fd);
+// In the file `disk_note`, a directory store remembers its disk. If the store is later empty and on
+// another disk, put() and list() fail. "": nothing is remembered.
+std::unique_ptr<Store> open_store(const Location& location, int stop_fd,
+                                  const std::string& disk_note = "");
 
 }  // namespace tanist

@@ -187,3 +187,24 @@ def an_unreadable_other_history_is_reported_during_a_base(lab):
         eventually(lambda: insert(db, 1) or other in lab.problems('a/x.db'))
     assert open('a.log').read().split(other)[0].count('a base is archived') == 1
     os.remove(other + '/base'), lab.wait_archived('a/x.db'), eventually(lambda: not lab.problems('a/x.db'))
+
+
+def archive_on_disk(lab, archive):
+    lab.small_disk('disk'), lab.mount('backup', '--bind', 'disk'), create('a/x.db'), lab.must('init', 'a/x.db')
+    lab.serve('a', '--db', 'a/x.db', '--archive', archive, '--archive-every', '20ms'), lab.wait_archived('a/x.db')
+
+
+@case
+def no_archive_begins_below_the_mount_point_of_its_disk(lab):
+    archive_on_disk(lab, 'backup/app'), lab.stop('a'), subprocess.run(['umount', 'backup'], check=True)
+    lab.serve('a', '--db', 'a/x.db'), insert(lab.connect('a/x.db'), 1), has_problem(lab, 'a', 'mount the disk')
+    assert not os.listdir('backup')
+    lab.mount('backup', '--bind', 'disk'), lab.wait_archived('a/x.db')
+    lab.must('restore', 'disk/app', 'out.db'), shows('out.db', 1)
+
+
+@case
+def an_archive_begins_on_another_disk_only_if_the_operator_says_so(lab):
+    archive_on_disk(lab, 'backup'), subprocess.run(['umount', '-l', 'backup'], check=True), lab.small_disk('backup')
+    insert(lab.connect('a/x.db'), 1), has_problem(lab, 'a', 'mount the disk'), os.remove('a/x.db-tanist/archive-disk')
+    eventually(lambda: 'error' not in lab.tanist('restore', 'backup', 'out.db')), shows('out.db', 1)
