@@ -88,8 +88,8 @@ Status Archiver::maintain_bases() {
     return maintained;
 }
 
-// A replica adds only to a history that it can restore. If it cannot, its key may differ from the
-// primary's.
+// A replica adds only to a history that it can restore. A primary cannot tell a wrong key from a
+// rotated one, so the replica must report its key before a failover.
 Status Archiver::assist_primary(const Survey& found) {
     const Lsn applied(control_->applied_lsn.load());
     const Lsn archived = found.catalog.logs.empty() ? Lsn(0) : found.catalog.tip()->last.lsn();
@@ -99,6 +99,15 @@ Status Archiver::assist_primary(const Survey& found) {
     } else if (boot_now() >= awaited_by_) {
         return invalid("the primary does not add its commits to " + history_.where() +
                        "; see its status, and give all nodes the same archive");
+    }
+    const ArchivedFile* tip = found.catalog.tip();
+    if (!found.latest && tip != nullptr && tip->key != history_.key()) {
+        return invalid(
+            history_.key() == 0
+                ? "the archive is encrypted, so this node would archive nothing after a failover; "
+                  "set encrypt_at_rest = true, with the primary's key"
+                : "the primary does not archive with this node's key, which a restore would need "
+                  "after a failover; give all nodes the same encrypt_at_rest_key");
     }
     const bool makes = found.latest && schedule_.step(found, Nanos(0), utc_now(), boot_now()) ==
                                            BaseSchedule::Verdict::make;

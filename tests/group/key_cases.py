@@ -85,3 +85,26 @@ def a_daemon_keeps_its_secret_when_it_begins_a_new_log(lab):
     sealed_pair(lab), replace_key(lab, 'b'), shutil.rmtree(B + '-tanist/log')
     eventually(lambda: os.path.exists(B + '-tanist/log')), insert(lab.waiting(A), 2)
     assert "key's file" in lab.problems(B)
+
+
+def archived_pair(lab):
+    sealed_pair(lab, '--archive', lab.folder + '/archive', '--archive-every', '20ms'), lab.wait_archived(A)
+
+
+def rotate(lab, node):
+    lab.stop(node), shutil.rmtree(node + '/x.db-tanist/log'), shutil.copy('new.key', node + '.key'), lab.serve(node, *sealed(node))
+
+
+@case
+def a_replica_reports_another_secret_than_the_archive_has_until_the_rotation_ends(lab):
+    archived_pair(lab), lab.must('log', 'make-key', 'new.key'), rotate(lab, 'b')
+    eventually(lambda: "this node's key" in lab.problems(B)), insert(lab.waiting(A), 2), lab.must('switchover', A, '--to', lab.endpoint('b'))
+    eventually(lambda: "this node's key" in lab.problems(A)), rotate(lab, 'a'), insert(lab.waiting(B), 3), lab.wait_archived(B)
+    eventually(lambda: not lab.problems(A) and not lab.problems(B))
+    lab.must('restore', 'archive', 'out.db', '--key-file', 'new.key'), shows('out.db', 1, 2, 3)
+
+
+@case
+def a_replica_reports_that_it_lacks_the_secret_of_the_archive(lab):
+    archived_pair(lab), lab.stop('b'), lab.serve('b', '--db', B, '--encrypt-at-rest', 'false')
+    eventually(lambda: 'would archive nothing' in lab.problems(B))
