@@ -42,6 +42,16 @@ Status remove_unfinished(const HistoryFolder& history, const Catalog& catalog, U
     return ok_status();
 }
 
+// The last moment before `time` at which a timeline with a base ends. Without one: `time`.
+UtcTime last_end_before(const Catalog& catalog, UtcTime time) {
+    for (const Timeline& timeline : timelines_of(catalog)) {
+        const UtcTime end = timeline.logs.back()->time;
+        if (!timeline.is_branch && end < time && timeline.first_base(catalog) != nullptr)
+            return end;
+    }
+    return time;
+}
+
 }  // namespace
 
 UtcTime RetentionClock::horizon(const Catalog& recent, UtcTime today, Instant now) {
@@ -92,8 +102,14 @@ Status remove_expired(const HistoryFolder& history, const Catalog& recent, UtcTi
         return ok_status();
     const Catalog catalog = TANIST_TRY(history.list(HistoryFolder::Extent::all));
     TANIST_TRY(remove_unfinished(history, catalog, now - kAbandonedAfter));
-    // If the horizon lies in a gap, or in files that cannot be read, everything stays for now.
-    const Result<RestorePlan> oldest = plan_restore(history, catalog.complete(damaged), horizon);
+    const Catalog usable = catalog.complete(damaged);
+    Result<RestorePlan> oldest = plan_restore(history, usable, horizon);
+    // If the horizon lies in a gap, the state before the gap may have lasted until then.
+    if (!oldest && oldest.error().code == Errc::not_found) {
+        horizon = last_end_before(usable, horizon);
+        oldest = plan_restore(history, usable, horizon);
+    }
+    // If the horizon lies before the first base, or in files that cannot be read, everything stays.
     if (!oldest) return ok_status();
     const std::vector<ArchivedFile> expired = expired_files(catalog, *oldest, horizon, now);
     if (expired.empty()) return ok_status();

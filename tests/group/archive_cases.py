@@ -208,3 +208,14 @@ def an_archive_begins_on_another_disk_only_if_the_operator_says_so(lab):
     archive_on_disk(lab, 'backup'), subprocess.run(['umount', '-l', 'backup'], check=True), lab.small_disk('backup')
     insert(lab.connect('a/x.db'), 1), has_problem(lab, 'a', 'mount the disk'), os.remove('a/x.db-tanist/archive-disk')
     eventually(lambda: 'error' not in lab.tanist('restore', 'backup', 'out.db')), shows('out.db', 1)
+
+
+@case
+def a_database_that_is_only_replaced_expires_and_keeps_the_state_before_the_gap(lab):
+    set_up(lab)
+    for day in 1, 2, 3:
+        lab.stop('a'), create('new', day), os.rename('new', 'a/x.db')
+        with lab.wrong_clock(3600) if day == 3 else contextlib.nullcontext():  # the horizon stays before the last state
+            start(lab, 'a'), lab.wait_archived('a/x.db')
+    lab.stop('a'), start(lab, 'a', '--keep', '400ms'), eventually(lambda: len(bases()) == 2)
+    assert restored(lab, '--to-position', '1:3') == [2] and restored(lab) == [3]

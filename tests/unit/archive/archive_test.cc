@@ -192,6 +192,24 @@ TEST_CASE_FIXTURE(Archive, "retention: each moment from the horizon on is restor
     CHECK(catalog().logs.size() + catalog().bases.size() == 2);
 }
 
+TEST_CASE_FIXTURE(Archive, "retention: a horizon in a gap keeps the last whole state before it") {
+    for (const char letter : {'a', 'b', '-', 'd'}) {
+        add(RecordKind::gap, 0);
+        commit("");
+        if (letter != '-') add_base(letter);
+    }
+    std::string kept = "--b-d";
+    SUBCASE("all bases are whole") {}
+    SUBCASE("one is damaged") {
+        const ArchivedFile base = plan_restore(history, catalog(), at(3))->base;
+        REQUIRE(replace_file(history.where(base.name()), view_of("rot")));
+        CHECK(!remove_expired(history, catalog(), at(4) + 1ms, at(99), damaged));
+        kept = "-a--d";
+    }
+    REQUIRE(remove_expired(history, catalog(), at(4) + 1ms, at(99), damaged));
+    CHECK(restored_from(1) == kept);
+}
+
 TEST_CASE_FIXTURE(Archive, "retention: a discarded branch stays until it has expired itself") {
     commit("a");
     const LogPoint fork = log->end();
