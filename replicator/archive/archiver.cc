@@ -243,6 +243,7 @@ Status Archiver::resume(LogReader& reader) {
         Catalog catalog = TANIST_TRY(history_.list(extent));
         TANIST_TRY(refuse_plain_text(history_, catalog, options_.db));
         TANIST_TRY(ensure_origin(history_, catalog, options_.db));
+        catalog.emptied.clear();  // a torn end is removed below, or it would stay as a branch
         std::vector<ArchivedFile> files = catalog.complete().logs;
         std::ranges::sort(files, precedes);
         for (const ArchivedFile& file : catalog.logs)

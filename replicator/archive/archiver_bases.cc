@@ -170,7 +170,8 @@ Result<Survey> Archiver::survey_and_publish() {
                          ", so a restore ignores this node; if this node is the rightful primary, "
                          "give it another archive"};
     }
-    if (tip == nullptr || tip->sequence < written || !origin) {
+    if (tip == nullptr || tip->sequence < written || !origin ||
+        (tip->sequence == written && found->catalog.emptied.contains(tip->id))) {
         resume_due_ = true;
         return corrupt(history_.where() + " has lost files that were written to it");
     }

@@ -34,8 +34,11 @@ bool precedes(const ArchivedFile& a, const ArchivedFile& b) {
 
 Catalog Catalog::complete(const DamagedBases& damaged) const {
     const auto lacks_part = [&](const ArchivedFile& file) {
+        if (emptied.contains(file.id)) return true;
         const auto found = parts.find(file.id);
-        return (found == parts.end() ? 0 : found->second.size()) + 1 < file.parts;
+        if (found == parts.end()) return file.parts > 1;
+        return found->second.size() + 1 < file.parts ||
+               std::ranges::count(found->second, uint64_t{0}, &StoredObject::bytes) > 0;
     };
     Catalog rest = *this;
     std::erase_if(rest.bases, lacks_part);
@@ -82,6 +85,7 @@ Status HistoryFolder::list_folder(const std::string& folder, const std::string& 
         if (const std::optional<ArchivedFile> file = parse_archived_name(name)) {
             const std::array by_kind = {&catalog.bases, &catalog.logs, &catalog.hashes};
             by_kind[static_cast<size_t>(file->kind)]->push_back(*file);
+            if (object.bytes == 0) catalog.emptied.insert(file->id);
         } else if (const auto id = id_of_part(object.name); id && folder == "part") {
             catalog.parts[*id].push_back(object);
         } else if (name.find(".zst.new-") != std::string::npos) {

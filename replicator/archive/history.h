@@ -30,11 +30,12 @@ struct Catalog {
     std::vector<ArchivedFile> hashes;
     // By ArchivedFile::id. Unfinished files have parts, too.
     std::map<uint64_t, std::vector<StoredObject>> parts;
+    std::set<uint64_t> emptied;  // the ids of the files whose last part has no bytes
     // Temporary files of killed writers. The names include the folder.
     std::vector<StoredObject> temporary;
     uint64_t stored_bytes = 0;
 
-    // The same without the files of which a part is missing, and without `damaged`.
+    // The same without the files of which a part is missing or empty, and without `damaged`.
     Catalog complete(const DamagedBases& damaged = {}) const;
     // The end of the history: the last log file of the highest epoch. Null: there is none.
     const ArchivedFile* tip() const;

@@ -219,3 +219,19 @@ def a_database_that_is_only_replaced_expires_and_keeps_the_state_before_the_gap(
             start(lab, 'a'), lab.wait_archived('a/x.db')
     lab.stop('a'), start(lab, 'a', '--keep', '400ms'), eventually(lambda: len(bases()) == 2)
     assert restored(lab, '--to-position', '1:3') == [2] and restored(lab) == [3]
+
+
+@case
+def a_last_log_file_that_has_no_bytes_is_written_again(lab):
+    set_up(lab), commit(lab, 'a', 1), os.truncate(max(glob.glob('archive/*/log/*')), 0)
+    eventually(lambda: 'error' not in lab.tanist('restore', 'archive', 'out.db')), shows('out.db', 1)
+
+
+@case
+def a_base_follows_a_file_of_the_archive_that_has_no_bytes(lab):
+    create('a/x.db', megabytes=10), lab.must('init', 'a/x.db'), start(lab, 'a'), lab.wait_archived('a/x.db')
+    for folder, index in ('part', 0), ('log', -2):
+        commit(lab, 'a', 1, 2), lab.stop('a'), os.truncate(sorted(glob.glob(f'archive/*/{folder}/*'))[index], 0)
+        assert 'error' in lab.tanist('restore', 'archive', '--dry-run')
+        start(lab, 'a'), lab.wait_archived('a/x.db')
+        assert restored(lab) == values('a/x.db')
