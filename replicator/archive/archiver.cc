@@ -129,9 +129,10 @@ void Archiver::report(std::string& failure, const Status& outcome) {
 }
 
 void Archiver::publish() {
-    const std::string& failure = !log_failure_.empty()    ? log_failure_
-                                 : !base_failure_.empty() ? base_failure_
-                                                          : survey_failure_;
+    const std::string& failure = !log_failure_.empty()      ? log_failure_
+                                 : !base_failure_.empty()   ? base_failure_
+                                 : !survey_failure_.empty() ? survey_failure_
+                                                            : read_failure_;
     const std::string conflict =
         has_met_copy_ ? "a copy of this node writes to the same archive, so a restore may give its "
                         "data; stop the copy, then restart this daemon"
@@ -235,6 +236,13 @@ bool Archiver::has_bad_block(const ArchivedFile& file, const Result<bool>& read,
     return !read && read.error().is_bad_read && known.lasts(file.name(), boot_now());
 }
 
+// The store works, but does not give this file. Cold storage, a missing right or another key must
+// stop no archiving.
+bool Archiver::is_denied(const Result<bool>& read) {
+    return !read && read.error().code != Errc::unreachable && read.error().code != Errc::busy &&
+           !read.error().is_bad_read;
+}
+
 Status Archiver::resume(LogReader& reader) {
     const Log& log = options_.primary->log;
     Lsn archived(INT64_MAX);  // a new archive has lost nothing
@@ -255,7 +263,10 @@ Status Archiver::resume(LogReader& reader) {
             Result<bool> is_torn = history_.is_torn(*file);
             // An unreadable file may come back, so it stays.
             if (has_bad_block(*file, is_torn, bad_logs_)) continue;
-            if (TANIST_TRY(std::move(is_torn))) {
+            if (is_denied(is_torn)) {
+                note(NoteLevel::warning, "a file of the archive is not checked",
+                     {{"reason", is_torn.error().message}});
+            } else if (TANIST_TRY(std::move(is_torn))) {
                 // If the removal fails, the next file still branches off before this one.
                 static_cast<void>(history_.remove(*file));
                 continue;

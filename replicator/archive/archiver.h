@@ -67,6 +67,7 @@ class Archiver {
     Status archive_log();
     bool is_lost(const Error& error, Lsn end);
     static bool has_bad_block(const ArchivedFile& file, const Result<bool>& read, BadBlocks& known);
+    static bool is_denied(const Result<bool>& read);
     Status resume(LogReader& reader);
     Status skip_to_end(LogReader& reader, Lsn archived);
     bool is_of_copy(const ArchivedFile& file) const;  // any thread
@@ -132,6 +133,7 @@ class Archiver {
     std::string log_failure_;  // "": the last try succeeded
     std::string base_failure_;
     std::string survey_failure_;  // of the last survey during a base
+    std::string read_failure_;    // of base_
     Instant due_since_;           // see ArchiveReport::due
     uint64_t files_ = 0;
     uint64_t failures_ = 0;

@@ -140,9 +140,15 @@ Result<Survey> Archiver::survey_and_publish() {
     const uint64_t written = written_;
     lock.unlock();
     Result<Survey> found = survey(history_, damaged_, written);
+    Status readable = ok_status();
     while (options_.primary && found && found->latest && found->latest->base.id != whole_base_) {
         const ArchivedFile& base = found->latest->base;
         Result<bool> is_torn = history_.is_torn(base);
+        // A new base may be denied as well, so none is made for this reason.
+        if (is_denied(is_torn)) {
+            readable = std::move(is_torn).error().in("a restore cannot read the newest base");
+            break;
+        }
         if (has_bad_block(base, is_torn, bad_bases_) || TANIST_TRY(std::move(is_torn))) {
             damaged_.insert(base.id);
             found = survey(history_, damaged_, written);
@@ -183,7 +189,7 @@ Result<Survey> Archiver::survey_and_publish() {
     }
     if (found->latest) base_ = found->latest->base;
     surveyed_ = breaks;
-    publish();
+    report(read_failure_, readable);
     return found;
 }
 

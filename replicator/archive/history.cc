@@ -150,13 +150,7 @@ Result<bool> HistoryFolder::is_torn(const ArchivedFile& file) const {
     for (int reads = 0; reads < 2; ++reads) {
         const Result<PartReader> part = read_part(file.name());
         if (part) return false;
-        const Errc code = part.error().code;
-        if (code == Errc::unreachable || code == Errc::busy || part.error().is_bad_read)
-            return part.error();
-        if (code == Errc::corrupt) continue;
-        note(NoteLevel::warning, "a file of the archive is not checked",
-             {{"reason", part.error().message}});
-        return false;
+        if (part.error().code != Errc::corrupt || part.error().is_bad_read) return part.error();
     }
     note(NoteLevel::warning, "a file of the archive is damaged, and another will replace it",
          {{"file", where(file.name())}});

@@ -67,8 +67,7 @@ class HistoryFolder {
     Result<PartReader> read_part(const std::string& name) const;
     Status check(const ArchivedFile& file) const;  // reads all its parts
     // A killed server may keep half an upload. Only a file's last part can be torn, because the
-    // others were confirmed before. Errors: unreachable, busy, a bad read. Other errors are only
-    // logged, so that cold storage or another key stops no archiving.
+    // others were confirmed before. An error: that part cannot be read.
     Result<bool> is_torn(const ArchivedFile& file) const;
     // Runs `put` once or more, and returns its last outcome. Empty: once.
     using Retry = std::function<Status(const std::function<Status()>& put)>;

@@ -235,3 +235,12 @@ def a_base_follows_a_file_of_the_archive_that_has_no_bytes(lab):
         assert 'error' in lab.tanist('restore', 'archive', '--dry-run')
         start(lab, 'a'), lab.wait_archived('a/x.db')
         assert restored(lab) == values('a/x.db')
+
+
+@case
+def an_unreadable_base_is_a_problem_and_stops_no_archiving(lab):
+    set_up(lab), lab.stop('a'), os.rename(base := bases()[0], 'aside'), os.makedirs(base + '/x')  # root may read any file
+    start(lab, 'a'), has_problem(lab, 'a', 'cannot read the newest base'), commit(lab, 'a', 1)
+    assert base in doctor_at_rest(lab) and bases() == [base]
+    start(lab, 'a', '--base-every', '400ms'), eventually(lambda: len(bases()) > 1 and not lab.problems('a/x.db'))
+    assert restored(lab) == [1]

@@ -178,8 +178,10 @@ Result<RestorePlan> plan_latest(const Layout& layout, const Settings& settings, 
     const auto opens = [&](const ArchivedFile& file) {
         return file.key == 0 || file.key == history.key();
     };
-    if (opens(plan.base) && std::ranges::all_of(plan.logs, opens)) return plan;
-    return refused("this node's key file does not open the newest state of the archive");
+    if (!opens(plan.base) || !std::ranges::all_of(plan.logs, opens))
+        return refused("this node's key file does not open the newest state of the archive");
+    TANIST_TRY(history.read_part(plan.base.name()));
+    return plan;
 }
 
 // Asks the archive itself, so it needs no engine. This user may lack the daemon's credentials.
