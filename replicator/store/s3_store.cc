@@ -1,6 +1,7 @@
 #include "replicator/store/s3_store.h"
 
 #include <algorithm>
+#include <atomic>
 #include <pugixml.hpp>
 
 #include "replicator/base/text/printable.h"
@@ -43,6 +44,12 @@ std::string bucket_url(const Location& location, const AwsAccount& account) {
     server = "s3." + account.region + ".amazonaws.com";
     const bool dotted = location.bucket.find('.') != std::string::npos;
     return "https://" + (dotted ? server + "/" + location.bucket : location.bucket + "." + server);
+}
+
+bool is_invalid_request(const ClientReply& reply) {
+    pugi::xml_document xml;
+    xml.load_buffer(reply.body.data(), reply.body.size());
+    return std::string_view(xml.child("Error").child_value("Code")) == "InvalidRequest";
 }
 
 class S3Store final : public Store {
@@ -115,12 +122,27 @@ class S3Store final : public Store {
         return true;
     }
 
+    // With Object Lock retention, Amazon refuses an upload without a checksum header. Other
+    // services refuse that header. So it is sent only after a refusal, and only as long as it is
+    // accepted.
+    Result<ClientReply> upload(ClientRequest request) {
+        if (!needs_checksum_) {
+            Result<ClientReply> reply = send_to_s3(http_, location_, request);
+            if (!reply || !is_invalid_request(*reply)) return reply;
+        }
+        request.headers.push_back("x-amz-checksum-sha256: " + sha256_base64(request.body));
+        Result<ClientReply> reply = send_to_s3(http_, location_, request);
+        needs_checksum_ = reply && reply->status / 100 == 2;
+        return reply;
+    }
+
     Result<Bytes> send(const char* method, const std::string& target, ByteView body,
                        size_t bytes_max) {
         const ClientRequest request{method, target, {}, body, std::max(bytes_max, kXmlBytesMax)};
         std::vector<Readable> stop{{stop_fd_}};
         for (int tries = 1;; ++tries) {
-            Result<ClientReply> reply = send_to_s3(http_, location_, request);
+            Result<ClientReply> reply =
+                body.empty() ? send_to_s3(http_, location_, request) : upload(request);
             if (reply && reply->status / 100 == 2) return std::move(reply->body);
             Error error = reply ? s3_error(*reply) : reply.error();
             const int tries_max = reply && reply->status == 429 ? kTriesIfThrottled : kTries;
@@ -133,6 +155,7 @@ class S3Store final : public Store {
     const Location location_;
     const int stop_fd_;
     HttpClient http_;
+    std::atomic<bool> needs_checksum_{false};
 };
 
 }  // namespace
