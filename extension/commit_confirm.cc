@@ -3,6 +3,7 @@
 
 #include "extension/commit_wait.h"
 #include "extension/database_file.h"
+#include "extension/host/connection.h"
 #include "extension/host/host.h"
 #include "replicator/os/file.h"
 #include "replicator/shm/failed_wal_sync.h"
@@ -67,6 +68,10 @@ auto CommitWait::met(const DatabaseFile& file, AckRule rule, Lsn lsn) const -> s
 
 int CommitWait::confirm(DatabaseFile& file, sqlite3_file* real) {
     const bool is_empty = std::exchange(is_empty_, false);
+    // SQLite ends the files in turn. This wait would keep the locks of the later ones, and its
+    // error would roll them back.
+    if (is_empty && file.connection != nullptr && writes_several_files(*file.connection))
+        return SQLITE_OK;
     if (is_empty)
         last_ = owes_confirmation_ || degraded_ ? LastCommit::unconfirmed : LastCommit::confirmed;
     if (is_empty && owes_confirmation_ && !file.in_group()) file.control.wake_engine(true);

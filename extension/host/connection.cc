@@ -5,16 +5,16 @@ namespace {
 
 bool names_schemas() { return sqlite3_libversion_number() >= 3039000; }
 
-bool may_write_several_files(sqlite3* db) {
+}  // namespace
+
+bool writes_several_files(sqlite3* db) {
     constexpr int kTempIndex = 1;  // that database has no WAL
-    if (!names_schemas()) return true;
+    if (!names_schemas()) return false;
     int written = 0;
     for (int index = 0; const char* schema = schema_name(db, index); ++index)
         written += index != kTempIndex && sqlite3_txn_state(db, schema) == SQLITE_TXN_WRITE;
     return written > 1;
 }
-
-}  // namespace
 
 const char* schema_name(sqlite3* db, int index) {
     if (index == 0) return "main";
@@ -25,7 +25,7 @@ void end_stale_snapshots(sqlite3* db) noexcept {
     int open = 0;  // the statement that commits is one of them
     for (sqlite3_stmt* one = nullptr; (one = sqlite3_next_stmt(db, one)) != nullptr;)
         open += sqlite3_stmt_busy(one) != 0;
-    if (open > 1 && may_write_several_files(db)) sqlite3_interrupt(db);
+    if (open > 1 && (!names_schemas() || writes_several_files(db))) sqlite3_interrupt(db);
 }
 
 }  // namespace tanist

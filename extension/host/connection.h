@@ -7,6 +7,8 @@ namespace tanist {
 
 // Null: the connection has no more databases. An older SQLite names only the first without SQL.
 const char* schema_name(sqlite3* db, int index);
+// The transaction has the write locks of two files or more. Before SQLite 3.39: always false.
+bool writes_several_files(sqlite3* db);
 
 // Call before a file fails a COMMIT. The transaction's other files may have committed already.
 // SQLite then rolls their pagers back to the former size, and an open statement keeps that size.

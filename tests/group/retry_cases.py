@@ -58,3 +58,10 @@ def a_rollback_and_a_read_wait_for_no_earlier_commit(lab):
     create(A, 2), lab.cluster(), lab.kill('b'), insert(lab.connect(A), 3)
     (db := pipelined(lab)).executescript('BEGIN IMMEDIATE; ROLLBACK; BEGIN; SELECT * FROM t; COMMIT')
     assert last_commit(db) == 'rolled_back'
+
+
+@case
+def an_unchanged_database_fails_no_commit_to_an_attached_file(lab):
+    create(A), create('local.db', journal='delete'), lab.cluster(), lab.kill('b'), insert(lab.connect(A), 3)
+    pipelined(lab, timeout='100ms').executescript("ATTACH 'local.db' AS l; BEGIN IMMEDIATE; INSERT INTO l.t VALUES(1); COMMIT")
+    assert values('local.db') == [1]
