@@ -384,6 +384,11 @@ void Handover::on(failover::action::StepDown& order) {
         successor = elections_.host()->list().find(pending_->node)->endpoint;
     }
     if (hands_over) pending_->left = true;
+    // A replica has no fence, and this node may be elected again. So it keeps its role as after a
+    // restart, until the token of another node comes. No acknowledgement counts meanwhile.
+    const NodeFile& node = role_.file();
+    if (node.role == Role::fenced && node.superseded_by.value == 0 && !node.behind)
+        return change_.resume();
     change_.give_way(order.reason, successor);
 }
 
