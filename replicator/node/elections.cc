@@ -7,6 +7,7 @@
 #include "replicator/election/promise_file.h"
 #include "replicator/members/setup.h"
 #include "replicator/node/role/own_voters.h"
+#include "replicator/os/event.h"
 #include "replicator/os/notes.h"
 #include "replicator/peer/status_poll.h"
 #include "replicator/status/differences.h"
@@ -15,6 +16,7 @@ namespace tanist {
 namespace {
 
 constexpr Nanos kAppGoneAfter = 40ms;
+constexpr Nanos kShipPatience = 10s;
 constexpr Instant kAppPresent{INT64_MAX};
 constexpr Nanos kManualHostStays = 10s;
 constexpr int kVotesQueuedMax = 256;
@@ -322,7 +324,8 @@ void Elections::maintain(bool busy) {
     suspect_restored_log();
     if (!busy) follow_addresses();
     if (!busy) change_voters_when_due();
-    watch_application();
+    if (!role_.engine()) app_gone_at_.reset();
+    if (!busy) watch_application();
     revive();
 }
 
@@ -353,9 +356,28 @@ void Elections::watch_application() {
     } else if (app_gone_at_ == kAppPresent) {
         app_gone_at_ = boot_now() + kAppGoneAfter;
     } else if (app_gone_at_ && boot_now() >= *app_gone_at_) {
-        app_gone_at_.reset();
-        host_->post(failover::event::AppGone{});
+        release_without_application();
     }
+}
+
+// The release begins an election, which discards what has not been shipped.
+void Elections::release_without_application() {
+    const failover::NodeView view = host_->view();
+    if (view.leader != failover::LeaderPhase::open || view.policy.paused) return;
+    const Instant give_up = boot_now() + kShipPatience;
+    Status shipped = role_.engine()->await_replicas(kShipPatience);
+    // A group reports a file as busy while it recovers a large WAL that the application has left.
+    for (; !shipped && shipped.error().code == Errc::busy && boot_now() < give_up; pause_for(10ms))
+        shipped = role_.engine()->await_replicas(give_up - boot_now());
+    if (!site_.control.nobody_present()) return;
+    if (!shipped) {
+        note(NoteLevel::warning, "the application is gone, and the replicas may lack its commits",
+             {{"reason", shipped.error().message}});
+        app_gone_at_ = boot_now() + kShipPatience;
+        if (voters_.config.sync_k == 0 && voters_.config.lag_max_on_failover == 0) return;
+    }
+    app_gone_at_.reset();
+    host_->post(failover::event::AppGone{});
 }
 
 void Elections::deliver(failover::event::Received vote) {

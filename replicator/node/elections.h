@@ -92,6 +92,7 @@ class Elections {
     void suspect_restored_log();
     Status start_host();
     void watch_application();
+    void release_without_application();
 
     // -- voter_changes.cc
     void found_voters_when_due();

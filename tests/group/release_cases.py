@@ -33,3 +33,43 @@ def a_fence_ends_when_another_node_leads(lab):
     other = lab.leader()
     fenced.send_signal(signal.SIGCONT), lab.streams(other, 2)
     lab.must('switchover', other, '--to', lab.endpoint('a')), insert(lab.connect('a/x.db'), 1), shows('b/x.db', 1)
+
+
+def looks_again(lab, node):
+    """Time passes, in which the daemon looks for its application."""
+    for _ in range(2):
+        written = lambda: os.stat(node + '/.group-tanist/canary').st_mtime_ns
+        before = written()
+        eventually(lambda: written() != before)
+
+
+def application(lab, node):
+    (db := lab.connect(node + '/x.db')).execute('SELECT * FROM t').fetchall(), looks_again(lab, node)
+    return db
+
+
+@case
+def an_applications_last_commits_are_shipped_before_the_release(lab):
+    elect(lab, 'abc', 'async', on_app_exit='release')
+    before = epoch(lab, 'a')
+    lab.program('a/x.db', 'INSERT INTO ballast VALUES(randomblob(30000000)); INSERT INTO t VALUES(1)')
+    lab.processes[-1].kill(), eventually(lambda: epoch(lab, 'b') > before)
+    shows(lab.leader() + '/x.db', 1)
+
+
+@case
+def an_applications_exit_releases_only_after_the_pause(lab):
+    elect(lab, 'abc', 'durable:1', on_app_exit='release'), lab.must('pause', 'a')
+    before = epoch(lab, 'a')
+    application(lab, 'a').close(), looks_again(lab, 'a')
+    assert epoch(lab, lab.leader()) == before
+    lab.must('resume', 'a'), eventually(lambda: epoch(lab, 'b') > before)
+
+
+@case
+def an_applications_exit_on_a_replica_ends_no_later_epoch(lab):
+    elect(lab, 'abc', 'durable:1', on_app_exit='release')
+    db = application(lab, 'a')
+    lab.must('switchover', 'a', '--to', 'b'), db.close(), lab.streams('b', 2)
+    lab.must('switchover', 'b', '--to', lab.endpoint('a')), looks_again(lab, 'a')
+    assert 'application is gone' not in open('a.log').read()
