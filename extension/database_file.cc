@@ -303,8 +303,7 @@ void DatabaseFile::follow_control() {
     // A new block has neither role nor lease until an engine has started on it.
     const Result<NodeFile> node = read_node_file(layout.node());
     if (!node || tanist::is_copy(layout, *node)) return;
-    Result<Control> present =
-        Control::open(layout.control(), !sees_other_boot, node->role == Role::primary);
+    Result<Control> present = Control::open(layout.control(), !sees_other_boot, true);
     if (!present) return;
     node_role = node->role;
     elects = elects || (control && control->lease_deadline_ns.load() != 0);
@@ -547,7 +546,8 @@ Status activate_files(DatabaseFile& file) {
         TANIST_TRY(add_given_replicas(file));
         TANIST_TRY(keep_archive_settings(file));
     }
-    auto control = Control::open(file.layout.control(), true, file.node_role == Role::primary);
+    // A connection is present in every role, because the role may change while it is idle.
+    auto control = Control::open(file.layout.control(), true, true);
     if (control.ok()) {
         file.control = std::move(*control);
         forget_absent_engine(*file.control, file.layout.ship_lock());

@@ -113,8 +113,7 @@ std::string primary_text(const DatabaseFile& file) {
 Result<std::string> position_text(DatabaseFile& file) {
     const ActingAsOwner owner(file.layout.db);
     if (!file.control) {
-        const bool presence = file.active && file.node_role == Role::primary;
-        auto control = Control::open(file.layout.control(), false, presence);
+        auto control = Control::open(file.layout.control(), false, file.active);
         if (!control.ok()) return not_reachable(file);
         file.control = std::move(*control);
     }

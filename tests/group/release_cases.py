@@ -73,3 +73,14 @@ def an_applications_exit_on_a_replica_ends_no_later_epoch(lab):
     lab.must('switchover', 'a', '--to', 'b'), db.close(), lab.streams('b', 2)
     lab.must('switchover', 'b', '--to', lab.endpoint('a')), looks_again(lab, 'a')
     assert 'application is gone' not in open('a.log').read()
+
+
+@case
+def an_applications_connection_from_before_the_promotion_counts(lab):
+    elect(lab, 'abc', 'durable:1', on_app_exit='release'), shows('b/x.db')
+    db = application(lab, 'b')
+    lab.must('switchover', 'a', '--to', 'b')
+    before = epoch(lab, 'b')
+    application(lab, 'b').close(), looks_again(lab, 'b')
+    assert epoch(lab, lab.leader()) == before
+    db.close(), eventually(lambda: epoch(lab, 'c') > before)
