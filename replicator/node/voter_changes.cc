@@ -89,6 +89,11 @@ Status Elections::found() {
         return refused("nobody can connect to " + own.front() +
                        "; set `advertise` to this node's own address");
     }
+    // The founder must win the first election, and new voters know of no pause.
+    if (site_.settings.failover.nofailover)
+        return refused("this primary has nofailover; remove that setting, or switch over");
+    if (site_.control->paused_in == role_.file().epoch.value)
+        return Error{Errc::busy, "elections are paused (tanist resume)"};
     const std::vector<Member> members = other_members();
     if (members.empty()) return refused("there is no other member yet");
     for (const Member& member : members) TANIST_TRY(check_answer(member));

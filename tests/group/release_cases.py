@@ -90,3 +90,16 @@ def an_applications_connection_from_before_the_promotion_counts(lab):
 def a_degrade_is_refused_if_the_voters_allow_no_writes(lab):
     elect(lab, 'abw', 'durable:1'), lab.kill('a', 'b'), lab.start('a')
     eventually(lambda: 'cannot help' in str(lab.tanist('degrade', 'a')))
+
+
+@case
+def no_voters_are_founded_by_a_primary_with_nofailover(lab):
+    create('a/x.db'), lab.cluster('abc'), lab.stop('a'), lab.start('a', *AUTOMATIC, '--nofailover', 'true')
+    eventually(lambda: 'has nofailover' in lab.problems('a')), insert(lab.connect('a/x.db'), 1), shows('b/x.db', 1)
+
+
+@case
+def no_voters_are_founded_during_a_pause(lab):
+    create('a/x.db'), lab.cluster('abc'), lab.stop('a'), lab.stop('c'), lab.start('a', *AUTOMATIC)
+    lab.must('pause', 'a'), lab.start('c'), eventually(lambda: 'are paused' in lab.problems('a'))
+    lab.must('resume', 'a'), lab.leader()
