@@ -13,6 +13,7 @@ namespace tanist {
 inline constexpr std::string_view kDatabaseMagic{"SQLite format 3\0", 16};
 inline constexpr size_t kWriteVersionAt = 18;  // 1 rollback journal, 2 WAL, 3 read-only for SQLite
 inline constexpr size_t kReadVersionAt = 19;   // 1 rollback journal, 2 WAL
+inline constexpr size_t kReservedBytesAt = 20;
 inline constexpr size_t kSchemaCookieAt = 40;
 inline constexpr unsigned char kWalModeVersion = 2;
 // The write version of what `tanist move` leaves behind. It is read-only in every role.
@@ -27,7 +28,9 @@ inline uint32_t page_bytes_in(const DatabaseHeader& header) {
 }
 
 // SQLite's cksumvfs reserves 8 bytes of each page. A write without that VFS spoils the checksum.
-inline bool may_have_checksums(const DatabaseHeader& header) { return header[20] == 8; }
+inline bool may_have_checksums(const DatabaseHeader& header) {
+    return header[kReservedBytesAt] == 8;
+}
 inline constexpr const char* kSwitchWithChecksums =
     "its pages may have the checksums of cksumvfs; read docs/hosts.md, and set PRAGMA "
     "journal_mode=WAL without Tanist";

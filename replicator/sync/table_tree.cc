@@ -8,13 +8,13 @@
 #include <utility>
 
 #include "replicator/sqlite/btree/btree_page.h"
+#include "replicator/sqlite/database_header.h"
 
 namespace tanist {
 namespace {
 
 constexpr int kDepthMax = 20;
-constexpr size_t kReservedBytesAt = 20;  // offset in page 1
-constexpr size_t kSchemaColumns = 5;     // type, name, tbl_name, rootpage, sql
+constexpr size_t kSchemaColumns = 5;  // type, name, tbl_name, rootpage, sql
 constexpr uint64_t kPayloadBytesMax = 64u << 20;
 constexpr uint64_t kContextOverflowBytesMax = 256u << 20;
 
