@@ -192,8 +192,8 @@ int file_control(sqlite3_file* file, int op, void* argument) noexcept {
             break;
         case SQLITE_FCNTL_CHUNK_SIZE:
             if (db.in_group()) break;
-            // SQLite takes the file's length for the database's size. That must grow only by
-            // commits.
+            // SQLite takes the file's length for the database's size. A replica of an earlier
+            // version cannot checkpoint such a commit.
             return SQLITE_OK;
         case SQLITE_FCNTL_LOCK_TIMEOUT:
             // With blocking locks SQLite takes WRITE before READ, so a writer would pass for a

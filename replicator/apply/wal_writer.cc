@@ -25,6 +25,16 @@ bool is_plain_page_1(ByteView page) {
            std::memcmp(page.data(), kDatabaseMagic.data(), kDatabaseMagic.size()) == 0;
 }
 
+// At least the pages that the database uses before a commit. A commit may mend an unreadable page.
+uint32_t present_pages(SqliteHandle& handle, const WalIndexHeader& header) {
+    if (header.max_frame != 0) return header.db_pages;
+    DatabaseHeader start;
+    const Result<uint64_t> bytes = handle.db_bytes();
+    if (!bytes || !handle.read_db(0, start)) return UINT32_MAX;
+    const auto in_file = static_cast<uint32_t>(*bytes / header.page_bytes);
+    return std::max(in_file, used_pages_in(start).value_or(UINT32_MAX));
+}
+
 class Held {
   public:
     Held(SqliteHandle& handle, int first, int count)
@@ -137,7 +147,6 @@ Status WalWriter::commit_locked(PageSource& pages, WalIndexHeader header, Synchr
     TANIST_TRY(enter_frames(first, written_));
     volatile void* region = TANIST_TRY(handle_.region(0, true));
     header.version = kWalIndexVersion;
-    header.db_pages = pages.db_pages();
     header.change += 1;
     write_wal_index_header(region, header);
     if (primary_at_) primary_at_ = header;
@@ -192,8 +201,12 @@ Status WalWriter::start_wal(WalIndexHeader& header) {
     return handle_.write_wal(0, bytes);
 }
 
-// Appends the frames and advances max_frame and frame_checksum of `header`, which is not visible
-// yet.
+// Appends the frames and advances max_frame, db_pages and frame_checksum of `header`, which is not
+// visible yet.
+//
+// The stated size may include the unused end of another node's file. SQLite refuses a checkpoint
+// if neither file nor WAL has those pages, so they are left out. A primary's WAL must equal its
+// log.
 Status WalWriter::write_frames(PageSource& pages, WalIndexHeader& header) {
     const uint32_t count = pages.page_count();
     const size_t frame_bytes = kWalFrameHeaderBytes + header.page_bytes;
@@ -202,6 +215,7 @@ Status WalWriter::write_frames(PageSource& pages, WalIndexHeader& header) {
     if (count > kReadMarkNotUsed - header.max_frame - 1) {
         return Error{Errc::no_space, handle_.path() + ": the WAL cannot hold that many frames"};
     }
+    uint32_t pages_max = primary_at_ ? UINT32_MAX : present_pages(handle_, header);
     chunk_.resize(per_write * frame_bytes);
     written_.clear();
     written_.reserve(count);
@@ -213,8 +227,12 @@ Status WalWriter::write_frames(PageSource& pages, WalIndexHeader& header) {
             const Pgno pgno = TANIST_TRY(pages.page(done + i, image));
             const bool replica = !primary_at_ && !pages.keeps_write_version();
             if (pgno.value == 1 && replica) set_replica_page_1(image);
+            pages_max =
+                std::max(pages_max,
+                         pgno.value == 1 ? used_pages_in(image).value_or(UINT32_MAX) : pgno.value);
+            header.db_pages = std::min(pages.db_pages(), pages_max);
             const bool last = done + i + 1 == count;
-            encode_wal_frame_header(pgno, last ? pages.db_pages() : 0, header.salt,
+            encode_wal_frame_header(pgno, last ? header.db_pages : 0, header.salt,
                                     header.big_endian_checksums, image, header.frame_checksum,
                                     frame.first(kWalFrameHeaderBytes));
             written_.push_back(pgno);

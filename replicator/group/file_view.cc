@@ -218,8 +218,8 @@ Status FileView::read_file_state(LockKind users) {
     if (std::memcmp(header.data(), kDatabaseMagic.data(), kDatabaseMagic.size()) != 0 ||
         page_bytes_ < limits::kPageBytesMin || !std::has_single_bit(page_bytes_))
         return invalid(not_a_database(path_));
-    pages_ = load_be32(&header[24]) == load_be32(&header[92]) ? load_be32(&header[28]) : 0;
-    if (pages_ == 0) pages_ = static_cast<uint32_t>(place_.stamp.bytes / page_bytes_);
+    pages_ =
+        used_pages_in(header).value_or(static_cast<uint32_t>(place_.stamp.bytes / page_bytes_));
     if (pages_ != 0 && bytes() <= place_.stamp.bytes) return ok_status();
     if (const auto now = stamp_of(path_); is_wal_mode_ && now && now->bytes >= bytes())
         return changed();  // a checkpoint has made it longer

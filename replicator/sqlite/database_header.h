@@ -2,6 +2,7 @@
 // https://www.sqlite.org/fileformat2.html#storage
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -25,6 +26,14 @@ using DatabaseHeader = std::array<uint8_t, 100>;
 inline uint32_t page_bytes_in(const DatabaseHeader& header) {
     const uint32_t stored = load_be16(&header[16]);
     return stored == 1 ? 65536 : stored;
+}
+
+// SQLite uses no page beyond this count. With SQLITE_FCNTL_CHUNK_SIZE the file is longer, and a
+// commit may state that length as the database's size. Nothing: the header has no valid count.
+inline std::optional<uint32_t> used_pages_in(ByteView header) {
+    const uint32_t count = load_be32(&header[28]);
+    if (count == 0 || load_be32(&header[24]) != load_be32(&header[92])) return std::nullopt;
+    return count;
 }
 
 // SQLite's cksumvfs reserves 8 bytes of each page. A write without that VFS spoils the checksum.

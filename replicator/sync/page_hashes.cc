@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "replicator/base/hash.h"
+#include "replicator/sqlite/database_header.h"
 
 namespace tanist {
 namespace {
@@ -24,9 +25,15 @@ Result<std::vector<Hash128>> hash_readable_pages(PageReader& pages, uint32_t fir
 
 }  // namespace
 
+uint32_t used_pages(PageReader& pages) {
+    Bytes first(pages.page_bytes());
+    if (!pages.read(1, first)) return pages.db_pages();
+    return std::min(pages.db_pages(), used_pages_in(first).value_or(UINT32_MAX));
+}
+
 Result<std::vector<Hash128>> hash_pages(PageReader& pages, uint32_t first, uint32_t count) {
     TANIST_TRY(pages.refresh());
-    const uint32_t last = pages.db_pages();
+    const uint32_t last = used_pages(pages);
     const uint32_t there = first > last ? 0 : std::min(count, last - first + 1);
     const size_t page_bytes = pages.page_bytes();
     const auto together = static_cast<uint32_t>(kBytesTogether / page_bytes);

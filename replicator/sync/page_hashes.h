@@ -9,8 +9,12 @@
 
 namespace tanist {
 
-// The hashes of the pages first, first + 1, ..., at most `count`. Pages beyond the end of the
-// database are left out.
+// The database's size without the file's unused end, which may differ between equal databases.
+// If page 1 cannot be read, all pages count.
+uint32_t used_pages(PageReader& pages);
+
+// The hashes of the pages first, first + 1, ..., at most `count`. Pages beyond used_pages()
+// are left out.
 Result<std::vector<Hash128>> hash_pages(PageReader& pages, uint32_t first, uint32_t count);
 
 // The pages of the range in `ask` that have another hash here, or that only one side has.

@@ -1,6 +1,6 @@
 #include "replicator/sync/record_check.h"
 
-#include "replicator/sync/page_reader.h"
+#include "replicator/sync/page_hashes.h"
 
 namespace tanist {
 
@@ -9,7 +9,7 @@ Result<bool> may_be_at(SqliteHandle& handle, LogReader& log, const RecordHeader&
         return Error{Errc::version, "the record's encoding is not known"};
     }
     PageReader reader = TANIST_TRY(PageReader::open(handle));
-    if (reader.page_bytes() != record.page_bytes || reader.db_pages() != record.db_pages) {
+    if (reader.page_bytes() != record.page_bytes || used_pages(reader) > record.db_pages) {
         return false;
     }
     const std::vector<Pgno> pages = TANIST_TRY(log.page_list(record));

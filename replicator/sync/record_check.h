@@ -7,8 +7,8 @@
 
 namespace tanist {
 
-// False: the database is certainly not at `record`, which is a commit in `log`. True: it has the
-// record's size and all of its pages, so it may be at `record`. Requires: nothing writes to the
+// False: the database is certainly not at `record`, which is a commit in `log`. True: it fits the
+// record's size and has all of its pages, so it may be at `record`. Requires: nothing writes to the
 // database.
 Result<bool> may_be_at(SqliteHandle& handle, LogReader& log, const RecordHeader& record);
 

@@ -36,10 +36,10 @@ def a_sqlite_with_its_own_wal_index_is_refused(lab):
     assert 'SQLITE_SHM_DIRECTORY' in open(A + '-tanist/engine.log').read()
 
 
-def grow_in_chunks(lab):
+def grow_in_chunks(lab, extension=True):
     subprocess.check_output(['sqlite3', A, '.timeout 60000', '.filectrl chunk_size 1000000', 'INSERT INTO t VALUES(1);'
                              'INSERT INTO ballast VALUES(randomblob(30000))', *['PRAGMA wal_checkpoint(TRUNCATE)'] * 3],
-                            env=dict(os.environ, LD_PRELOAD=lab.build + '/tanist.so'))
+                            env=dict(os.environ, LD_PRELOAD=lab.build + '/tanist.so' if extension else ''))
     shows(B, 1)
 
 
@@ -54,6 +54,22 @@ def a_fence_adds_no_pages_to_a_file_that_grows_in_chunks(lab):
     streaming_pair(lab), grow_in_chunks(lab), lab.must('fence', A), lab.must('unfence', A)
     eventually(lambda: lab.must('status', B)['position'] == lab.must('status', A)['position'])
     lab.stop('b'), run(B, 'PRAGMA wal_checkpoint')
+
+
+@case
+def chunks_of_a_program_without_the_extension_are_no_difference(lab):
+    streaming_pair(lab), grow_in_chunks(lab, extension=False)
+    assert os.path.getsize(A) > 900000 and lab.must('verify', A)['differing_pages'] == 0
+    lab.must('switchover', A), run(B, 'INSERT INTO t VALUES(2)'), shows(A, 1, 2)
+    assert lab.must('verify', B)['differing_pages'] == 0
+
+
+@case
+def chunks_of_a_program_without_the_extension_stop_no_checkpoint_of_the_replica(lab):
+    streaming_pair(lab), grow_in_chunks(lab, extension=False), lab.must('fence', A), lab.must('unfence', A)
+    run(A, 'INSERT INTO t VALUES(2); INSERT INTO ballast VALUES(randomblob(30000))'), shows(B, 1, 2)
+    lab.stop('b'), run(B, 'PRAGMA wal_checkpoint')
+    assert digest(A) == digest(B)
 
 
 @case
