@@ -95,7 +95,9 @@ void remove_wal(DatabaseFile& file) {
         return;
     OwnConnection own(file.opened_as);
     // The first read takes a lock that keeps other connections out until the close.
-    own.mode("PRAGMA locking_mode=EXCLUSIVE; PRAGMA schema_version; PRAGMA synchronous=FULL");
+    own.mode("PRAGMA locking_mode=EXCLUSIVE; PRAGMA schema_version");
+    // The next PRAGMAs load the schema. With writable_schema, SQLite skips what it cannot parse.
+    own.mode("PRAGMA writable_schema=ON; PRAGMA synchronous=FULL");
     const std::string answer = own.mode("PRAGMA wal_checkpoint");
     if ((own.rc & 0xff) == SQLITE_BUSY) return;  // the other connection closes last
     Status done = answer == "0" ? remove_path(file.layout.waited()) : Error{Errc::io, answer};

@@ -1,5 +1,6 @@
 """The application's SQLite understands definitions that Tanist's does not."""
 from groups import *
+from limit_cases import application
 from schema_cases import for_group_and_single
 
 A, B = 'a/x.db', 'b/x.db'
@@ -114,3 +115,11 @@ def an_unknown_schema_of_the_new_primary_puts_exported_rows_in_doubt(lab):
     start('a'), replicates(3, B, A)
     eventually(lambda: 'error' not in lab.tanist('diverged', 'export', A, lab.must('diverged', 'list', A)['diverged'][0]['name'], 'out'))
     assert tolerant('out', 'SELECT DISTINCT tbl, doubted FROM tanist_row ORDER BY 1') == [('o', 1), ('t', 0)]
+
+
+@case
+def an_unknown_schema_is_closed_cleanly_without_an_engine(lab):
+    create(A), plant(A, *VIEW), lab.must('init', A)
+    with unittest.mock.patch.dict(os.environ, TANIST_DAEMON='/missing'):
+        application(lab, f"(db := sqlite3.connect('{A}')).execute('PRAGMA user_version=1'), db.close()")
+    assert 'not closed cleanly' not in open(A + '-tanist/engine.log').read() and not os.path.exists(A + '-wal')
