@@ -7,6 +7,7 @@
 #include "replicator/os/disk.h"
 #include "replicator/os/notes.h"
 #include "replicator/shm/bypass.h"
+#include "replicator/sqlite/database_header.h"
 
 namespace tanist {
 namespace {
@@ -65,6 +66,16 @@ Status update_durably(const SqliteApi& api, const Layout& layout, Pack& pack,
     if (synced) return synced;
     known.tag = tag_of_earlier_boot(known.tag);
     return std::move(synced).error().in(name + " is not durable, and takes no writes yet");
+}
+
+// Any other notice matters more.
+void report_checksums(Control& control, FileView& view, const std::string& name) {
+    DatabaseHeader header;
+    if (!view.read(1, header) || !may_have_checksums(header)) return;
+    // A restart of the WAL may have put another page there.
+    if (std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), header.begin()) &&
+        control.notice().empty())
+        control.set_notice(checksums_at_risk(name));
 }
 
 }  // namespace
@@ -309,6 +320,7 @@ Status Packer::finish_job(const std::string& name, Work& work) {
     const KnownFile before = ledger_.get(name);
     const Result<bool> marked = job.reads_page_1() ? view.is_marked() : before.marked;
     ledger_.set(name, {job.file().tag, view.place(), !marked || *marked, job.file().life});
+    if (job.reads_page_1() || before.place.seen < started_) report_checksums(control_, view, name);
     // tidy() may have passed the file over during a job of several steps.
     if (job.file().merging || job.steps() > 1) untidy_.insert(job.file().id);
     if (job.replaced() != 0) untidy_.insert(job.replaced());

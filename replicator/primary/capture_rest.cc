@@ -5,6 +5,7 @@
 #include "replicator/os/notes.h"
 #include "replicator/primary/capture/engine_writes.h"
 #include "replicator/primary/capture_loop.h"
+#include "replicator/sqlite/database_header.h"
 #include "replicator/sqlite/foreign_writers.h"
 
 namespace tanist {
@@ -75,6 +76,9 @@ Status CaptureLoop::attach(const SqliteHandle::Options& open) {
     }
     handle_ = TANIST_TRY(SqliteHandle::open(api_, db, open));
     report_switch();
+    if (DatabaseHeader header;
+        handle_->read_db(0, header) && may_have_checksums(header) && control_.notice().empty())
+        control_.set_notice(checksums_at_risk(base_name(db)));
     checkpoints_ = TANIST_TRY(SqliteHandle::open(api_, db, {}));
     wal_ = TANIST_TRY(File::open_unchecked(db + "-wal", File::Mode::read));
     // The connections may have either file. The lock keeps their close from writing the WAL back.

@@ -44,6 +44,12 @@ inline constexpr const char* kSwitchWithChecksums =
     "its pages may have the checksums of cksumvfs; read docs/hosts.md, and set PRAGMA "
     "journal_mode=WAL without Tanist";
 
+inline std::string checksums_at_risk(const std::string& name) {
+    return name +
+           " may have the checksums of cksumvfs, which replication can spoil on every node; read "
+           "docs/hosts.md";
+}
+
 inline std::string not_a_database(const std::string& path) {
     return path +
            " is not a SQLite database, or it is encrypted; an encrypted database cannot be "

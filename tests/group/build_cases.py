@@ -107,3 +107,21 @@ def a_file_that_may_have_checksums_is_not_switched_to_wal(lab):
     before = pathlib.Path(A).read_bytes()
     assert 'cksumvfs' in str(lab.tanist('init', A)) and why_not_opened(lab, f'file:{A}?vfs=tanist&replicas={lab.endpoint("b")}')
     assert pathlib.Path(A).read_bytes() == before
+
+
+def warns_of_checksums(lab, node):
+    subprocess.check_output(['sqlite3', A, '.filectrl reserve_bytes 8', 'CREATE TABLE t(v); VACUUM; PRAGMA journal_mode=WAL'])
+    warning = 'x.db may have the checksums of cksumvfs'
+    assert warning in str(lab.must('init', node)) and warning in str(lab.tanist('doctor', node))
+    lab.serve('a', '--db', node), run(A, 'INSERT INTO t VALUES(1)')
+    eventually(lambda: warning in lab.must('status', node)['notice'])
+
+
+@case
+def init_doctor_and_status_warn_of_checksums(lab):
+    warns_of_checksums(lab, A)
+
+
+@case
+def init_doctor_and_status_warn_of_checksums_in_a_group(lab):
+    warns_of_checksums(lab, 'a/')

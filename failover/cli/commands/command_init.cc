@@ -1,3 +1,4 @@
+#include "failover/cli/doctor/findings.h"
 #include "failover/cli/groups.h"
 #include "replicator/base/text/printable.h"
 #include "replicator/group/ledger.h"
@@ -115,6 +116,11 @@ Exit run_init(const Options& options) {
     const bool mended = TANIST_TRY(unmark_unless_fenced(layout));
     if (layout.is_group() && (mended || was_replica)) TANIST_TRY(unmark_files(layout));
     NodeFile node = TANIST_TRY(set_up_primary(layout));
+    Findings findings;
+    find_files(layout, findings);
+    std::vector<std::string> warnings;
+    for (const Finding& finding : findings)
+        warnings.push_back(finding.sentence + "; " + finding.remedy);
     if (options.json) {
         print_json({{"database", layout.named()},
                     {"role", "primary"},
@@ -124,6 +130,7 @@ Exit run_init(const Options& options) {
                     {"directory", layout.directory},
                     {"was_read_only", mended},
                     {"set_aside", set_aside},
+                    {"warnings", warnings},
                     {"already", before.ok()}});
         return kExitDone;
     }
@@ -137,6 +144,7 @@ Exit run_init(const Options& options) {
     print_line("  cluster    " + to_string(node.cluster));
     if (layout.is_group()) print_patterns(layout);
     print_line("  settings   " + layout.settings());
+    for (const std::string& warning : warnings) print_line("  warning    " + warning);
     print_line(std::string("Next: start `tanistd --db REPLICA") +
                (layout.is_group() ? "/" : ".db") + " --listen tcp://127.0.0.1:7401`, then run");
     print_line("  tanist members add " + shell_word(options.target) + " tcp://127.0.0.1:7401");

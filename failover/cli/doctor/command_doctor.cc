@@ -67,6 +67,7 @@ Exit run_doctor(const Options& options) {
         findings.fails("database", "this replica has none yet", "wait for a sync from the primary");
     find_replication(layout, findings);
     if (has_data && layout.is_group()) find_group_files(layout, findings);
+    if (has_data) find_files(layout, findings);
     const size_t failures = std::ranges::count(findings, FindingLevel::fail, &Finding::level);
     const size_t warnings = std::ranges::count(findings, FindingLevel::warn, &Finding::level);
     if (options.json) {

@@ -1,7 +1,7 @@
 // This folder is `tanist doctor`. It may use what failover/cli may use.
 //
 // The checks of `tanist doctor`. Each function adds what it found and leaves everything as it was.
-// The database is only read, and only through SQLite.
+// The database is only read.
 #pragma once
 
 #include <string>
@@ -35,6 +35,9 @@ struct Findings : std::vector<Finding> {
 // sqlite_findings.cc
 void find_sqlite_version(Findings& findings);
 void find_database(const Layout& layout, Findings& findings);
+// file_findings.cc: warnings from the headers of files. Requires: this process has no connection
+// to them, because a close would release its locks.
+void find_files(const Layout& layout, Findings& findings);
 // place_findings.cc: file system, directory, disk space.
 void find_place(const Layout& layout, Findings& findings);
 // process_findings.cc: which programs have the database open, and whether their writes are

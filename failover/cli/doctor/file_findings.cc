@@ -1,0 +1,51 @@
+#include "failover/cli/doctor/findings.h"
+#include "replicator/group/whole_group.h"
+#include "replicator/os/file.h"
+#include "replicator/sqlite/database_header.h"
+
+namespace tanist {
+namespace {
+
+// Nothing: the file is no database, or cannot be read. A FIFO has no size, so it is not opened.
+std::optional<DatabaseHeader> read_header(const std::string& path) {
+    const Result<FileStat> found = stat_path(path);
+    if (!found || found->bytes < limits::kPageBytesMin) return std::nullopt;
+    const Result<File> file = File::open_unchecked(path, File::Mode::read);
+    DatabaseHeader header;
+    if (!file || !file->read_exactly_at(0, header) ||
+        !std::equal(kDatabaseMagic.begin(), kDatabaseMagic.end(), header.begin()))
+        return std::nullopt;
+    return header;
+}
+
+std::string say_names(const NameSet& names) {
+    constexpr size_t kNamedMax = 10;
+    std::string text;
+    size_t named = 0;
+    for (const std::string& name : names) {
+        if (named == kNamedMax)
+            return text + " and " + std::to_string(names.size() - named) + " more";
+        text += (named++ == 0 ? "" : ", ") + name;
+    }
+    return text;
+}
+
+void find_checksums(const Layout& layout, Findings& findings) {
+    const Result<std::vector<std::string>> names =
+        layout.is_group() ? list_files(layout) : std::vector{base_name(layout.db)};
+    if (!names) return;
+    NameSet found;
+    for (const std::string& name : *names) {
+        const auto header = read_header(layout.is_group() ? layout.path_of(name) : layout.db);
+        if (header && may_have_checksums(*header)) found.insert(name);
+    }
+    if (found.empty()) return;
+    findings.warns("checksums", checksums_at_risk(say_names(found)),
+                   "if reads fail with SQLITE_IOERR_DATA, do not load cksumvfs");
+}
+
+}  // namespace
+
+void find_files(const Layout& layout, Findings& findings) { find_checksums(layout, findings); }
+
+}  // namespace tanist
