@@ -190,6 +190,16 @@ def a_name_in_the_patterns_takes_no_commit_for_a_file_elsewhere(lab):
 
 
 @case
+def init_and_doctor_name_only_the_databases_that_nothing_replicates(lab):
+    os.mkdir('a/eu'), os.mkdir('a/inner', 0o700), os.mkfifo('a/fifo'), os.symlink('x.db', 'a/link'), pathlib.Path('a/text').write_text('x' * 4096)
+    for name in 'x.db', 'app.sqlite3', 'eu/y.db', 'own.data', 'inner/z.db':
+        create('a/' + name)
+    lab.must('init', 'a/own.data'), lab.must('init', 'a/inner')
+    for said in lab.must('init', 'a', '--pattern', '*.db'), lab.tanist('doctor', 'a'):
+        assert re.findall(r'are not replicated: ([\w./, ]+)', str(said)) == ['app.sqlite3, eu/y.db'], said
+
+
+@case
 def doctor_names_a_pattern_that_matches_no_file(lab):
     create('a/users.db', 1), create('a/main.db', 1)
     lab.must('init', 'a', '--pattern', 'main.db', '--pattern', 'user.db', '--pattern', '*.sqlite')

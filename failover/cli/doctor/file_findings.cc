@@ -44,8 +44,40 @@ void find_checksums(const Layout& layout, Findings& findings) {
                    "if reads fail with SQLITE_IOERR_DATA, do not load cksumvfs");
 }
 
+// The tree below a group may be huge, so the search ends `depth` levels below `directory`.
+void collect_unmatched(const Layout& layout, const Patterns& patterns, const std::string& directory,
+                       int depth, NameSet& found) {
+    const auto entries = list_directory(layout.path_of(directory));
+    if (!entries) return;
+    for (const std::string& entry : *entries) {
+        const std::string name = directory + entry;
+        const std::string path = layout.path_of(name);
+        if (!check_name(name) || !link_target(path).empty()) continue;
+        if (depth > 0) collect_unmatched(layout, patterns, name + "/", depth - 1, found);
+        if (patterns.match(name) || !read_header(path)) continue;
+        if (const Layout own(path); !path_exists(own.node()) && !find_group(own))
+            found.insert(name);
+    }
+}
+
+void find_unmatched(const Layout& layout, Findings& findings) {
+    const Result<Patterns> patterns = Patterns::read(layout);
+    if (!patterns) return;  // the daemon reports that
+    NameSet directories = patterns->directories(), found;
+    directories.insert("");
+    for (const std::string& directory : directories)
+        collect_unmatched(layout, *patterns, directory, 1, found);
+    if (found.empty()) return;
+    findings.warns("group",
+                   "these databases match no pattern, and are not replicated: " + say_names(found),
+                   "if they should be, give all patterns on the primary to: tanist init --pattern");
+}
+
 }  // namespace
 
-void find_files(const Layout& layout, Findings& findings) { find_checksums(layout, findings); }
+void find_files(const Layout& layout, Findings& findings) {
+    find_checksums(layout, findings);
+    if (layout.is_group()) find_unmatched(layout, findings);
+}
 
 }  // namespace tanist
