@@ -1,5 +1,6 @@
 way=extension
-version() { echo 'package require sqlite3; puts "[info patchlevel] | [sqlite3 -version]"' | tclsh | cut -d' ' -f1-3; }
+# If tclsh is given no script file, it ends with 0 even after an error.
+version() { echo 'package require sqlite3; puts "[info patchlevel] | [sqlite3 -version]"' | tclsh /dev/stdin | cut -d' ' -f1-3; }
 commit() {
     tclsh - "$extension" "$1" <<'P'
 package require sqlite3
