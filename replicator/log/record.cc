@@ -10,8 +10,7 @@ namespace {
 
 // The offset table of docs/log-format.md, "Record header"; tests/unit/log compares the two.
 constexpr size_t kFieldsAt = 8;
-constexpr size_t kChainAt = 168;
-static_assert(kChainAt + sizeof(Chain) + 8 == kRecordHeaderBytes);
+static_assert(kRecordChainAt + sizeof(Chain) + 8 == kRecordHeaderBytes);
 
 // The parts of a header that must be zero.
 struct Unused {
@@ -82,7 +81,7 @@ void seal_record(RecordHeader& h, std::span<uint8_t, kRecordHeaderBytes> out) {
     Unused zeros;
     w.fields(kRecordMagic, kRecordVersion, uint16_t{kRecordHeaderBytes});
     transfer(w, h, zeros);
-    h.chain.bytes = hash128(out.first(kChainAt)).bytes;
+    h.chain.bytes = hash128(out.first(kRecordChainAt)).bytes;
     w.fields(h.chain);
     w.checksum();
 }
@@ -107,7 +106,7 @@ Result<RecordHeader> decode_record_header(ByteView bytes) {
     if (unused.flags != 0) return unknown_number("record flags", unused.flags, 0);
     if (unused.padding != 0 || unused.reserved != Unused().reserved)
         return corrupt("reserved bytes of a record are not zero");
-    if (h.chain.bytes != hash128(bytes.first(kChainAt)).bytes) {
+    if (h.chain.bytes != hash128(bytes.first(kRecordChainAt)).bytes) {
         return corrupt("the record header does not fit its chain");
     }
     if (std::string why = why_invalid(h); !why.empty()) return corrupt(why);

@@ -22,6 +22,7 @@ namespace tanist {
 constexpr uint32_t kRecordMagic = 0x4352'4E54;  // "TNRC"
 constexpr uint16_t kRecordVersion = 1;
 constexpr size_t kRecordHeaderBytes = 192;
+constexpr size_t kRecordChainAt = 168;
 
 // Stored on disk and sent on the wire: never renumber. Zero is never valid: new segments are zeros.
 enum class RecordKind : uint8_t {

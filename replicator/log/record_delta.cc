@@ -63,8 +63,8 @@ void append_moves(std::span<const BlockMove> proposed, const RecordHeader& heade
 
 // The next header repeats this one's chain.
 void move_chain(std::array<uint8_t, kRecordHeaderBytes>& header) {
-    constexpr size_t kOwnAt = 168, kPreviousAt = 56;
-    std::memcpy(&header[kPreviousAt], &header[kOwnAt], sizeof(Chain));
+    constexpr size_t kPreviousAt = 56;
+    std::memcpy(&header[kPreviousAt], &header[kRecordChainAt], sizeof(Chain));
 }
 
 }  // namespace
