@@ -99,6 +99,9 @@ void weigh_log(PromotionPlan& plan, const PolledStatus& answer, Position end, bo
                            answer.endpoint + " has more of the history, up to " +
                                to_string(answer.log_end) +
                                (answer.whole ? "; promote that one" : ", and needs a sync itself"));
+    } else if (answer.log_end == end && answer.has_unpacked_commits) {
+        plan.unsafe.push_back(answer.endpoint +
+                              " may have commits that are not packed yet; see tanist status there");
     } else if (answer.watermark > end) {
         plan.unsafe.push_back(answer.endpoint + " has heard of commits up to " +
                               to_string(answer.watermark) + "; they would be lost");

@@ -27,12 +27,13 @@ struct PolledStatus {
     Lsn applied;
     bool late = false;  // it applies late on purpose
     bool held = false;
-    double apply_stalled_seconds = 0;  // for so long no due record has reached its database
-    bool suspect = false;              // its log may lack confirmed commits
-    bool whole = false;                // its log can bring its database up to log_end
-    bool superseded = false;           // it is about to become a replica
-    bool open = false;                 // it takes writes
-    Lsn primary_end;                   // as a replica last heard it
+    double apply_stalled_seconds = 0;   // for so long no due record has reached its database
+    bool suspect = false;               // its log may lack confirmed commits
+    bool whole = false;                 // its log can bring its database up to log_end
+    bool superseded = false;            // it is about to become a replica
+    bool open = false;                  // it takes writes
+    bool has_unpacked_commits = false;  // a group's files may be ahead of log_end
+    Lsn primary_end;                    // as a replica last heard it
     Position primary_synced;
     // The age of a replica's last heartbeat, if an open primary sent it and the next is not
     // overdue.

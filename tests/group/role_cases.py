@@ -471,3 +471,12 @@ def a_deleted_database_leaves_a_replica_that_is_promoted(lab):
     lab.must('switchover', 'a', '--to', 'b'), lab.kill('a', 'b')
     lab.set('b', keep_removed='100ms'), lab.start('b')
     eventually(lambda: removed('b') == [])
+
+
+@case
+def a_promotion_needs_force_while_the_fenced_primary_has_unpacked_commits(lab):
+    create('a/x.db'), lab.cluster()
+    with stock('a/x.db') as db:
+        db.executescript('PRAGMA locking_mode=EXCLUSIVE; INSERT INTO t VALUES(1)'), lab.tanist('fence', 'a')
+        assert 'not packed yet' in str(lab.tanist('promote', 'b', '--yes'))
+    lab.must('fence', 'a'), lab.must('promote', 'b', '--yes'), shows('b/x.db', 1)
