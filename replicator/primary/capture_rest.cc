@@ -279,11 +279,15 @@ void CaptureLoop::find_stale_wal_at_rest() {
     if (!wal && (is_moved || was_truncated)) end_restore_notice();
     const std::string history = watch_.history();
     const bool is_kept = wal && wal->bytes > 0 && was_closed_first(history);
-    const bool is_older = is_kept && (is_moved ? wal->changed_ns <= file->changed_ns
-                                               : !wal_is_newer(db, left_at_ns_, false));
+    // The next open would delete the WAL of an empty file, so that WAL is always set aside.
+    const auto wal_is_newer = [&](bool if_unknown) {
+        return file->bytes > 0 && overwrites_->wal_is_newer(db, left_at_ns_, if_unknown);
+    };
+    const bool is_older =
+        is_kept && (is_moved ? wal->changed_ns <= file->changed_ns : !wal_is_newer(false));
     // A checkpoint writes in place, too. If the WAL was restarted after it, a commit came later.
     const auto is_rewritten = [&] {
-        return (history == "CW" || history == "CWC") && !wal_is_newer(db, left_at_ns_, true) &&
+        return (history == "CW" || history == "CWC") && !wal_is_newer(true) &&
                !options_.in_application && overwrites_->differs_from(left_sample_) &&
                is_never_checkpointed(db);
     };

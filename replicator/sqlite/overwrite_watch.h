@@ -37,6 +37,9 @@ class OverwriteWatch {
     // True if the counters differ, or at least two pages. One page may be a stray write.
     // Requires: SQLite has not written the file since the sample.
     bool differs_from(const FileSample& sample) const;
+    // Whether the WAL of `db` was written after the file was overwritten, which happened after
+    // `since_ns` (file_clock_ns()). Within one tick of that clock the answer is `if_unknown`.
+    bool wal_is_newer(const std::string& db, int64_t since_ns, bool if_unknown) const;
 
   private:
     static constexpr uint32_t kPages = 16;
@@ -48,9 +51,5 @@ class OverwriteWatch {
     uint32_t page_bytes_ = 4096;              // a guess until the first commit
     std::array<uint32_t, kPages> written_{};  // by page number modulo kPages
 };
-
-// Whether the WAL of `db` was written after the file was overwritten, which happened after
-// `since_ns` (file_clock_ns()). Within one tick of that clock the answer is `if_unknown`.
-bool wal_is_newer(const std::string& db, int64_t since_ns, bool if_unknown);
 
 }  // namespace tanist

@@ -25,6 +25,14 @@ int copy_byte(const void* from, void* to) {
     return reason;
 }
 
+// A truncation sets the file's times last, under the inode's lock. ext4, btrfs and tmpfs take that
+// lock for this seek, and xfs takes it for a read.
+void await_truncation(int fd) {
+    char byte;
+    ::lseek(fd, 0, SEEK_DATA);
+    [[maybe_unused]] const ssize_t count = ::pread(fd, &byte, 1, 0);
+}
+
 }  // namespace
 
 void OverwriteWatch::follow(const SharedLock& file) {
@@ -83,11 +91,14 @@ bool OverwriteWatch::differs_from(const FileSample& sample) const {
     return now.counters != sample.counters || std::ranges::count_if(now.pages, is_other) >= 2;
 }
 
-bool wal_is_newer(const std::string& db, int64_t since_ns, bool if_unknown) {
-    const Result<FileStat> file = stat_path(db);
+bool OverwriteWatch::wal_is_newer(const std::string& db, int64_t since_ns, bool if_unknown) const {
+    Result<FileStat> file = stat_path(db);
+    if (file && file->bytes == 0) {
+        await_truncation(fd_);
+        file = stat_path(db);
+    }
     const Result<FileStat> wal = stat_path(db + "-wal");
-    // A truncation sets the file's times last.
-    if (!file || !wal || file->bytes == 0) return false;
+    if (!file || !wal) return false;
     // `cp -p` sets the modification time back, and a later chmod moves the change time.
     const bool is_own_time = file->modified_ns >= since_ns;
     const int64_t written_ns =

@@ -206,7 +206,8 @@ FileChange Capturer::State::check_file(bool in_use) {
     const WalExtent end = wal_extent().value_or(*before);
     if (found == FileChange::restored) {
         const bool is_joined =
-            end != file_checked_at && wal_is_newer(handle.path(), file_checked_ns, in_use);
+            end != file_checked_at &&
+            options.overwrites->wal_is_newer(handle.path(), file_checked_ns, in_use);
         record_change(found, is_joined ? WalExtent{} : end);
         if (end.frames > 0) control.set_notice(kRestoredInUse, Topic::restore);
         file_seen.reset();
